@@ -4,14 +4,12 @@
 //! Run: `cargo bench -p strowger-cluster --bench commits [-- LINGER_MS]`. The data goes
 //! to the temporary directory; set TMPDIR to a real disk when /tmp is memory.
 
-#[path = "../tests/common/mod.rs"]
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use strowger_core::ports::{Outcome, Proposer};
+use strowger_kit::cluster as common;
 
 /// User and system time of this process, from /proc (proc(5), fields 14 and 15).
 fn cpu() -> Duration {

@@ -145,19 +145,19 @@ impl Core {
         self.compare_with_peer(from, report.of_you.as_ref());
         let said = |error: StoreError| error.to_string();
         // If the disk hangs, the nodes that asked give up after the same time.
-        let turn = self.witnessing.try_lock_for(limits::AMNESIA_TIMEOUT);
+        let turn = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
         let _turn = turn.ok_or("the disk takes too long")?;
         let known = stored_position(&self.store, from).map_err(said)?;
         let now = report.seen;
         if let Some(known) = known
             && known.missing(&now, report.last)
         {
-            if self.forgetful.lock().insert(from) {
+            if self.peers_with_lost_data.lock().insert(from) {
                 tracing::error!(node = from, ?known, ?report, "SW0407: a node has forgotten");
             }
             return Ok(known.forgot());
         }
-        self.forgetful.lock().remove(&from);
+        self.peers_with_lost_data.lock().remove(&from);
         self.store_highest(from, known, now, report.starts)
             .map_err(said)?;
         Ok(AmnesiaAnswer::Fine(self.report(false, from).seen))
@@ -192,7 +192,7 @@ impl Core {
     /// Stores the position of a peer that answered. A node that has just joined has no other
     /// report of it.
     fn note_peer(&self, node: NodeNumber, seen: Seen) {
-        let _turn = self.witnessing.lock();
+        let _turn = self.peer_position_lock.lock();
         let kept = stored_position(&self.store, node).and_then(|known| {
             let older = known.is_some_and(|known| known.missing(&seen, seen.committed));
             if older {
@@ -224,7 +224,7 @@ impl Core {
         let AmnesiaAnswer::Forgot { incarnation, index } = answer else {
             return;
         };
-        if self.forgot.swap(true, Ordering::AcqRel) {
+        if self.has_lost_data.swap(true, Ordering::AcqRel) {
             return;
         }
         let core = self.clone();
@@ -305,7 +305,7 @@ impl Core {
 
     /// True once enough peers have confirmed this incarnation, and none has found a loss.
     pub fn is_amnesia_checked(&self) -> bool {
-        self.amnesia_checked.load(Ordering::Acquire) && !self.forgot.load(Ordering::Acquire)
+        self.amnesia_checked.load(Ordering::Acquire) && !self.has_lost_data.load(Ordering::Acquire)
     }
 
     /// The peers to ask, without this node itself, and how many of them must confirm it. These
@@ -384,7 +384,7 @@ pub async fn report_regularly(core: Arc<Core>) {
     while core.next_turn(&mut pause).await {
         let members: BTreeSet<NodeNumber> =
             core.members().iter().map(|member| member.node).collect();
-        core.forgetful.lock().retain(|node| members.contains(node));
+        core.peers_with_lost_data.lock().retain(|node| members.contains(node));
         let others = members.into_iter().filter(|node| *node != core.node);
         let answers = others.map(|node| {
             let core = core.clone();

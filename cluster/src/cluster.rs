@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use strowger_core::ports::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
+use strowger_lease::Leases;
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -27,7 +28,6 @@ use crate::error::{CallError, MemberError, OpenError, StoreError};
 use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member};
 use crate::identity::{self, ClusterId, Identity, Token};
 use crate::limits;
-use crate::liveness::lease::Leases;
 use crate::liveness::{Peers, death, election};
 use crate::propose::{Haste, Origin};
 use crate::raft::log::LogStore;
@@ -146,6 +146,16 @@ impl Cluster {
             core,
             owner: Arc::new(owner),
         })
+    }
+
+    /// Notes that this node was told to end. From now on the loss of peers is expected.
+    pub fn begin_ending(&self) {
+        self.core.peers.is_ending.store(true, Ordering::Relaxed);
+    }
+
+    /// True since [`Cluster::begin_ending`].
+    pub fn is_ending(&self) -> bool {
+        self.core.peers.is_ending.load(Ordering::Relaxed)
     }
 
     /// Ends the node: stops agreement, closes the port, finishes pending writes and unlocks the
@@ -304,7 +314,7 @@ impl Cluster {
     /// Members that came back with data older than what they had acknowledged, as far as this
     /// node has seen. They are fenced off.
     pub fn forgetful(&self) -> Vec<NodeNumber> {
-        self.core.forgetful.lock().iter().copied().collect()
+        self.core.peers_with_lost_data.lock().iter().copied().collect()
     }
 
     /// Nodes that were admitted with a join token and have never started. Reads the store, so call
@@ -646,10 +656,10 @@ async fn start(
         stalled: AtomicBool::new(false),
         process: rand::random(),
         amnesia_checked: AtomicBool::new(false),
-        forgot: AtomicBool::new(false),
+        has_lost_data: AtomicBool::new(false),
         confirmed_by: Mutex::default(),
-        witnessing: Mutex::new(()),
-        forgetful: Mutex::default(),
+        peer_position_lock: Mutex::new(()),
+        peers_with_lost_data: Mutex::default(),
         receiving: tokio::sync::Mutex::new(()),
         changing: tokio::sync::Mutex::new(()),
         wiped: AtomicU64::new(wipe::wiped(&store)?),
@@ -707,10 +717,10 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<
     core.transport.start(core.clone());
     tokio::spawn(core::follow_raft(core.clone(), deaths));
     tokio::spawn(core::renew_leases(core.clone()));
-    tokio::spawn(core::judge_silence(core.clone()));
-    tokio::spawn(core::mind_store(core.clone()));
+    tokio::spawn(core::check_leases_and_clocks(core.clone()));
+    tokio::spawn(core::watch_store_faults(core.clone()));
     tokio::spawn(crate::raft::size::bound(core.clone()));
-    tokio::spawn(core::mind_stalls(core.clone()));
+    tokio::spawn(core::watch_disk_stalls(core.clone()));
     tokio::spawn(membership::promote(core.clone()));
     tokio::spawn(membership::introduce(core.clone()));
     tokio::spawn(amnesia::check(core.clone()));

@@ -10,6 +10,7 @@ use arc_swap::ArcSwapOption;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_lease::{LeaseAnswer, LeaseRequest, Leases};
 use tokio::sync::{broadcast, mpsc};
 use tokio_util::sync::CancellationToken;
 
@@ -24,7 +25,6 @@ use crate::limits;
 use crate::liveness::clocks::Clocks;
 use crate::liveness::death::Watcher;
 use crate::liveness::election::Position;
-use crate::liveness::lease::{LeaseAnswer, LeaseRequest, Leases};
 use crate::liveness::{BootTime, Peers, succession};
 use crate::propose::Waiting;
 use crate::raft::log::LogStore;
@@ -55,6 +55,7 @@ pub struct Core {
     pub clock: SteadyClock,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
+    /// Proposals wait here until they go into an entry or to the leader.
     pub pump: mpsc::Sender<Waiting>,
     pub sequence: AtomicU64,
     pub commits: CommitTimes,
@@ -66,22 +67,24 @@ pub struct Core {
     pub process: u64,
     pub amnesia_checked: AtomicBool,
     /// True when a peer has found that this node lacks data it had acknowledged.
-    pub forgot: AtomicBool,
+    pub has_lost_data: AtomicBool,
     /// Peers that found nothing missing in this node's data.
     pub confirmed_by: Mutex<BTreeSet<NodeNumber>>,
     /// Held while the last known position of a peer is compared and stored.
-    pub witnessing: Mutex<()>,
+    pub peer_position_lock: Mutex<()>,
     /// Peers that came back with less data than they had acknowledged.
-    pub forgetful: Mutex<BTreeSet<NodeNumber>>,
+    pub peers_with_lost_data: Mutex<BTreeSet<NodeNumber>>,
+    /// Held while a snapshot is received.
     pub receiving: tokio::sync::Mutex<()>,
+    /// Held while the membership is changed.
     pub changing: tokio::sync::Mutex<()>,
-    /// The log entry up to which nothing deleted is left on the disk.
+    /// Data that was deleted up to this log index has been erased from the disk.
     pub wiped: AtomicU64,
     pub stop: CancellationToken,
 }
 
 impl Core {
-    /// Waits until something done regularly is due again; false when the node stops or is fenced
+    /// Waits for the next tick of a periodic task; false when the node stops or is fenced
     /// off, which ends such a task.
     pub(crate) async fn next_turn(&self, pause: &mut tokio::time::Interval) -> bool {
         tokio::select! {
@@ -108,10 +111,10 @@ impl Core {
     /// True while this node leads and has applied an entry of its own term. Then it has also
     /// applied every entry that earlier leaders committed.
     pub fn leads_up_to_date(&self) -> bool {
-        let applied_of = *self.outputs.applied_of.lock();
+        let last_applied_leader = *self.outputs.last_applied_leader.lock();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader == Some(self.node) && applied_of == Some(metrics.vote.leader_id)
+        metrics.current_leader == Some(self.node) && last_applied_leader == Some(metrics.vote.leader_id)
     }
 
     /// Whether `node` is alive, as far as this node knows.
@@ -185,7 +188,7 @@ impl Core {
         let core = self.clone();
         tokio::spawn(async move {
             if let Err(error) = core.raft.shutdown().await {
-                tracing::warn!(%error, "agreement ended badly");
+                tracing::warn!(%error, "Raft ended badly");
             }
         });
     }
@@ -255,7 +258,7 @@ impl Core {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_and_update().current_leader == Some(leader) {
             if metrics.changed().await.is_err() {
-                // Agreement has ended here, so no change can be seen any more.
+                // Raft has ended here, so no change can be seen any more.
                 return std::future::pending().await;
             }
         }
@@ -267,7 +270,7 @@ impl Core {
     async fn catches_up(&self, gap: &mut Option<Gap>, granted: Granted) -> bool {
         let patience = self.leases.length() / 2;
         // If this answer came before the previous lease ended, the leader never saw a gap. The
-        // position asked for earlier is still valid.
+        // log index fetched from the leader earlier is still valid.
         let unbroken = |gap: &Gap| gap.leader == granted.leader && granted.answered <= gap.until;
         let end = match gap.take_if(|gap| unbroken(gap)) {
             Some(gap) => gap.end,
@@ -371,7 +374,7 @@ pub async fn renew_leases(core: Arc<Core>) {
 /// Watches Raft's metrics for changes of leader, quorum confirmations and members.
 pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
     let mut metrics = core.raft.metrics();
-    let mut led = (None, 0);
+    let mut last_leader = (None, 0);
     let mut members = Arc::new(StoredMembership::default());
     let mut watches: HashMap<NodeNumber, CancellationToken> = HashMap::new();
     let mut clocks = Clocks::new();
@@ -385,9 +388,8 @@ pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
             let membership = now.membership_config.clone();
             (leader, acked, now.running_state.clone(), membership)
         };
-        if leader != led {
-            // This is also needed between two terms of this node: another node may have led
-            // meanwhile.
+        if leader != last_leader {
+            // The leases are reset even if this node was elected again: another node may have led meanwhile.
             core.leases.lead(false, BootTime::now());
         }
         core.leases
@@ -395,15 +397,15 @@ pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
         if let Some(at) = acked.and_then(|at| clocks.moment_of(at)) {
             core.leases.confirm(at);
         }
-        if leader != led {
-            led = leader;
+        if leader != last_leader {
+            last_leader = leader;
             let _ = core.events.send(ClusterEvent::Leader {
                 node: leader.0,
                 term: leader.1,
             });
         }
         if membership != members {
-            // A quorum of the old members need not share a voter with a quorum of the new ones.
+            // Old and new quorums may not overlap, so there may be leases that this node does not know of.
             core.leases.unsure(BootTime::now());
             watch_members(&core, &membership, &mut watches, &deaths);
             members = membership;
@@ -412,11 +414,11 @@ pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
         if let Err(error) = running
             && !core.stop.is_cancelled()
         {
-            // Agreement ends when applying fails. Report that cause, because the operator needs
+            // Raft ends when applying fails. Report that cause, because the operator needs
             // it.
             let fault = core.store.fault().raised();
-            let beyond = core.outputs.beyond.get().copied().map(FencedOff::TooOld);
-            let why = fault.or(beyond);
+            let too_old = core.outputs.beyond.get().copied().map(FencedOff::TooOld);
+            let why = fault.or(too_old);
             core.fence_off(why.unwrap_or_else(|| FencedOff::Agreement(error.to_string())));
         }
         tokio::select! {
@@ -459,7 +461,7 @@ fn watch_members(
 }
 
 /// On the leader: finds members whose lease has certainly run out, and clocks that are wrong.
-pub async fn judge_silence(core: Arc<Core>) {
+pub async fn check_leases_and_clocks(core: Arc<Core>) {
     let mut pause = beat::every(limits::LEASE_MARGIN);
     let mut events = core.events.subscribe();
     let mut alarmed = BTreeSet::new();
@@ -529,7 +531,7 @@ async fn step_down(core: &Core) {
 
 /// Gives up lease and leadership while the disk does not answer. A node whose writes hang applies
 /// nothing, but a leader could go on sending heartbeats, which need no disk.
-pub async fn mind_stalls(core: Arc<Core>) {
+pub async fn watch_disk_stalls(core: Arc<Core>) {
     let mut pause = beat::every(limits::DISK_LOOK);
     loop {
         tokio::select! {
@@ -550,7 +552,7 @@ pub async fn mind_stalls(core: Arc<Core>) {
 }
 
 /// Fences this node off when the store reports a fault.
-pub async fn mind_store(core: Arc<Core>) {
+pub async fn watch_store_faults(core: Arc<Core>) {
     let mut fault = core.store.fault().watch();
     loop {
         if let Some(why) = core.store.fault().raised() {

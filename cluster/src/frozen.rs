@@ -11,11 +11,11 @@ use serde::de::DeserializeOwned;
 use strowger_core::ports::{NodeNumber, Proposal};
 use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
+use strowger_lease::{LeaseAnswer, LeaseRequest};
 
 use crate::amnesia::{AmnesiaAnswer, AmnesiaReport, Seen};
 use crate::identity::{BootstrapReply, BootstrapRequest, Identity, Token};
 use crate::liveness::election::Position;
-use crate::liveness::lease::{LeaseAnswer, LeaseRequest};
 use crate::liveness::succession::SinceOtherLeader;
 use crate::membership::{Hello, HelloAnswer};
 use crate::propose::Answer;

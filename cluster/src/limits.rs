@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL};
+
 /// Proposals in one log entry. More wait for the next entry.
 pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
 
@@ -25,7 +27,7 @@ pub const ENTRY_COMPANY_WAIT: Duration = Duration::from_millis(30);
 pub const SPACING_ENTRIES: u32 = 10;
 /// See [`SPACING_ENTRIES`].
 pub const SPACING_SPAN: Duration = Duration::from_millis(250);
-/// An entry with so many proposals begins without that distance: it has company enough.
+/// So many proposals wait neither for that distance nor for further ones: they have company enough.
 pub const SPACING_ENOUGH: usize = 16;
 /// The longest distance between the beginnings of two entries. It is short beside the way of a call,
 /// which takes a few entries.
@@ -122,10 +124,6 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_millis(3_000);
 /// How often a packet is sent to keep an idle QUIC connection open.
 pub const KEEP_ALIVE: Duration = Duration::from_millis(500);
 
-/// The longest lease a leader may grant. If a new leader does not know the length of earlier
-/// leases, it waits this long before it treats a silent node's lease as over.
-pub const LEASE_MAX: Duration = Duration::from_millis(1_000);
-
 /// One-way streams a member may have open: messages that need no answer.
 pub const MESSAGE_STREAMS_MAX: u32 = 8;
 
@@ -163,19 +161,9 @@ pub const DISK_LOOK: Duration = Duration::from_millis(250);
 /// Tasks that wait for an event of the cluster look again after this time, in case one was lost.
 pub const EVENT_AWAITED: Duration = Duration::from_secs(1);
 
-/// How often a node asks the leader to renew its lease.
-pub const LEASE_RENEWAL: Duration = Duration::from_millis(100);
-
-/// A new leader waits this long for the other nodes to ask it for a lease; only then does it
-/// treat a node that has not asked as silent. Three renewals fit in.
-pub const COME_FORWARD: Duration = Duration::from_millis(300);
-
 /// A node whose lease was found to have run out gets no new one for this long. It is being
 /// declared down, and must see that in the log before it acts again.
 pub const DECLARING: Duration = Duration::from_millis(250);
-
-/// Added to a lease before it counts as over, because clocks run at different speeds.
-pub const LEASE_MARGIN: Duration = Duration::from_millis(50);
 
 /// Time limit for the reconnect that distinguishes certain death from suspicion.
 pub const DEATH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);

@@ -1,11 +1,12 @@
 //! Which nodes may enter the cluster, and the error that each refused one gets.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{block, cluster_of, config, founder, free_address, joiner, voters, wait, write};
 use strowger_cluster::{Cluster, FencedOff, JoinError, MemberError, OpenError, Role, identity};
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{
+    block, cluster_of, config, founder, free_address, joiner, voters, wait, write,
+};
 
 #[test]
 fn a_token_works_once_and_every_refusal_has_its_reason() {

@@ -1,14 +1,13 @@
 //! Nodes agree, keep their data, and apply a repeated request only once.
 
-mod common;
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::{block, cluster_of, founder, leader_of, rows, wait, write};
 use strowger_cluster::cluster::PeerHandler;
 use strowger_cluster::{CallError, Lane, Liveness};
 use strowger_core::ports::{Outcome, Proposer, RequestId};
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{block, cluster_of, founder, leader_of, rows, wait, write};
 
 #[test]
 fn three_nodes_agree_from_whichever_node_proposes() {

@@ -1,13 +1,12 @@
 //! A node that has lost data it had acknowledged never takes part again.
 
-mod common;
-
 use std::path::Path;
 use std::time::Duration;
 
-use common::{Counter, block, cluster_of, leader_of, rows, wait, write};
 use strowger_cluster::{Cluster, FencedOff, OpenError};
 use strowger_core::ports::{Outcome, Proposer};
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{Counter, block, cluster_of, leader_of, rows, wait, write};
 
 fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder");

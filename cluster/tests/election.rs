@@ -1,13 +1,12 @@
 //! A killed leader is replaced at once, by a single election. Commands proposed meanwhile wait
 //! for the new leader.
 
-mod common;
-
 use std::time::{Duration, Instant};
 
-use common::{Node, child, cluster_of, wait, write};
 use strowger_cluster::{ClusterEvent, Liveness};
 use strowger_core::ports::{Outcome, Proposer};
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{Node, child, cluster_of, wait, write};
 
 #[test]
 #[ignore = "runs as a child process"]

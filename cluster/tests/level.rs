@@ -1,10 +1,8 @@
 //! A program that is too old for a committed entry stops before it. A newer one continues from
 //! there with the same data.
 
-mod common;
-
-use common::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
 use strowger_cluster::{ClusterConfig, FencedOff, OpenError};
+use strowger_kit::cluster::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
 
 fn is_too_old(node: &Node) -> bool {
     node.cluster().fenced_off() == Some(FencedOff::TooOld(2))

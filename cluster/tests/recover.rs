@@ -1,12 +1,10 @@
 //! One survivor becomes the only member of its cluster.
 
-mod common;
-
 use std::path::Path;
 
-use common::{Node, cluster_of, rows, voters, wait, write};
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::offline;
+use strowger_kit::cluster::{Node, cluster_of, rows, voters, wait, write};
 
 /// Removes the last `count` entries from a log. A crash can do that when the rows already contain
 /// an entry that other nodes had on disk, but this node did not yet.

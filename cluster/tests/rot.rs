@@ -1,13 +1,12 @@
 //! A node with damaged data is fenced off instead of serving that data.
 
-mod common;
-
 use std::path::Path;
 
-use common::{cluster_of, leader_of, wait, write};
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::FencedOff;
 use strowger_core::ports::Table;
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{cluster_of, leader_of, wait, write};
 
 /// Flips one bit in the value of the last key of `family` that contains `part`.
 fn flip(dir: &Path, family: &str, part: &[u8]) {

@@ -1,9 +1,8 @@
 //! A node that is far behind gets a snapshot and installs it, even if it is killed meanwhile.
 
-mod common;
-
-use common::{child, cluster_of, leader_of, rows, wait, write};
 use strowger_cluster::ClusterConfig;
+use strowger_kit::cluster as common;
+use strowger_kit::cluster::{child, cluster_of, leader_of, rows, wait, write};
 
 fn small_log(config: &mut ClusterConfig) {
     config.snapshot_every = 20;

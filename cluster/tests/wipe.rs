@@ -1,11 +1,9 @@
 //! Deleted data leaves the disk of every node: rows with their keys, and the commands in the log.
 
-mod common;
-
 use std::path::{Path, PathBuf};
 
-use common::{Node, block, cluster_of, leader_of, rows, wait, write};
 use strowger_cluster::ClusterConfig;
+use strowger_kit::cluster::{Node, block, cluster_of, leader_of, rows, wait, write};
 
 const KEY: &str = "anna-Q7xZp4";
 const VALUE: &str = "Wk93-jh2V";

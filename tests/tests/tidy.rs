@@ -174,16 +174,25 @@ fn crates_depend_downward_only() {
         ("strowger-http", &duties[..]),
         ("strowger", &["strowger-core"][..]),
         ("strowger-actors", &["strowger-core"][..]),
-        ("strowger-cluster", &["strowger-core"][..]),
+        ("strowger-cluster", &["strowger-core", "strowger-lease"][..]),
+        ("strowger-lease", &["strowger-core"][..]),
         (
             "strowger-sim",
-            &["strowger-actors", "strowger-core", "strowger-site"][..],
+            &[
+                "strowger-actors",
+                "strowger-core",
+                "strowger-lease",
+                "strowger-site",
+            ][..],
         ),
         ("strowger-core", &[][..]),
         ("strowger-media", &["strowger-core"][..]),
         ("strowger-sip", &["strowger-core"][..]),
         (tool, &[][..]),
-        ("strowger-kit", &["strowger-core"][..]),
+        (
+            "strowger-kit",
+            &["strowger-cluster", "strowger-core", "strowger-media"][..],
+        ),
     ]);
     let mut wrong = Vec::new();
     for package in &metadata.packages {
@@ -577,16 +586,20 @@ fn every_demonstration_is_a_test() {
                     "lib" => "src".to_owned(),
                     _ => format!("tests/{target}"),
                 };
-                // A test in a module of its program stands in a file of the program's folder.
-                let (ending, filter) = match filter.rsplit_once("::") {
+                // A test in a module of its program stands in the program's folder, or in one beside the program.
+                let (endings, filter) = match filter.rsplit_once("::") {
                     Some((module, test)) => {
-                        (format!("/{folder}/{}.rs", module.replace("::", "/")), test)
+                        let module = module.replace("::", "/");
+                        let beside = format!("/tests/{module}/mod.rs");
+                        (vec![format!("/{folder}/{module}.rs"), beside], test)
                     }
-                    None => (format!("/{folder}.rs"), filter),
+                    None => (vec![format!("/{folder}.rs")], filter),
                 };
-                let file = files()
-                    .into_iter()
-                    .find(|path| relative(path).ends_with(&ending));
+                let ends_in = |ending: &String| {
+                    let mut files = files().into_iter();
+                    files.find(|path| relative(path).ends_with(ending))
+                };
+                let file = endings.iter().find_map(ends_in);
                 (file, format!("fn {filter}("))
             }
         };

@@ -4,13 +4,6 @@
 //! Rows are a map here, so the figures are the decision, the encoding and the hash,
 //! without storage. Run with `cargo bench -p strowger-core --bench apply`.
 
-#[path = "../tests/centre/harness.rs"]
-mod harness;
-#[path = "../tests/centre/observed.rs"]
-mod observed;
-#[path = "../tests/centre/reference.rs"]
-mod reference;
-
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
@@ -22,10 +15,8 @@ use strowger_core::skill::SkillRule;
 use strowger_core::state::command::{Command, Observation};
 use strowger_core::state::encode_row;
 use strowger_core::state::engine::machine::encode_command;
-use strowger_kit::{rows, site};
-
-use crate::harness::{World, answered, ended};
-use crate::rows::Copy;
+use strowger_kit::rows::Copy;
+use strowger_kit::world::{World, answered, ended};
 
 /// A contact centre with this many agents at work, in a queue without wrap-up, so that it is the
 /// same before and after a call.

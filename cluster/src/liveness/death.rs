@@ -14,6 +14,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -338,7 +339,11 @@ impl Watcher {
             match self.probe(node, address, incarnation).await {
                 Probe::Same(again) => stream = again,
                 Probe::Gone => {
-                    tracing::warn!(node, incarnation, "a node has surely died");
+                    if self.peers.is_ending.load(Ordering::Relaxed) {
+                        tracing::info!(node, incarnation, "another node has ended");
+                    } else {
+                        tracing::warn!(node, incarnation, "a node has surely died");
+                    }
                     self.transport.drop_connection(node);
                     self.peers.certainly_dead(node, incarnation);
                     // If the queue is full, unhandled deaths are waiting already; one more adds

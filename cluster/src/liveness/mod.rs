@@ -1,7 +1,7 @@
 //! Decides whether peers are alive and whether this node may act.
 //!
 //! There are two sources. The death watch (`death`) uses a plain TCP connection to distinguish
-//! certain death from suspicion. Leases (`lease`) show when a silent node has certainly lost its
+//! certain death from suspicion. Leases (`strowger_lease`) show when a silent node has certainly lost its
 //! right to act. `election` uses a certain death to replace a leader at once; `succession` tells
 //! a new leader how long leases of earlier leaders may still last.
 //!
@@ -10,46 +10,19 @@
 pub mod clocks;
 pub mod death;
 pub mod election;
-pub mod lease;
 pub mod succession;
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicBool;
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
+pub use strowger_lease::BootTime;
 use tokio::sync::broadcast;
 
 use crate::event::{ClusterEvent, Liveness};
 use crate::limits;
-
-/// A time on the clock that keeps running during suspend (`CLOCK_BOOTTIME`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct BootTime(Duration);
-
-impl BootTime {
-    /// Now.
-    pub fn now() -> Self {
-        let now = nix::time::clock_gettime(nix::time::ClockId::CLOCK_BOOTTIME)
-            .expect("Linux has CLOCK_BOOTTIME since 2.6.39");
-        Self(now.into())
-    }
-
-    /// This moment plus `span`.
-    pub fn plus(self, span: Duration) -> Self {
-        Self(self.0 + span)
-    }
-
-    /// This moment minus `span`.
-    pub fn minus(self, span: Duration) -> Self {
-        Self(self.0.saturating_sub(span))
-    }
-
-    /// Time from `earlier` to this moment; zero when it is later.
-    pub fn since(self, earlier: Self) -> Duration {
-        self.0.saturating_sub(earlier.0)
-    }
-}
 
 /// Everything known about the liveness of peers.
 pub struct Peers {
@@ -62,6 +35,8 @@ pub struct Peers {
     /// the proposer sees that the node is alive again, or the node gets no lease.
     declaring: Mutex<BTreeSet<NodeNumber>>,
     events: broadcast::Sender<ClusterEvent>,
+    /// This node was told to end. Its peers may have been told so too, so their end is no cause for a warning.
+    pub is_ending: AtomicBool,
 }
 
 impl Peers {
@@ -74,6 +49,7 @@ impl Peers {
             over_since: Mutex::default(),
             declaring: Mutex::default(),
             events,
+            is_ending: AtomicBool::new(false),
         }
     }
 

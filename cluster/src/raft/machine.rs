@@ -82,7 +82,7 @@ pub struct ApplyOutputs {
     /// Last applied index.
     pub applied: Arc<watch::Sender<u64>>,
     /// The leader that appended this entry.
-    pub applied_of: Arc<Mutex<Option<LeaderId>>>,
+    pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
     /// Counters.
     pub figures: Arc<ApplyFigures>,
     /// The unsupported feature level at which applying ended.
@@ -93,7 +93,7 @@ impl Default for ApplyOutputs {
     fn default() -> Self {
         Self {
             applied: Arc::new(watch::Sender::new(0)),
-            applied_of: Arc::default(),
+            last_applied_leader: Arc::default(),
             figures: Arc::default(),
             beyond: Arc::default(),
         }
@@ -236,7 +236,7 @@ impl Worker {
 
     fn tell_applied(&self) {
         let last = self.applied.log_id;
-        *self.outputs.applied_of.lock() = last.map(|id| id.leader_id);
+        *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);
         self.outputs.applied.send_replace(index);
     }

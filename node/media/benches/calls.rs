@@ -7,14 +7,8 @@
 //! at once, so that the usual limit of open files is enough for them. Without the argument `--bench`, as when tests
 //! are run, there is one short round.
 
-#[allow(dead_code, reason = "phones that are measured need more of it")]
-#[path = "../tests/sound/coder.rs"]
-mod coder;
 mod load;
 mod rtpengine;
-#[allow(dead_code, reason = "phones that are measured need more of it")]
-#[path = "../tests/sound/voice.rs"]
-mod voice;
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -22,14 +16,14 @@ use std::sync::{Arc, LazyLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use coder::Coder;
 use load::{GAP, Line, Missed, Phones, processor_time, setting};
 use rtpengine::Rtpengine;
+use strowger_kit::sound::coder::Coder;
+use strowger_kit::sound::voice::{self, PACKET, RATE, Says};
 use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError,
     PlayToken, Recorder, RecordingKey, Repeat,
 };
-use voice::{PACKET, RATE, Says};
 
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 2));
 /// Packets of speech that each phone sends over and over.

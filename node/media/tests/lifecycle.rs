@@ -1,7 +1,6 @@
 //! Opening and closing legs: clear errors, and every port is given back.
 
 mod common;
-#[path = "lifecycle/hostile.rs"]
 mod hostile;
 
 use std::collections::HashSet;

@@ -66,7 +66,7 @@ pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Si
     Some((row.site.tenant.clone(), Arc::clone(&row.site)))
 }
 
-/// Determines who sent an INVITE to `to`.
+/// Determines who sent an INVITE to `to`, or that it has to be challenged for a password.
 pub fn sender(
     shared: &Shared,
     site: &Arc<Site>,

@@ -3,12 +3,12 @@
 //! A phone over TCP, TLS or WebSocket is called over the connection that it has made. If the machine at
 //! the other end dies, nothing tells the phone: it notices only when it sends something next, perhaps
 //! minutes later, and nobody can call it until then. So the next holder of the service address sends it an
-//! empty TCP segment from the address and port of the lost connection, with numbers that do not fit. The
+//! empty TCP segment from the address and port of the lost connection, with sequence numbers outside the window. The
 //! phone answers with the numbers that it expects (RFC 9293 §3.10.7.4). This machine has no such connection
 //! and resets it (§3.5.2), and the phone connects and registers anew at once.
 //!
 //! The connections are known from the registrations. A segment for a connection that is gone at the phone
-//! as well does no harm. Some NATs pass none on whose numbers do not fit: phones behind them notice later.
+//! as well does no harm. Some NATs drop segments outside the window: phones behind them notice later.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,20 +28,22 @@ use super::{Shared, legs};
 
 /// When phones are told, counted from when their address is bound. The later times are for those that have
 /// not connected again: a segment may be lost, or the last holder's machine may still get the answer.
-const TOLD: [Duration; 3] = [
+const SENT_AFTER: [Duration; 3] = [
     Duration::ZERO,
     Duration::from_secs(1),
     Duration::from_secs(3),
 ];
 /// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
 const BURST: usize = 20;
-/// Such a pause.
+/// The pause between two bursts.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Length of a TCP header without options, in bytes.
 const HEADER: usize = 20;
-/// TCP, as the header of IP names it.
+/// The IP protocol number of TCP.
 const TCP: u8 = 6;
+/// The instruction of a socket filter that returns a constant: how many bytes of a packet are kept.
+const BPF_RET_K: u16 = 0x06;
 
 /// A connection: our address and port, and those of the phone.
 type Ends = (SocketAddr, SocketAddr);
@@ -49,7 +51,7 @@ type Ends = (SocketAddr, SocketAddr);
 /// Tells the phones that were connected to this address, which has just been bound here.
 pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
-    for after in TOLD {
+    for after in SENT_AFTER {
         tokio::time::sleep_until(began + after).await;
         let Some(endpoint) = shared.endpoint() else {
             return;
@@ -63,7 +65,7 @@ pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
         if lost.is_empty() {
             return;
         }
-        // A quiet node sends nothing: another one may have the address by now.
+        // A node without a lease sends nothing: another one may have the address by now.
         if endpoint.is_quiet() {
             continue;
         }
@@ -106,7 +108,7 @@ fn open(address: IpAddr) -> io::Result<Socket> {
     let own = SocketAddr::new(address, 0);
     let socket = Socket::new(Domain::for_address(own), Type::RAW, Some(Protocol::TCP))?;
     // It only sends. Without this filter it would get a copy of every segment that arrives here.
-    let nothing = SockFilter::new(0x06, 0, 0, 0);
+    let nothing = SockFilter::new(BPF_RET_K, 0, 0, 0);
     socket.attach_filter(&[nothing])?;
     socket.bind(&own.into())?;
     socket.set_nonblocking(true)?;
@@ -115,12 +117,12 @@ fn open(address: IpAddr) -> io::Result<Socket> {
 
 fn send(socket: &Socket, (from, mut to): Ends) -> io::Result<()> {
     let segment = segment((from, to));
-    // The port stands in the segment; for IPv6, the system takes this one for a protocol.
+    // The port stands in the segment; a raw IPv6 socket would read the port of the address as a protocol number.
     to.set_port(0);
     socket.send_to(&segment, &to.into()).map(drop)
 }
 
-/// An empty segment (RFC 9293 §3.1) with the flag ACK, and zero for both numbers.
+/// An empty segment (RFC 9293 §3.1) with the flag ACK, and zero as sequence and acknowledgment number.
 fn segment((from, to): Ends) -> [u8; HEADER] {
     let mut segment = [0; HEADER];
     segment[..2].copy_from_slice(&from.port().to_be_bytes());
@@ -180,8 +182,8 @@ mod tests {
         };
         let before = read(Duration::from_millis(100));
         assert_eq!(before, Err(io::ErrorKind::WouldBlock), "it knows nothing");
-        let socket = open(own.ip()).expect("it may do that if it may do the other");
-        send(&socket, (own, remote)).expect("the way is there");
+        let socket = open(own.ip()).expect("root can open a raw socket");
+        send(&socket, (own, remote)).expect("loopback takes it");
         let after = read(Duration::from_secs(5));
         assert_eq!(after, Err(io::ErrorKind::ConnectionReset));
     }

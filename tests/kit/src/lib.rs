@@ -4,11 +4,19 @@
 //! |---|---|
 //! | [`rows`] | one node's copy of the state machine, over rows in memory |
 //! | [`site`] | a small site |
+//! | [`world`] | the state machine with phones and a clock that a test moves; it checks every entry |
+//! | `cluster` | Raft nodes in one process or in several, with a counter as their state (feature `cluster`) |
+//! | `sound` | voices and the codecs of phones (feature `sound`) |
 
 #![allow(
     missing_docs,
     reason = "the names of what tests start from say what it is"
 )]
 
+#[cfg(feature = "cluster")]
+pub mod cluster;
 pub mod rows;
 pub mod site;
+#[cfg(feature = "sound")]
+pub mod sound;
+pub mod world;

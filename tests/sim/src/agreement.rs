@@ -17,8 +17,9 @@ use strowger_core::ports::{Machine, Meta, Proposal, Table};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::{decode_command, decode_reply};
+use strowger_lease::BootTime;
 
-use crate::liveness::BootTime;
+use crate::liveness::boot_time;
 use crate::world::{Event, World};
 
 /// Between two heartbeats, ms.
@@ -222,7 +223,7 @@ impl World {
 
     /// The time by which leases are measured.
     pub fn boot_time(&self) -> BootTime {
-        BootTime::at(self.now())
+        boot_time(self.now())
     }
 
     /// True while a node holds a lease.
@@ -295,7 +296,7 @@ impl World {
             }
             Message::Confirmed(term, sent) => {
                 if term == self.agreement.term && self.agreement.leader == Some(node) {
-                    self.with_leases(node, |leases| leases.confirm(BootTime::at(sent)));
+                    self.with_leases(node, |leases| leases.confirm(boot_time(sent)));
                 }
             }
             Message::OtherLeader(term, ago) => {
@@ -312,13 +313,13 @@ impl World {
                 length,
             } => self.with_leases(node, |leases| {
                 let span = Duration::from_millis;
-                leases.granted(BootTime::at(sent), span(remaining), 0);
+                leases.granted(boot_time(sent), span(remaining), 0);
                 leases.heard(span(length));
             }),
         }
     }
 
-    fn with_leases(&self, node: u64, act: impl FnOnce(&crate::liveness::lease::Leases)) {
+    fn with_leases(&self, node: u64, act: impl FnOnce(&strowger_lease::Leases)) {
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
         if let Some(life) = life {
             act(&life.leases);
@@ -671,7 +672,7 @@ impl World {
         if linked.len() >= self.agreement.majority() {
             // Each voter remembers when it confirmed a leader.
             for voter in linked.iter().filter(|voter| **voter != leader) {
-                self.with_leases(*voter, |leases| leases.met(leader, BootTime::at(now)));
+                self.with_leases(*voter, |leases| leases.met(leader, boot_time(now)));
             }
             let message = Message::Confirmed(term, now);
             let travel = self.travel() + self.travel();

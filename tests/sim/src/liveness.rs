@@ -1,44 +1,16 @@
-//! The leases of the cluster crate on simulated time, and the nodes' messages about them.
-
-#[path = "../../../cluster/src/liveness/lease.rs"]
-pub mod lease;
+//! The leases of the cluster on simulated time, and the nodes' messages about them.
 
 use std::time::Duration;
+
+use strowger_lease::BootTime;
 
 use crate::agreement::Message;
 use crate::world::{Event, World};
 
-/// A moment of simulated time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct BootTime(Duration);
-
-impl BootTime {
-    /// The time `ms` milliseconds after the start.
-    pub fn at(ms: u64) -> Self {
-        // Stay away from zero, so that durations can be subtracted.
-        Self(Duration::from_millis(ms + 1_000_000))
-    }
-
-    /// Some time, for the tests of the lease module.
-    #[cfg(test)]
-    pub fn now() -> Self {
-        Self::at(0)
-    }
-
-    /// This moment minus `span`.
-    pub fn minus(self, span: Duration) -> Self {
-        Self(self.0.saturating_sub(span))
-    }
-
-    /// This moment plus `span`.
-    pub fn plus(self, span: Duration) -> Self {
-        Self(self.0 + span)
-    }
-
-    /// Time from `earlier` to this moment; zero when it is later.
-    pub fn since(self, earlier: Self) -> Duration {
-        self.0.saturating_sub(earlier.0)
-    }
+/// The simulated time `ms` milliseconds after the start, on the clock of leases.
+pub fn boot_time(ms: u64) -> BootTime {
+    // Stay away from zero, so that durations can be subtracted.
+    BootTime::after(Duration::from_millis(ms + 1_000_000))
 }
 
 impl World {

@@ -20,6 +20,7 @@ use strowger_core::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, 
 use strowger_core::state::command::Command;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
+use strowger_lease::Leases;
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -28,8 +29,7 @@ use crate::agreement::{Answer, Message, Origin};
 use crate::customers;
 use crate::disk::Disk;
 use crate::exchange::{Entry, SimLegs};
-use crate::liveness::BootTime;
-use crate::liveness::lease::Leases;
+use crate::liveness::boot_time;
 use crate::site;
 use crate::world::{Event, Sim, World};
 
@@ -392,7 +392,7 @@ pub async fn start(sim: &Sim, number: u64) {
         machine.restore(&node.disk);
         let leases = Leases::new(lease);
         // Confirmations by an earlier incarnation are unknown.
-        leases.unsure(BootTime::at(now));
+        leases.unsure(boot_time(now));
         let commands = CommandClient::new(Arc::new(Door(lived.clone())));
         let context = CallContext {
             state: state.clone(),

@@ -8,9 +8,9 @@ use strowger_media::{
     Codec, Engine, EngineConfig, LegKey, LegMedia, Passage, RecordingKey, Simulated,
 };
 
-use crate::coder::Coder;
 use crate::measure::{Ear, Piece, SpeechMeter, ToneMeter};
-use crate::voice::{Clock, PACKET, RATE, SAMPLE_NS, Says};
+use strowger_kit::sound::coder::Coder;
+use strowger_kit::sound::voice::{Clock, PACKET, RATE, SAMPLE_NS, Says};
 
 /// Hosts that no other test has: reports go to the port behind that of the phones.
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));

@@ -2,8 +2,6 @@
 //! the mixer and into a recording, and what arrives is measured. Phones and engine are on simulated
 //! time.
 
-mod coder;
 mod hall;
 mod measure;
-mod voice;
 mod ways;

@@ -3,7 +3,7 @@
 use std::f64::consts::{PI, TAU};
 use std::sync::Arc;
 
-use crate::voice::{Clock, RATE, SAMPLE_NS, TONE};
+use strowger_kit::sound::voice::{Clock, RATE, SAMPLE_NS, TONE};
 
 /// Samples of a step, 5 ms. Every tone has whole periods in it.
 const STEP: usize = 40;
@@ -342,7 +342,7 @@ fn most(values: &[f64]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::voice::{PACKET, Says, announcements};
+    use strowger_kit::sound::voice::{PACKET, Says, announcements};
 
     /// Gives four seconds of a sound to a meter, in packets that come without delay.
     fn play(sound: impl Fn(u64) -> i16, ear: &mut Ear) {

@@ -6,7 +6,7 @@ use strowger_media::{Codec, LegKey};
 
 use crate::hall::{End, Hall};
 use crate::measure::{Ear, SpeechHeard, ToneHeard};
-use crate::voice::announcements;
+use strowger_kit::sound::voice::announcements;
 
 /// In a direct comparison, people notice a difference in loudness from about 1 dB on.
 const LEVEL_DB: f64 = 1.0;

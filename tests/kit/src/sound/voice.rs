@@ -17,10 +17,10 @@ pub const TONE: f64 = 8_000.0;
 /// Announcements that are shipped with the exchange, one after the other.
 pub fn announcements() -> Arc<[i16]> {
     let files: [&[u8]; 4] = [
-        include_bytes!("../../../sounds/en/closed.wav"),
-        include_bytes!("../../../sounds/en/callback-kept.wav"),
-        include_bytes!("../../../sounds/en/for-callback.wav"),
-        include_bytes!("../../../sounds/en/wait.wav"),
+        include_bytes!("../../../../node/sounds/en/closed.wav"),
+        include_bytes!("../../../../node/sounds/en/callback-kept.wav"),
+        include_bytes!("../../../../node/sounds/en/for-callback.wav"),
+        include_bytes!("../../../../node/sounds/en/wait.wav"),
     ];
     let clips = files.map(|file| Clip::from_file(file).expect("a sound file"));
     clips.iter().flat_map(Clip::pcm).copied().collect()

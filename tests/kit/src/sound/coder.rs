@@ -7,7 +7,7 @@ use audio_codec::{Decoder, Encoder};
 use opus::{Application, Bitrate, Channels};
 use strowger_media::Codec;
 
-use crate::voice::RATE;
+use super::voice::RATE;
 
 /// Makes and reads the packets of a phone.
 pub enum Coder {

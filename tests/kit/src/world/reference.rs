@@ -4,8 +4,6 @@
 //!
 //! It does not use the pools, turns or precedence that the state keeps.
 
-#![allow(dead_code, reason = "shared with the bench, which needs less of it")]
-
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

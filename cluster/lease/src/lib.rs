@@ -2,7 +2,7 @@
 //! confirmed.
 //!
 //! A node asks every [`limits::LEASE_RENEWAL`]. The leader answers with the remaining time of its
-//! own lease, which lasts [`crate::config::Timing::lease`] from its last quorum-confirmed
+//! own lease, which lasts the configured length from its last quorum-confirmed
 //! heartbeat. The node counts that time from the moment it *sent* its request. So every
 //! lease of a deposed leader ends within one lease length of its last quorum, and after waiting so
 //! long a new leader knows that a silent node has none.
@@ -13,6 +13,9 @@
 //! at most one lease length after the latest of these times. If the old leader fell silent, the
 //! voters have usually waited that long before they voted.
 
+mod boot_time;
+pub mod limits;
+
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -20,8 +23,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
 
-use super::BootTime;
-use crate::limits;
+pub use crate::boot_time::BootTime;
 
 /// Asks for a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]

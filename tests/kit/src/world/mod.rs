@@ -4,7 +4,8 @@
 //! Every proposal passes the encoded form, every entry is kept so that it can be
 //! replayed, and the invariants of the state are checked after each.
 
-#![allow(dead_code, reason = "shared with the bench, which needs less of it")]
+pub mod observed;
+pub mod reference;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -31,8 +32,8 @@ use strowger_core::state::event::EventRow;
 use strowger_core::state::rules::join::OtherLeg;
 use strowger_core::state::{State, Wake, decode_row};
 
-pub use crate::observed::*;
-use crate::reference::Before;
+pub use self::observed::*;
+use self::reference::Before;
 use crate::rows::Copy;
 pub use crate::site::*;
 
@@ -109,6 +110,15 @@ pub struct World {
 }
 
 impl World {
+    /// Does the same thing many times. The state is checked at the end and not after each entry,
+    /// which takes the longer the more there is in it.
+    pub fn in_bulk(&mut self, work: impl FnOnce(&mut Self)) {
+        let check_every = std::mem::replace(&mut self.check_every, 0);
+        work(self);
+        self.check_every = check_every;
+        assert_eq!(self.state(State::check), Vec::<String>::new());
+    }
+
     /// Nothing yet.
     pub fn empty() -> Self {
         Self {

@@ -1,7 +1,5 @@
 //! A simple test machine, and helpers that start nodes on loopback addresses of their own.
 
-#![allow(dead_code, reason = "each test uses what it needs")]
-
 pub mod child;
 
 use std::collections::BTreeMap;

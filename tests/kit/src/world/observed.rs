@@ -1,7 +1,5 @@
 //! The reports of phones and trunks that a call gets.
 
-#![allow(dead_code, reason = "shared with the bench, which needs less of it")]
-
 use strowger_core::call::{Cause, Codec};
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Observation;

@@ -1,0 +1,36 @@
+//! The clock by which leases end.
+
+use std::time::Duration;
+
+/// A time on the clock that keeps running during suspend (`CLOCK_BOOTTIME`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BootTime(Duration);
+
+impl BootTime {
+    /// Now.
+    pub fn now() -> Self {
+        let now = nix::time::clock_gettime(nix::time::ClockId::CLOCK_BOOTTIME)
+            .expect("Linux has CLOCK_BOOTTIME since 2.6.39");
+        Self(now.into())
+    }
+
+    /// The moment this long after the machine's start.
+    pub fn after(span: Duration) -> Self {
+        Self(span)
+    }
+
+    /// This moment plus `span`.
+    pub fn plus(self, span: Duration) -> Self {
+        Self(self.0 + span)
+    }
+
+    /// This moment minus `span`.
+    pub fn minus(self, span: Duration) -> Self {
+        Self(self.0.saturating_sub(span))
+    }
+
+    /// Time from `earlier` to this moment; zero when it is later.
+    pub fn since(self, earlier: Self) -> Duration {
+        self.0.saturating_sub(earlier.0)
+    }
+}

@@ -1,0 +1,4 @@
+//! The sound of simulated phones: what they say, and how they encode it.
+
+pub mod coder;
+pub mod voice;
