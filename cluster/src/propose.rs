@@ -256,7 +256,8 @@ pub async fn pump(core: Arc<Core>, mut queue: mpsc::Receiver<Waiting>) {
         let Some(first) = first else { return };
         let mut batch = vec![first];
         if began.elapsed() < limits::LULL {
-            find_company(&core, &mut batch, &mut queue).await;
+            let until = Instant::now() + company_wait(&core);
+            find_company(&mut batch, &mut queue, until).await;
         }
         let patience = if is_urgent(&batch) {
             Duration::ZERO
@@ -319,17 +320,24 @@ impl Spacing {
     }
 }
 
-/// While no proposal in `batch` is in haste, waits a little for one that is: on the leader for one
-/// with which it can share an entry, elsewhere for one with which it can share the way there.
-async fn find_company(core: &Core, batch: &mut Vec<Waiting>, queue: &mut mpsc::Receiver<Waiting>) {
-    let wait = if core.leader() == Some(core.node) {
+/// How long proposals that are not in haste wait for others: on the leader to share an entry, elsewhere to share the
+/// way there.
+fn company_wait(core: &Core) -> Duration {
+    if core.leader() == Some(core.node) {
         limits::ENTRY_COMPANY_WAIT
     } else {
         limits::COMPANY_WAIT
-    };
-    let until = Instant::now() + wait;
+    }
+}
+
+/// Adds proposals until one is in haste, until there are enough of them, or until the time is over.
+async fn find_company(
+    batch: &mut Vec<Waiting>,
+    queue: &mut mpsc::Receiver<Waiting>,
+    until: Instant,
+) {
     let waits = |one: &Waiting| one.origin.haste() == Haste::InCompany;
-    while batch.len() < limits::PROPOSALS_PER_ENTRY_MAX && batch.iter().all(waits) {
+    while batch.len() < limits::SPACING_ENOUGH && batch.iter().all(waits) {
         match tokio::time::timeout_at(until, queue.recv()).await {
             Ok(Some(next)) => batch.push(next),
             _ => return,
@@ -524,6 +532,22 @@ mod tests {
         assert!(small.is_sorted(), "{small:?}");
         let large = filled(limits::ENTRY_BYTES_MAX, minute).await;
         assert_eq!(large, [0], "one large command fills an entry");
+    }
+
+    #[tokio::test]
+    async fn many_patient_proposals_wait_for_no_more() {
+        let patient = |sequence| Waiting {
+            origin: Origin::Here(Haste::InCompany),
+            ..waiting(sequence, 100)
+        };
+        let (sender, mut queue) = mpsc::channel(40);
+        for sequence in 1..=40 {
+            assert!(sender.try_send(patient(sequence)).is_ok());
+        }
+        let (mut batch, minute) = (vec![patient(0)], Duration::from_secs(60));
+        let finding = find_company(&mut batch, &mut queue, Instant::now() + minute);
+        assert!(tokio::time::timeout(minute / 10, finding).await.is_ok());
+        assert_eq!(batch.len(), limits::SPACING_ENOUGH);
     }
 
     #[tokio::test]
