@@ -374,6 +374,9 @@ fn place_over(
 ) -> Result<Unconfirmed, (Refused, Cause)> {
     let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
     let trunk = (site.tenant.clone(), trunk.clone());
+    if shared.extensions.is_crowded(&trunk, channels) {
+        unacknowledged::make_room(shared, &trunk);
+    }
     let unconfirmed = shared.extensions.await_ack_over(trunk, channels);
     unconfirmed.ok_or((Refused::Unconfirmed, Cause::CONGESTION))
 }

@@ -233,10 +233,21 @@ impl Extensions {
 
     /// The same for a call over a trunk with so many channels. A carrier never has more calls than these.
     pub fn await_ack_over(&self, trunk: Of<TrunkName>, channels: u32) -> Option<Unconfirmed> {
-        let most = usize::try_from(channels).unwrap_or(usize::MAX);
+        self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
+    }
+
+    /// How many calls over a trunk with so many channels may be without ACK.
+    fn places_over(&self, channels: u32) -> usize {
+        let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let ports = self.ports_max.load(Ordering::Relaxed);
-        let most = most.max(UNCONFIRMED_PER_TRUNK.min(ports));
-        self.await_ack_of(&[(Device::Trunk(trunk), most)])
+        channels.max(UNCONFIRMED_PER_TRUNK.min(ports))
+    }
+
+    /// True if calls without ACK have more than half of the places of a trunk with so many channels.
+    pub fn is_crowded(&self, trunk: &Of<TrunkName>, channels: u32) -> bool {
+        let calls = self.unconfirmed.lock();
+        let live = calls.get(&Device::Trunk(trunk.clone()));
+        live.is_some_and(|live| 2 * live > self.places_over(channels))
     }
 
     /// A place with each of these devices, which may have so many.
@@ -282,6 +293,16 @@ impl Drop for Ports {
                 taken.remove(&self.extension);
             }
         }
+    }
+}
+
+impl Unconfirmed {
+    /// The trunk over which the call came; `None` for the call of a fixed device.
+    pub fn trunk(&self) -> Option<&Of<TrunkName>> {
+        self.devices.iter().find_map(|device| match device {
+            Device::Trunk(trunk) => Some(trunk),
+            Device::AnyAt(_) | Device::At(..) => None,
+        })
     }
 }
 

@@ -217,6 +217,14 @@ impl LegTable {
         silent.map(|(leg, _)| *leg).collect()
     }
 
+    /// The SIP leg of a caller who has not acknowledged our answer yet.
+    pub(super) fn without_ack(&self, leg: LegId) -> Option<Leg> {
+        let legs = self.legs.lock();
+        let entry = legs.get(&leg)?;
+        let awaits_ack = entry.far.contact == Contact::Answered && !entry.ended;
+        entry.sip.clone().filter(|_| awaits_ack)
+    }
+
     /// The SIP leg of an entry.
     pub(super) fn sip(&self, leg: LegId) -> Option<Leg> {
         self.legs.lock().get(&leg)?.sip.clone()
@@ -608,6 +616,10 @@ impl Legs for NodeLegs {
             // After a takeover the caller is answered again, and may have sent an ACK already.
             if entry.far.contact == Contact::Early {
                 entry.has_come_to(Contact::Answered, &self.shared.engine);
+                if let Some(trunk) = entry.unconfirmed.as_ref().and_then(Unconfirmed::trunk) {
+                    let unacknowledged = &self.shared.unacknowledged;
+                    unacknowledged.answered(trunk, leg, Instant::now());
+                }
             }
             let doubted = entry.far.is_doubted();
             (entry.sip.clone(), entry.answer.clone(), doubted)

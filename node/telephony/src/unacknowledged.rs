@@ -4,16 +4,22 @@
 //! Which of a trunk's calls are forged is not known before, so nothing is refused for it. After a few answers without
 //! ACK, calls that lack theirs leave most of the trunk's channels to others
 //! ([`AckProof::Doubted`]), and an alarm tells of them: the way between the carrier and us may be broken as well.
+//!
+//! A node has only so many places for calls without ACK. When they run short, the answers that have waited longest are
+//! given up, as a TCP stack does with half-open connections (RFC 4987 §3.4): a carrier needs its place for a round trip.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_core::call::{AckProof, Caller};
 use strowger_core::ids::{LegId, TrunkName};
+use strowger_core::limits::ACK_LATE_MS;
 use strowger_core::site::Site;
 use strowger_core::state::{Of, State};
 use strowger_core::time::TimeMs;
+use strowger_sip::limits::ACK_HURRIED;
 use strowger_sip::transport::{Flow, Protocol};
 
 use super::far_end::{Contact, FarEnd};
@@ -28,9 +34,30 @@ const WITHIN_MS: u64 = 60_000;
 /// The alarm ends this long after the last of them, ms.
 const STANDS_MS: u64 = 600_000;
 
-/// The last few answers of this node to calls over each trunk that had no ACK: when they were given up.
+/// While calls over a trunk are doubted and places run short, an answer still waits this long for its ACK: a round trip
+/// to another continent.
+const ROUND_TRIP: Duration = Duration::from_millis(200);
+
+/// The answers of this node to calls over each trunk, and which of them had no ACK.
 #[derive(Default)]
-pub struct Unacknowledged(Mutex<BTreeMap<Of<TrunkName>, Vec<TimeMs>>>);
+pub struct Unacknowledged {
+    /// When the last few answers without ACK were given up.
+    lost: Mutex<BTreeMap<Of<TrunkName>, Vec<TimeMs>>>,
+    /// The answers that may still wait for their ACK, oldest first.
+    answers: Mutex<BTreeMap<Of<TrunkName>, VecDeque<Answer>>>,
+}
+
+/// Our answer to a call over a trunk.
+struct Answer {
+    leg: LegId,
+    sent_at: Instant,
+}
+
+/// Removes the answers that are at least so old, and returns their legs.
+fn take_older(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> Vec<LegId> {
+    let old = answers.partition_point(|answer| now.duration_since(answer.sent_at) >= age);
+    answers.drain(..old).map(|answer| answer.leg).collect()
+}
 
 fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
     let recent = lately.iter().filter(|at| now.since(**at) < WITHIN_MS);
@@ -38,9 +65,18 @@ fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
 }
 
 impl Unacknowledged {
+    /// A call over this trunk is answered now.
+    pub(super) fn answered(&self, trunk: &Of<TrunkName>, leg: LegId, now: Instant) {
+        let mut all = self.answers.lock();
+        let answers = all.entry(trunk.clone()).or_default();
+        // These legs have their ACK, or have ended for want of it.
+        take_older(answers, ACK_HURRIED, now);
+        answers.push_back(Answer { leg, sent_at: now });
+    }
+
     /// An answer to a call over this trunk has had no ACK.
     fn note(&self, conditions: &Conditions, trunk: Of<TrunkName>, now: TimeMs) {
-        let mut all = self.0.lock();
+        let mut all = self.lost.lock();
         let name = trunk.1.clone();
         let lately = all.entry(trunk).or_default();
         if lately.len() >= ANSWERS_MIN {
@@ -66,13 +102,13 @@ impl Unacknowledged {
 
     /// True if several answers to calls over this trunk have lately had no ACK.
     fn doubts(&self, trunk: &Of<TrunkName>, now: TimeMs) -> bool {
-        let all = self.0.lock();
+        let all = self.lost.lock();
         all.get(trunk).is_some_and(|lately| are_many(lately, now))
     }
 
     /// Ends the alarms whose cause is over.
     pub(super) fn review(&self, conditions: &Conditions, now: TimeMs) {
-        self.0.lock().retain(|(_, name), lately| {
+        self.lost.lock().retain(|(_, name), lately| {
             let stays = lately.last().is_some_and(|at| now.since(*at) < STANDS_MS);
             if !stays {
                 conditions.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
@@ -96,6 +132,25 @@ pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> Ack
         AckProof::Doubted
     } else {
         AckProof::Awaited
+    }
+}
+
+/// The places for calls over a trunk run short: ends the calls whose ACK should have come by now.
+pub(super) fn make_room(shared: &Shared, trunk: &Of<TrunkName>) {
+    let patience = if shared.unacknowledged.doubts(trunk, wall()) {
+        ROUND_TRIP
+    } else {
+        Duration::from_millis(ACK_LATE_MS)
+    };
+    let late = {
+        let mut all = shared.unacknowledged.answers.lock();
+        let answers = all.get_mut(trunk);
+        answers.map(|answers| take_older(answers, patience, Instant::now()))
+    };
+    for leg in late.unwrap_or_default() {
+        if let Some(sip) = shared.legs.without_ack(leg) {
+            sip.give_up_ack();
+        }
     }
 }
 

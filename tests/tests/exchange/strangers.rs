@@ -378,6 +378,38 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
 }
 
 #[test]
+fn carrier_gets_through_among_calls_forged_in_its_name() {
+    // With 200 pairs of ports, a trunk of 30 channels has 50 places for calls without ACK.
+    let cluster = Cluster::start_in("forged.toml", |_| {
+        vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]
+    });
+    let server = cluster.service(0);
+    let (forger, carrier) = (Writer::at(50), Writer::at(50));
+    let uri = format!("sip:4008@{}", server.ip());
+    let call = |writer: &Writer| writer.request("INVITE", &uri, "sip:+4930123456@carrier.invalid");
+    // Twenty calls a second would have a hundred places if each waited five seconds for its ACK.
+    let forge_for_a_second = || {
+        for _ in 0..20 {
+            let sent = forger.socket.send_to(&call(&forger).bytes(), server);
+            sent.expect("loopback takes it");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    };
+    let is_doubted = || {
+        forge_for_a_second();
+        let alarms = cluster.any_api().list("/v1/alarms")?;
+        let mut codes = alarms.iter().map(|alarm| &alarm["code"]);
+        codes.any(|code| code == "SW0653").then_some(())
+    };
+    eventually(2 * SOON, "the forged calls are noticed", is_doubted);
+    let statuses = [(); 6].map(|()| {
+        forge_for_a_second();
+        carrier.status(server, &call(&carrier))
+    });
+    assert_eq!(statuses, [200; 6]);
+}
+
+#[test]
 fn hidden_number_is_recorded_and_shown_to_no_phone() {
     let cluster = Cluster::start("basic.toml");
     let server = cluster.service(0);

@@ -199,6 +199,14 @@ impl Machine {
         }
     }
 
+    /// Lets a timer fire now, if it is armed.
+    pub(super) fn expire(&mut self, core: &Core, timer: LegTimer) {
+        let alarm = self.alarms.get(timer as usize);
+        if alarm.is_some_and(|alarm| alarm.due.is_some()) {
+            self.arm(core, timer, Duration::ZERO);
+        }
+    }
+
     pub(super) fn disarm(&mut self, timer: LegTimer) {
         if let Some(alarm) = self.alarms.get_mut(timer as usize) {
             alarm.due = None;

@@ -31,6 +31,7 @@ use crate::credentials::Credentials;
 use crate::dialog::Dialog;
 use crate::endpoint::Core;
 use crate::message::{HeaderName, Replaces, Uri, escape_user};
+use crate::timer::LegTimer;
 use crate::token::LegToken;
 use bytes::Bytes;
 use std::sync::Arc;
@@ -268,6 +269,17 @@ impl Leg {
         // A leg that is gone waits for nothing.
         let _ = self.with(|machine, _| {
             machine.ack_hurried = true;
+            Ok(())
+        });
+    }
+
+    /// UAS: our answer waits no longer for its ACK, or for a PRACK before it. The leg ends as if that time had run
+    /// out. Does nothing if neither is awaited.
+    pub fn give_up_ack(&self) {
+        // A leg that is gone waits for nothing.
+        let _ = self.with(|machine, core| {
+            machine.expire(core, LegTimer::AckOverdue);
+            machine.expire(core, LegTimer::PrackOverdue);
             Ok(())
         });
     }
