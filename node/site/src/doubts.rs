@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use strowger_core::centre::address::leads;
 use strowger_core::ids::Extension;
 use strowger_core::route::emergency_service;
-use strowger_core::site::{CallerId, DialAs, Site, TrunkSpec};
+use strowger_core::site::{CallerId, DialAs, RouteSpec, Site, TrunkSpec};
 
 use super::{describe, limit, range, slips};
 use crate::numbering;
@@ -25,6 +25,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
         )
     }));
     found.extend(unled(site));
+    found.extend(not_called_back(site));
     found.extend(nowhere(site));
     found.extend(unaccompanied(site));
     found.extend(incomplete(site));
@@ -73,6 +74,42 @@ fn unled(site: &Site) -> Vec<String> {
             "nothing leads to the ring group {name}: write what phones dial into its `numbers`, or name it in a \
              target"
         )
+    });
+    told.collect()
+}
+
+/// Queues that call back, by key or for messages, while no route takes the numbers of callers outside.
+fn not_called_back(site: &Site) -> Vec<String> {
+    if site.trunks.is_empty() {
+        return Vec::new();
+    }
+    let may_take = |route: &RouteSpec, beginning: &str| {
+        beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning)
+    };
+    let numbering = &site.numbering;
+    let usual = [
+        "+",
+        &numbering.trunk_prefix,
+        &numbering.international_prefix,
+    ];
+    let leads_out = site
+        .routes
+        .iter()
+        .any(|route| route.gets_line() || usual.iter().any(|beginning| may_take(route, beginning)));
+    let told = site.queues.iter().filter_map(|(name, queue)| {
+        let prefix = &queue.treatment.callback.as_ref()?.prefix;
+        let why = if prefix.is_empty() {
+            (!leads_out).then(|| "no route takes their numbers. Write a [[route]] for them".to_owned())
+        } else {
+            let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
+            (!is_taken).then(|| {
+                format!(
+                    "no route takes numbers behind its callback_prefix {prefix}. Leave that key out, or write \
+                     such a [[route]]"
+                )
+            })
+        };
+        Some(format!("queue {name} cannot call back callers from outside: {}", why?))
     });
     told.collect()
 }
@@ -229,6 +266,31 @@ mod tests {
         );
         let dialled = format!("{group}numbers = [\"600\"]\n");
         assert_eq!(told_with("1001", "", &dialled), "");
+    }
+
+    #[test]
+    fn a_queue_that_cannot_call_back_is_told() {
+        let (key, mailbox) = ("callback_key = \"1\"\n", "[[mailbox]]\nqueue = \"main\"\n");
+        let prefixed = |prefix: &str| format!("{key}callback_prefix = \"{prefix}\"\n");
+        let (line, inside) = ("prefix = \"9\"\nstrip = 1", "prefix = \"2\"");
+        for (queue, route, is_told) in [
+            (key, line, false),
+            (mailbox, line, false),
+            (key, "prefix = \"0\"", false),
+            (prefixed("9").as_str(), line, false),
+            (prefixed("8").as_str(), line, true),
+            (key, inside, true),
+            (mailbox, inside, true),
+            ("", inside, false),
+        ] {
+            let more = format!(
+                "[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
+                 [[route]]\n{route}\ntrunk = \"telco\"\n[[queue]]\nname = \"main\"\n{queue}"
+            );
+            let told = told_with("1001", "", &more);
+            let has_told = told.contains("queue main cannot call back");
+            assert_eq!(has_told, is_told, "{more}{told}");
+        }
     }
 
     #[test]

@@ -177,7 +177,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text(
         "callback_prefix",
         "\"9\"",
-        "put before a number outside, so that a route matches",
+        "put before a number outside; unless written, the number is dialled in the form that a route takes",
         |_, queue, text| {
             if text.value.len() > 8 || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
                 let next = "use at most 8 digits, such as \"0\"";

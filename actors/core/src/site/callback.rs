@@ -16,7 +16,8 @@ pub struct Callback {
     pub attempts: u32,
     /// Pause between two attempts, ms.
     pub pause_ms: u64,
-    /// Put before the number of an external customer; a route must match the result.
+    /// Put before the number of an external customer; a route must match the result. If it is empty, the
+    /// number is dialled in the form that a route takes.
     pub prefix: String,
     /// Hours outside which nobody is called back; `None` = at any time.
     pub hours: Option<HoursName>,

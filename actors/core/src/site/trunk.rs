@@ -311,3 +311,10 @@ pub struct RouteSpec {
     /// Trunks used, in order.
     pub trunks: Vec<Choice<TrunkName>>,
 }
+
+impl RouteSpec {
+    /// True if the route removes its whole prefix: that is the digit for an outside line, and no part of the number.
+    pub fn gets_line(&self) -> bool {
+        self.strip >= self.prefix.chars().count()
+    }
+}

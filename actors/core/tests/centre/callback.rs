@@ -364,16 +364,41 @@ fn a_customer_who_asks_twice_is_called_once() {
 }
 
 #[test]
-fn an_external_customer_takes_one_channel_of_a_trunk() {
-    let mut world = world();
-    let from = Caller {
-        number: "13800138000".to_string(),
-        display: String::new(),
-        extension: None,
-        trunk: Some("out".into()),
-        e164: "+8613800138000".parse().ok(),
-        hidden: false,
-    };
+fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
+    // The number as the carrier sends it, the route with the digits that it removes, and what is dialled.
+    for (number, (prefix, strip), dialled) in [
+        ("+19175550123", ("9", 1), "+19175550123"),
+        ("9175550123", ("9", 1), "9175550123"),
+        ("+19175550123", ("1", 0), "19175550123"),
+        ("+19175550123", ("+", 1), "19175550123"),
+        ("9175550123", ("", 0), "9175550123"),
+    ] {
+        for first in RungFirst::ALL {
+            let mut site = site_with(|rule| (rule.prefix, rule.first) = (String::new(), first));
+            site.numbering.country = "1".to_owned();
+            site.numbering.trunk_prefix = "1".to_owned();
+            (site.routes[0].prefix, site.routes[0].strip) = (prefix.to_owned(), strip);
+            let mut world = World::with_site(site);
+            let from = Caller {
+                number: number.to_owned(),
+                ..crate::harness::caller("+19175550123")
+            };
+            let origin = arrives_over_trunk(&mut world, from);
+            world.advance(6_000);
+            press(&mut world, origin);
+            bob_works(&mut world);
+            let call = world.state(|state| state.callbacks.get(&origin)?.state.call());
+            let call = call.unwrap_or_else(|| panic!("{number} over {prefix}: no attempt"));
+            if first == RungFirst::Agent {
+                world.answers(call, world.leg_at(call, "sip:1002@bob"));
+            }
+            let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
+            assert_eq!(leg.role, LegRole::Trunk("out".into(), dialled.to_owned()));
+        }
+    }
+}
+
+fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let reply = world.propose(Command::CallArrived(CallArrived {
         tenant: tenant(),
@@ -396,6 +421,21 @@ fn an_external_customer_takes_one_channel_of_a_trunk() {
         panic!("not admitted: {reply:?}");
     };
     world.run();
+    origin
+}
+
+#[test]
+fn an_external_customer_takes_one_channel_of_a_trunk() {
+    let mut world = world();
+    let from = Caller {
+        number: "13800138000".to_string(),
+        display: String::new(),
+        extension: None,
+        trunk: Some("out".into()),
+        e164: "+8613800138000".parse().ok(),
+        hidden: false,
+    };
+    let origin = arrives_over_trunk(&mut world, from);
     world.advance(6_000);
     press(&mut world, origin);
     let trunk = (tenant(), "out".into());

@@ -15,7 +15,7 @@ use crate::centre::trunk::mix;
 use crate::ids::{AgentId, CallId, MailboxName, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::route::{beyond, emergency_service};
-use crate::site::{Callback, Numbering, QueueSpec, RouteSpec, Site};
+use crate::site::{Callback, Numbering, QueueSpec, Site};
 use crate::state::event::Value;
 use crate::state::stages::Anchor;
 use crate::state::{Deadline, Of, State};
@@ -34,7 +34,7 @@ impl State {
         };
         let rule = site.queues.get(&row.queue);
         let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
-        let is_found = rule.is_some_and(|rule| rule.messages_only);
+        let is_found = rule.is_some_and(|rule| rule.prefix.is_empty());
         let found = is_found.then(|| self.dialled_back(&call.tenant, &call.from));
         if let Some(found) = found.flatten() {
             return found;
@@ -58,7 +58,7 @@ impl State {
         if from.trunk.is_none() || known_by(from).is_none() {
             return false;
         }
-        if rule.messages_only {
+        if rule.prefix.is_empty() {
             return self.dialled_back(tenant, from).is_some();
         }
         let to = format!("{}{}", rule.prefix, from.number);
@@ -302,13 +302,11 @@ impl State {
         let site = self.site(tenant)?;
         let number = &from.number;
         let is_number = number.bytes().any(|byte| byte.is_ascii_digit());
-        let gets_line = |route: &RouteSpec| route.strip >= route.prefix.chars().count();
-        let takes = |way: &String| beyond(site, way).is_some();
         let takes_whole = |way: &String| {
             let route = beyond(site, way).map(|(route, _)| route);
-            route.is_some_and(|route| !gets_line(route))
+            route.is_some_and(|route| !route.gets_line())
         };
-        let as_it_came = Some(number.clone()).filter(takes);
+        let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
         let way = as_it_came
             .or_else(|| {
                 ways_to_dial(&site.numbering, from)
@@ -316,7 +314,7 @@ impl State {
                     .find(takes_whole)
             })
             .or_else(|| {
-                let line = site.routes.iter().find(|route| gets_line(route))?;
+                let line = site.routes.iter().find(|route| route.gets_line())?;
                 Some(format!("{}{number}", line.prefix))
             });
         way.filter(|way| {
@@ -352,6 +350,20 @@ pub(in crate::state) fn callback_claim(row: &CallbackRow, spec: &QueueSpec) -> C
         slope: spec.slope,
         age_max_ms: spec.age_max_ms,
     }
+}
+
+/// True if a route takes the number of a caller as it came. A number may begin by chance with the digit for an
+/// outside line, as 917 555 0123 does: without that digit it would be the number of somebody else.
+fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
+    let Some((route, rest)) = beyond(site, &from.number) else {
+        return false;
+    };
+    let is_abroad = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
+    let loses_digit = route.gets_line() && route.strip > 0 && !is_abroad;
+    let is_another = from
+        .e164
+        .is_some_and(|own| own.to_string() != site.whole_number(&rest));
+    !(loses_digit && is_another)
 }
 
 /// The forms in which the number of a caller is dialled inside the country, and abroad.
