@@ -203,7 +203,7 @@ impl AgentRow {
     /// Why the agent will be paused as soon as the offer, the call or wrap-up under way is over.
     pub fn next_pause(&self) -> Option<&str> {
         let reason = self.paused.as_deref();
-        reason.filter(|_| self.activity != Activity::Idle)
+        reason.filter(|_| self.activity != Activity::Idle || self.is_shown_busy())
     }
 
     /// True while wrap-up goes on only because the agent has to choose an outcome first, or will.
@@ -242,7 +242,15 @@ impl AgentRow {
             Activity::Talking(_) => AgentState::Talking,
             _ if !self.signed_in => AgentState::SignedOut,
             Activity::WrapUp(_) => AgentState::WrapUp,
-            Activity::Idle if self.paused.is_some() => AgentState::Paused,
+            // A pause begins after a call of the agent's own. A call made during a pause does not interrupt
+            // it, and the call to the code for a pause does not put it off.
+            Activity::Idle if self.paused.is_some() => match phone {
+                PhoneState::Busy if self.is_shown_busy() => AgentState::Talking,
+                PhoneState::Busy
+                | PhoneState::Unreachable
+                | PhoneState::Free
+                | PhoneState::Held => AgentState::Paused,
+            },
             Activity::Idle if self.unreachable_until.is_some() => AgentState::NoPhone,
             Activity::Idle => match phone {
                 PhoneState::Unreachable => AgentState::NoPhone,
@@ -250,6 +258,14 @@ impl AgentRow {
                 PhoneState::Free | PhoneState::Held => AgentState::Ready,
             },
         }
+    }
+
+    /// True if the state shown last is a talk or its wrap-up.
+    fn is_shown_busy(&self) -> bool {
+        matches!(
+            self.shown,
+            AgentState::Talking | AgentState::Held | AgentState::WrapUp
+        )
     }
 }
 

@@ -286,6 +286,36 @@ fn a_pause_in_a_call_takes_effect_after_wrap_up() {
 }
 
 #[test]
+fn a_pause_in_a_dialled_call_begins_after_it() {
+    for by_phone in [false, true] {
+        let mut world = World::at_work(&["bob"]);
+        world.register("1005", "desk", 36_000);
+        let shown = |world: &World| {
+            world.state(|state| {
+                let bob = &state.agents[&(crate::site::tenant(), agent("bob"))];
+                (bob.shown, bob.next_pause().is_some())
+            })
+        };
+        let call = world.call("1002", "1005");
+        world.answers(call, world.far_leg(call));
+        if by_phone {
+            world.call("1002", "*13");
+        } else {
+            world.act(Action::Pause {
+                agent: agent("bob"),
+                reason: "lunch".to_string(),
+            });
+        }
+        world.advance(60_000);
+        assert_eq!(shown(&world), (AgentState::Talking, true), "{by_phone}");
+        world.leaves(call);
+        assert_eq!(shown(&world), (AgentState::Paused, false), "{by_phone}");
+        world.call("1002", "1005");
+        assert_eq!(shown(&world), (AgentState::Paused, false), "it goes on");
+    }
+}
+
+#[test]
 fn the_state_shown_follows_hold() {
     let mut world = World::at_work(&["bob"]);
     let call = world.call("anonymous", "4008");

@@ -216,8 +216,8 @@ impl State {
     /// The state of an agent in words, and what follows a call or wrap-up.
     fn state_said(&self, agent: &AgentRow) -> Vec<Said> {
         let phone = match self.phone_state(agent) {
-            // It is busy with this very call.
-            PhoneState::Busy => PhoneState::Free,
+            // It is busy with this very call, unless a pause waits for the end of another one.
+            PhoneState::Busy if agent.next_pause().is_none() => PhoneState::Free,
             other => other,
         };
         let paused = |reason: Option<&str>| {
