@@ -507,7 +507,8 @@ impl Leg {
     /// Sends the frame that is due: of a digit if one is waiting, otherwise of what is played, or
     /// else of the mix or of comfort noise. If the phone's address is not known, playing goes on
     /// unsent, so that it ends in time. Before the caller's ACK, playing waits. `due` is the time of
-    /// the tick, which is a little before `now`.
+    /// the tick, which is a little before `now`. Timestamps follow `due`, the time for which the frame is
+    /// sampled, however late it is sent (RFC 3550 §5.1).
     pub(crate) fn tick(
         &mut self,
         due: Instant,
@@ -527,9 +528,9 @@ impl Leg {
             && let Some(frame) = self.digits.next(samples)
         {
             if media.keys == Keys::Tones {
-                self.tick_tone(&media, frame, (samples, target, now), batch, sink);
+                self.tick_tone(&media, frame, (samples, target, due), batch, sink);
             } else {
-                self.tick_digit(&media, frame, samples, target, now, batch, sink);
+                self.tick_digit(&media, frame, samples, target, due, batch, sink);
             }
             return;
         }
@@ -543,7 +544,7 @@ impl Leg {
             mix.fill(&mut self.encoder, due, room);
             (length, true)
         } else if let Some(noise) = &mut self.noise {
-            if self.outgoing.defers_noise(samples, now) {
+            if self.outgoing.defers_noise(samples, due) {
                 return;
             }
             for (byte, sample) in room.iter_mut().zip(noise) {
@@ -555,7 +556,7 @@ impl Leg {
         };
         let sends = filled > 0 && media.send && !moved;
         if let Some(target) = target.filter(|_| sends) {
-            self.send_frame(&media, room, (target, now), batch, sink);
+            self.send_frame(&media, room, (target, due), batch, sink);
         } else {
             self.encoder.discard();
             self.outgoing.restart();
@@ -570,12 +571,12 @@ impl Leg {
         &mut self,
         media: &LegMedia,
         frame: &mut [u8],
-        (target, now): (SocketAddr, Instant),
+        (target, due): (SocketAddr, Instant),
         batch: &mut SendBatch,
         sink: &mut Sink,
     ) {
         let samples = u32::try_from(frame.len()).unwrap_or(0);
-        let place = self.outgoing.own(samples, now);
+        let place = self.outgoing.own(samples, due);
         let header = self.header(place, media.payload_type, false);
         let length = self.encoder.finish(frame);
         let payload = frame.get(..length).unwrap_or_default();

@@ -20,7 +20,8 @@ const TIMESTAMP_JUMP_MAX: i64 = 16_000;
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     ssrc: u32,
-    /// Highest sequence number and timestamp sent so far, and when.
+    /// Highest sequence number and timestamp sent so far, and when. For a frame of our own that is the time
+    /// at which it was due.
     sequence: u16,
     timestamp: u32,
     at: Option<Instant>,
@@ -108,19 +109,19 @@ impl Outgoing {
         }
     }
 
-    /// Places the next frame that we originate; `samples` long.
-    pub(crate) fn own(&mut self, samples: u32, now: Instant) -> Place {
+    /// Places the next frame that we originate; `samples` long, and due at this time.
+    pub(crate) fn own(&mut self, samples: u32, due: Instant) -> Place {
         let first = !matches!(self.feed, Feed::Own);
         let timestamp = if first {
-            self.fresh(now)
+            self.fresh(due)
         } else {
             self.timestamp.wrapping_add(self.frame)
         };
         self.feed = Feed::Own;
         self.frame = samples;
         self.timestamp = timestamp;
-        self.at = Some(now);
-        self.first.get_or_insert((timestamp, now));
+        self.at = Some(due);
+        self.first.get_or_insert((timestamp, due));
         self.sequence = self.sequence.wrapping_add(1);
         Place {
             sequence: self.sequence,
@@ -132,10 +133,10 @@ impl Outgoing {
     /// Places a further packet of the telephone event begun with [`Outgoing::own`]: the timestamp
     /// stays (RFC 4733 §2.5.1.2). The event's length counts as the frame, so that audio continues
     /// after it.
-    pub(crate) fn own_again(&mut self, samples: u32, now: Instant) -> Place {
+    pub(crate) fn own_again(&mut self, samples: u32, due: Instant) -> Place {
         self.sequence = self.sequence.wrapping_add(1);
         self.frame = samples;
-        self.at = Some(now);
+        self.at = Some(due);
         Place {
             sequence: self.sequence,
             timestamp: self.timestamp,

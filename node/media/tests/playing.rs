@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use common::{Phone, engine, event, local};
-use strowger_media::{Clip, Codec, Event, Law, LegMedia, PlayToken, Repeat, Tone};
+use strowger_media::{
+    Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, Simulated, Tone,
+};
 
 /// A clip whose samples are a ramp, so that each position in it can be recognised.
 fn ramp(samples: i16) -> Arc<Clip> {
@@ -178,6 +180,33 @@ fn playing_covers_the_relay_and_gives_it_back() {
         last = packet;
     };
     assert!(after.marker);
+}
+
+#[test]
+fn late_frames_keep_the_timestamps_of_their_time() {
+    let config = EngineConfig {
+        ports: 30_260..=30_269,
+        ..EngineConfig::default()
+    };
+    let start = Instant::now();
+    let mut exchange = Simulated::new(config, start).expect("starts");
+    let a = Phone::join(&exchange.engine, 1, local(2), Codec::Pcma);
+    // Each second a clip of two frames begins. The worker sends them so many ms after the command.
+    let mut first = None;
+    for (second, late_ms) in (0_u32..).zip([25, 90, 25, 70, 25]) {
+        let begins = start + Duration::from_secs(second.into());
+        let played = exchange
+            .engine
+            .play(a.leg, ramp(320), Repeat::Once, PlayToken(1));
+        played.expect("plays");
+        exchange.run(begins);
+        exchange.run(begins + Duration::from_millis(late_ms));
+        let (one, two) = (a.listen(), a.listen());
+        let first = *first.get_or_insert(one.timestamp);
+        let places = [one, two].map(|packet| (packet.timestamp.wrapping_sub(first), packet.marker));
+        let on_time: u32 = second * 8_000;
+        assert_eq!(places, [(on_time, true), (on_time + 160, false)]);
+    }
 }
 
 #[test]

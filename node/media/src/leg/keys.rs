@@ -168,7 +168,7 @@ impl Leg {
         frame: Frame,
         samples: u32,
         target: SocketAddr,
-        now: Instant,
+        due: Instant,
         batch: &mut SendBatch,
         sink: &mut Sink,
     ) {
@@ -187,8 +187,8 @@ impl Leg {
             return;
         };
         let mut place = match first {
-            true => self.outgoing.own(samples, now),
-            false => self.outgoing.own_again(span, now),
+            true => self.outgoing.own(samples, due),
+            false => self.outgoing.own_again(span, due),
         };
         // The marker stands on the first packet of each event (RFC 4733 §2.5.1.2).
         place.first = first;
@@ -206,7 +206,7 @@ impl Leg {
         &mut self,
         media: &LegMedia,
         frame: Frame,
-        (samples, target, now): (u32, SocketAddr, Instant),
+        (samples, target, due): (u32, SocketAddr, Instant),
         batch: &mut SendBatch,
         sink: &mut Sink,
     ) {
@@ -226,7 +226,7 @@ impl Leg {
             self.encoder.silence(sound);
         }
         if media.send {
-            self.send_frame(media, sound, (target, now), batch, sink);
+            self.send_frame(media, sound, (target, due), batch, sink);
         } else {
             self.encoder.discard();
         }
