@@ -8,6 +8,7 @@
 pub mod agent_calls;
 pub mod apart;
 pub mod api;
+pub mod arrival;
 pub mod asterisk;
 pub mod baresip;
 pub mod behind;

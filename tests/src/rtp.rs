@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::{Decoder, Encoder};
 
+use crate::arrival::{self, Arrival};
 use crate::phone::message::{description, fax_description};
 use crate::stream::{Packet, Stream};
 use crate::{g711, tone};
@@ -44,7 +45,7 @@ pub struct Counts {
     pub gap_max: Duration,
     /// When the last packet arrived.
     pub last: Option<Instant>,
-    /// The sound in G.711, as a phone with a jitter buffer notices it.
+    /// The sound in G.711, as a phone with a jitter buffer notices it: by the times at which it reached the socket.
     pub stream: Stream,
     /// Digits received as telephone events.
     pub digits: String,
@@ -91,6 +92,7 @@ impl Audio {
     /// Binds a port on `address`. Sends a tone of `tone_hz` once a remote address is set.
     pub fn start(address: IpAddr, tone_hz: u32) -> Self {
         let socket = UdpSocket::bind((address, 0)).expect("loopback has free ports");
+        arrival::note_times(&socket);
         let address = socket.local_addr().expect("bound");
         let shared = Arc::new(Mutex::new(Shared {
             remote: None,
@@ -309,11 +311,12 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         socket
             .set_read_timeout(Some(wait))
             .expect("a UDP socket takes a timeout");
-        if let Ok((length, from)) = socket.recv_from(&mut buffer) {
+        if let Some(arrival) = arrival::receive(socket, &mut buffer) {
+            let packet = &buffer[..arrival.length];
             let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
             match &mut state.fax {
-                Some(fax) => receive_fax(&buffer[..length], fax),
-                None => receive(&buffer[..length], from, &mut state),
+                Some(fax) => receive_fax(packet, fax),
+                None => receive(packet, arrival, &mut state),
             }
         }
     }
@@ -380,7 +383,7 @@ fn receive_fax(packet: &[u8], fax: &mut Fax) {
     }
 }
 
-fn receive(packet: &[u8], from: SocketAddr, state: &mut Shared) {
+fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared) {
     let [
         first,
         second,
@@ -428,7 +431,7 @@ fn receive(packet: &[u8], from: SocketAddr, state: &mut Shared) {
     match second & 0x7F {
         0 => {
             let samples: Vec<i16> = payload.iter().map(|&byte| g711::decode(byte)).collect();
-            note(packet, &samples, now, state);
+            note(packet, &samples, at, state);
             hear(samples, now, state);
         }
         G722_TYPE => {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 /// A phone plays each packet so long after its time. Delays up to that are not heard.
 pub const JITTER_BUFFER: Duration = Duration::from_millis(60);
-/// After a pause, timestamps may differ from the time that has passed by so much: packets are late themselves.
+/// After a pause, a timestamp may differ by so much from the pace of the part before: its packet may be late.
 const PAUSE_SLACK: Duration = Duration::from_millis(250);
 
 /// A packet with sound of 8 kHz.
@@ -46,7 +46,6 @@ pub struct Stream {
 #[derive(Clone, Copy, Debug)]
 struct Last {
     packet: Packet,
-    at: Instant,
     /// The packet of the present part that came earliest for its timestamp.
     earliest: (u32, Instant),
 }
@@ -57,7 +56,7 @@ fn duration(samples: u32) -> Duration {
 }
 
 impl Stream {
-    /// Takes note of a packet.
+    /// Takes note of a packet that reached the socket at this time.
     pub fn note(&mut self, packet: Packet, now: Instant) {
         self.packets += 1;
         self.loud += u64::from(packet.is_loud);
@@ -75,33 +74,30 @@ impl Stream {
         self.missing += u64::from(lost);
         let end = last.packet.timestamp.wrapping_add(last.packet.samples);
         let leap = packet.timestamp.wrapping_sub(end);
+        let (timestamp, at) = last.earliest;
+        let since = duration(packet.timestamp.wrapping_sub(timestamp));
         if packet.is_first {
-            let passed = (now - last.at).saturating_sub(duration(last.packet.samples));
-            let is_there = duration(leap).abs_diff(passed) <= PAUSE_SLACK;
-            self.misplaced += u64::from(!is_there);
+            // The arrival of the last packet says nothing about the time: it may have been late.
+            let is_there = since.abs_diff(now - at) <= PAUSE_SLACK;
+            let overlaps = leap >= 0x8000_0000;
+            self.misplaced += u64::from(overlaps || !is_there);
             return self.begin(packet, now);
         }
         self.misplaced += u64::from(leap != lost * packet.samples);
-        let (timestamp, at) = last.earliest;
-        let due = at + duration(packet.timestamp.wrapping_sub(timestamp));
+        let due = at + since;
         self.late += u64::from(now > due + JITTER_BUFFER);
         let earliest = if now < due {
             (packet.timestamp, now)
         } else {
             last.earliest
         };
-        self.last = Some(Last {
-            packet,
-            at: now,
-            earliest,
-        });
+        self.last = Some(Last { packet, earliest });
     }
 
     fn begin(&mut self, packet: Packet, now: Instant) {
         self.parts += 1;
         self.last = Some(Last {
             packet,
-            at: now,
             earliest: (packet.timestamp, now),
         });
     }
@@ -150,5 +146,15 @@ mod tests {
         assert_eq!(counts(&pause), [2, 0, 0, 0]);
         let stood_still = [(1, 0, 0, true), (2, 5_000, 20, true)];
         assert_eq!(counts(&stood_still), [2, 0, 1, 0]);
+    }
+
+    #[test]
+    fn a_late_packet_does_not_misplace_the_next_part() {
+        let held_up = [(1, 0, 0, true), (2, 420, 20, false), (3, 425, 425, true)];
+        assert_eq!(counts(&held_up), [2, 0, 0, 1]);
+        let lost_time = [(1, 0, 0, true), (2, 420, 20, false), (3, 425, 40, true)];
+        assert_eq!(counts(&lost_time), [2, 0, 1, 1]);
+        let overlaps = [(1, 0, 0, true), (2, 20, 20, false), (3, 40, 30, true)];
+        assert_eq!(counts(&overlaps), [2, 0, 1, 0]);
     }
 }
