@@ -464,6 +464,7 @@ impl Node {
     /// Shuts the node down in order.
     async fn end(self) {
         self.context.ending.store(true, Ordering::Relaxed);
+        self.cluster.begin_ending();
         let own = self.cluster.node();
         if self.cluster.leader() == Some(own) {
             let heir = self.cluster.members().into_iter().find(|member| {

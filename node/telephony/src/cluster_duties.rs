@@ -166,7 +166,9 @@ async fn lease(shared: Arc<Shared>) {
             quiet = !valid;
             endpoint.set_quiet(quiet);
             shared.engine.set_in_doubt(quiet);
-            if lost {
+            if lost && shared.cluster.is_ending() {
+                info!("lease given up: this node ends");
+            } else if lost {
                 warn!("without a lease: this node sends no SIP, audio goes on");
             } else if quiet {
                 info!("no lease yet: this node sends no SIP");

@@ -506,6 +506,17 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
     let (code, took) = cluster.stop();
     assert_eq!(code, Some(0), "SIGTERM ends the demo with 0");
     assert!(took <= Duration::from_secs(10), "it took {took:?}");
+    for number in 1..=3 {
+        let log = cluster.log(number);
+        let ending = log
+            .iter()
+            .skip_while(|event| event["fields"]["message"] != "ending");
+        let ending: Vec<_> = ending.collect();
+        assert!(!ending.is_empty(), "node {number} says that it ends");
+        let is_calm = |level: &str| !["WARN", "ERROR"].contains(&level);
+        let mut levels = ending.iter().filter_map(|event| event["level"].as_str());
+        assert!(levels.all(is_calm), "node {number}: {ending:#?}");
+    }
     for api in cluster.apis() {
         assert!(
             api.get("/health/live").is_err(),
