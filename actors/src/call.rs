@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use strowger_core::call::{CallRow, Cause, Observed};
+use strowger_core::call::{CallRow, Cause, LegRow, Observed};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::ivr::speech::{Announcement, Key};
 use strowger_core::ports::RequestId;
@@ -696,6 +696,10 @@ impl CallState {
                 let seen = self.observed.legs.entry(leg).or_default();
                 (seen.known, seen.informed) = (true, informed);
                 seen.noticed = row.notices();
+                let rings = row.leg(leg).is_some_and(LegRow::rings_from_other_call);
+                if rings && seen.phase == Phase::Fresh {
+                    seen.phase = Phase::Calling;
+                }
                 let stands = row.leg(leg).map(|leg| leg.seen) == Some(Observed::Answered);
                 if stands && seen.phase == Phase::Fresh {
                     seen.phase = Phase::Up;

@@ -190,7 +190,7 @@ pub trait Legs: Send + Sync + 'static {
     /// at all ends with [`LegEvent::Ended`].
     ///
     /// A leg that has joined `call` on this node is taken as it is; if its caller has not got our
-    /// committed 200 yet, that is sent.
+    /// committed 200 yet, that is sent. If it rang when it joined, an answer since then is reported again.
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool;
 
     /// Sends an INVITE for an outgoing leg of `call`.

@@ -195,3 +195,10 @@ pub const EXPORT_TOLD_EVERY: usize = 50_000;
 
 /// Extensions that `site new` takes from a table; the exchange takes no more in one import.
 pub const NEW_EXTENSIONS_MAX: usize = 20_000;
+
+/// How long `call transfer` waits for the end of its transfer. A busy phone has refused by then; after that the
+/// command says that nobody has answered yet.
+pub const TRANSFER_GLANCE: Duration = Duration::from_secs(1);
+
+/// The same with `--wait`. Forwards and ring groups may ring one after the other.
+pub const TRANSFER_AWAITED: Duration = Duration::from_secs(600);

@@ -20,6 +20,7 @@ mod stream;
 mod table;
 mod text;
 mod tls;
+mod transfer;
 
 use std::process::ExitCode;
 

@@ -368,6 +368,11 @@ impl LegRow {
         self.answered_at.map(|_| self.is_secure)
     }
 
+    /// True for an outgoing leg that has come from another call, and that nobody has answered yet.
+    pub fn rings_from_other_call(&self) -> bool {
+        self.epochs > 0 && self.target.is_some() && self.seen == Observed::Fresh
+    }
+
     /// True while another node could resume it.
     pub fn is_resumable(&self) -> bool {
         self.is_live() && self.checkpoint.is_some()
@@ -658,6 +663,14 @@ impl CallRow {
     pub fn ring_group(&self) -> Option<&GroupRing> {
         match &self.stage {
             Stage::Ringing(ringing) => ringing.group.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// When the turn of those members of a ring group is over that ring now.
+    pub(crate) fn group_rings_until(&self) -> Option<TimeMs> {
+        match &self.stage {
+            Stage::Ringing(ringing) => ringing.group.as_ref().map(|_| ringing.until),
             _ => None,
         }
     }

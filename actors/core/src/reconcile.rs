@@ -127,7 +127,8 @@ pub struct CallObserved {
 /// Something to be done now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Resume a leg that another owner has left: an unanswered caller, or a dialog.
+    /// Resume a leg that another owner has left: an unanswered caller, or a dialog. Or take one that
+    /// rings from another call of this node.
     Resume(LegId),
     /// Send an INVITE for an outgoing leg.
     Invite(LegId),
@@ -236,14 +237,17 @@ fn leg_step(
             if moved
                 && !seen.known
                 && leg.is_live()
-                && (incoming || leg.seen == Observed::Answered) =>
+                && (incoming || leg.seen == Observed::Answered || leg.rings_from_other_call()) =>
         {
             Some(Effect::Resume(leg.id))
         }
         // This includes a leg that was never sent: the call actor then reports that it has ended.
         (Desired::End(cause), _) if leg.is_live() => Some(Effect::End(leg.id, cause)),
         (Desired::Alert | Desired::Answer, Phase::Fresh)
-            if !incoming && leg.seen == Observed::Fresh && !row.rings_before(leg) =>
+            if !incoming
+                && leg.seen == Observed::Fresh
+                && !row.rings_before(leg)
+                && !leg.rings_from_other_call() =>
         {
             Some(Effect::Invite(leg.id))
         }

@@ -7,6 +7,7 @@ use strowger_core::api::Action;
 use super::Session;
 use super::ladder::{self, LadderArgs};
 use super::listing::{self, CallList};
+use super::passing;
 use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -50,11 +51,17 @@ pub enum CallVerb {
         /// Let that extension ask there first; hanging up, or `call complete`, then passes the party on
         #[arg(long)]
         consult: bool,
+        /// Wait until somebody has answered there, or the transfer has failed
+        #[arg(long)]
+        wait: bool,
     },
     /// Pass on a party after `call transfer --consult`
     Complete {
         /// The call
         id: String,
+        /// If it still rings there, wait until somebody has answered or the transfer has failed
+        #[arg(long)]
+        wait: bool,
     },
     /// Go back to the party on hold after `call transfer --consult`
     Reconnect {
@@ -213,13 +220,20 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
             to,
             by,
             consult,
-        } => session.act(Action::CallTransfer {
-            call: id,
-            to,
-            by,
-            consult,
-        }),
-        CallVerb::Complete { id } => session.act(Action::CallComplete { call: id }),
+            wait,
+        } => passing::run(
+            session,
+            Action::CallTransfer {
+                call: id,
+                to,
+                by,
+                consult,
+            },
+            wait,
+        ),
+        CallVerb::Complete { id, wait } => {
+            passing::run(session, Action::CallComplete { call: id }, wait)
+        }
         CallVerb::Reconnect { id } => session.act(Action::CallReconnect { call: id }),
         CallVerb::Secret { id, secret } => session.act(Action::CallSecret { call: id, secret }),
         CallVerb::Join { id, to, by } => session.act(Action::CallJoin { call: id, to, by }),

@@ -182,8 +182,9 @@ pub fn agents(session: &Session, asked: &AgentList) -> Result<Exit, Failure> {
 pub fn calls(session: &Session, asked: &CallList) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| {
         let has = |number: &String| {
-            let mut ends = ["from", "to"].into_iter();
-            ends.any(|end| one[end].as_str().is_some_and(|own| same(own, number)))
+            let now = [&one["now_from"]["number"], &one["now_to"]["number"]];
+            let mut ends = [&one["from"], &one["to"]].into_iter().chain(now);
+            ends.any(|end| end.as_str().is_some_and(|own| same(own, number)))
         };
         let is_in = asked.state.as_ref().is_none_or(|state| state.has(one));
         is_in && asked.number.as_ref().is_none_or(has)

@@ -27,6 +27,7 @@ mod login;
 mod mailbox;
 mod merge;
 mod node;
+mod passing;
 mod phone;
 mod record;
 mod recording;

@@ -174,6 +174,8 @@ pub struct App {
     pub last: Option<Deed>,
     /// When it was done.
     pub(super) done_at: Option<Instant>,
+    /// Transfers that have begun and not ended, oldest first.
+    pub(super) passing: Vec<Deed>,
     /// True if something on the screen may have changed since it was drawn.
     pub is_dirty: bool,
     pub(super) notice: Option<Notice>,
@@ -204,6 +206,7 @@ impl Default for App {
             is_read_only: false,
             last: None,
             done_at: None,
+            passing: Vec::new(),
             is_dirty: true,
             notice: None,
             haste: Haste::default(),
@@ -282,11 +285,12 @@ impl App {
             }
             Msg::Outcome(deed, outcome) => {
                 self.model.books.changed(&[]);
-                self.notify(*deed, outcome, now);
+                self.deed_answered(*deed, outcome, now);
                 Vec::new()
             }
             Msg::Linked(made) => self.linked(made),
             Msg::Attached(node) => {
+                self.doubt_transfers();
                 self.link = Link {
                     node: Some(node),
                     stream: true,
@@ -296,16 +300,19 @@ impl App {
                 Vec::new()
             }
             Msg::Event(event) => {
+                self.end_transfers(&event, now);
                 self.note(&event);
                 Vec::new()
             }
             Msg::Lost(why) => {
+                self.doubt_transfers();
                 self.link.stream = false;
                 self.link.trouble = Some(crate::text::clean(&why).into_owned());
                 Vec::new()
             }
             Msg::Resize | Msg::Tick => Vec::new(),
         };
+        self.note_transfers(&effects);
         let due = self.model.books.due(self.wishes(), now);
         effects.extend(due.into_iter().map(Effect::Ask));
         effects

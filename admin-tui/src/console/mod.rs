@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
 //! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
+//! | [`passing`] | transfers that have begun, and how they end |
 //! | [`view`], [`target`] | screens and their lists; things that rows stand for |
 //! | [`keys`], [`mouse`] | the table of all commands; clicks |
 //! | [`need`], [`haste`] | which commands make sense now; rows that move under the hand |
@@ -31,6 +32,7 @@ mod keys;
 mod model;
 mod mouse;
 mod need;
+mod passing;
 mod paths;
 mod target;
 pub(crate) mod terminal;

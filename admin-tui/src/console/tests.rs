@@ -1,6 +1,7 @@
 //! The whole console on a drawn screen. Here is its look; [`acts`] is about keys and clicks.
 
 mod acts;
+mod passing;
 mod service;
 
 use std::time::{Duration, Instant};

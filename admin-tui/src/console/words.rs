@@ -190,6 +190,12 @@ mod tests {
         let views = super::super::view::View::ALL.iter();
         texts.extend(views.map(|view| view.title().to_owned()));
         texts.extend(super::super::views::heads().map(str::to_owned));
+        let reasons = (300..700).map(crate::transfer::reason);
+        texts.extend(
+            reasons
+                .chain([crate::transfer::CALL_OVER])
+                .map(str::to_owned),
+        );
         for (name, text) in KNOWN {
             let words = Words::read(text).expect("a translation");
             let missing = texts.iter().filter(|text| words.find(text).is_none());

@@ -54,7 +54,7 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
             .iter()
             .zip(&mut aligns)
             .map(|((_, field), align)| {
-                let value = item.get(field).unwrap_or(&Value::Null);
+                let value = present(item, field);
                 if value.is_number() {
                     *align = Align::Right;
                 }
@@ -63,6 +63,17 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
         rows.push(cells.collect());
     }
     layout(&rows, &aligns)
+}
+
+/// A field of an item in a list. For a live call, people read the parties that are in it now.
+fn present<'a>(item: &'a Value, field: &str) -> &'a Value {
+    let now = match field {
+        "from" => item["now_from"].get("number"),
+        "from_name" => item["now_from"].get("name"),
+        "to" => item["now_to"].get("number"),
+        _ => None,
+    };
+    now.unwrap_or(&item[field])
 }
 
 /// One object: a line for each field, then a table for each list of nested objects.
@@ -151,7 +162,7 @@ pub fn cell(field: &str, value: &Value) -> String {
         Value::Object(way) if way.contains_key("by") && way.contains_key("to") => {
             format!("{} to {}", cell("", &value["by"]), cell("", &value["to"]))
         }
-        // The other party of an agent's call.
+        // The other party of an agent's call, or one that has taken the place of another.
         Value::Object(party) if party.contains_key("talks") => {
             let name = value["name"].as_str().unwrap_or_default();
             let number = cell("", &value["number"]);

@@ -76,3 +76,18 @@ fn sound_is_told_in_milliseconds_and_per_cent() {
         assert!(text.contains(wanted), "{text}");
     }
 }
+
+#[test]
+fn table_of_calls_names_the_parties_that_are_there_now() {
+    let passed = [
+        json!({"from": "1001", "from_name": "Anna", "to": "1002", "now_to": null,
+        "now_from": {"number": "1003", "name": null, "talks": true}}),
+    ];
+    let table = list(Output::Table, &shape::CALL, &passed);
+    assert!(table.contains("1003") && table.contains("1002"), "{table}");
+    assert!(
+        !table.contains("1001") && !table.contains("Anna"),
+        "{table}"
+    );
+    assert!(list(Output::Csv, &shape::CALL, &passed).contains("1001"));
+}

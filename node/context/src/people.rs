@@ -174,6 +174,10 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
         let (to_name, to_tier) = people.named(to, (call.to.as_str(), call.to_name.take()));
         (call.from_name, call.to_name) = (from_name, to_name);
         call.tier = from_tier.or(to_tier);
+        for now in call.now_from.iter_mut().chain(&mut call.now_to) {
+            let told = (now.number.as_str(), now.name.take());
+            (now.name, now.tier) = people.named(now.customer.as_ref(), told);
+        }
     }
     Ok(())
 }

@@ -352,6 +352,7 @@ pub fn call(
         true => caller_name.clone(),
         false => working::extension_name(state, row, &row.to),
     };
+    let changed = state.changed_ends(row);
     api::Call {
         id: row.id.to_string(),
         state: row.state().word().to_owned(),
@@ -359,6 +360,8 @@ pub fn call(
         from_name: caller_name.filter(|_| !is_called_back),
         to: to.to_owned(),
         to_name,
+        now_from: changed.from.map(|end| working::party_at(row, end)),
+        now_to: changed.to.map(|end| working::party_at(row, end)),
         calls_out: is_called_back || working::calls_outside(row),
         started_at: row.started_at.rfc3339(),
         queue: visit.map(|visit| visit.queue.to_string()),

@@ -540,6 +540,9 @@ impl NodeLegs {
 
 impl Legs for NodeLegs {
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
+        if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
+            return self.adopt_ringing(call, row, patient);
+        }
         let here = self.shared.legs.with(leg, |entry| !entry.ended);
         if here == Some(true) {
             self.adopt(call, leg);

@@ -103,6 +103,63 @@ fn colleague_who_was_asked_gets_the_caller() {
 }
 
 #[test]
+fn colleague_rings_on_when_the_caller_is_passed_on_early() {
+    let cluster = Cluster::start("office.toml");
+    let here = cluster.service(0);
+    let [caller, called, colleague] =
+        [("1001", 440), ("1002", 620), ("1003", 880)].map(|(user, hz)| phone(&cluster, user, hz));
+    let [call, own] = talk(&caller, &called, here);
+    assert_eq!(own.hold(), Some(200));
+    let consult = called.call(here, "1003");
+    let rings = colleague.incoming(0, SOON).expect("it rings there");
+    let is_ringing = consult.wait(SOON, |view| view.phase == Phase::Ringing);
+    is_ringing.expect("the phone that asks hears it ring");
+    assert_eq!(own.refer_to(&consult), Some(202));
+    consult.ended(SOON).expect("the other call is over");
+    call.audio().forget();
+    hears(&call, MUSIC_HZ, "the caller who is passed on");
+    assert_eq!(rings.view().phase, Phase::Ringing);
+    rings.answer();
+    hear_each_other([&call, &rings], [440, 880]);
+    own.ended(SOON).expect("the phone that asked is let go");
+    assert_eq!(colleague.calls().len(), 1);
+
+    println!("lists name the colleague, and a transfer by command says how it ends");
+    let (_, list, _) = cluster.command(&["call", "list"]);
+    assert!(
+        list.contains(" 1003 ") && !list.contains(" 1002 "),
+        "{list}"
+    );
+    let calls = cluster.any_api().list("/v1/calls").unwrap_or_default();
+    let row = calls.first().expect("the call goes on");
+    assert!(
+        row["to"] == "1002" && row["now_to"]["number"] == "1003",
+        "{row}"
+    );
+    let id = row["id"].as_str().expect("a call has an id");
+    called.set_policy(Policy::Ring);
+    for (answers, code, told) in [(false, 1, "busy"), (true, 0, "done")] {
+        let before = called.calls().len();
+        let (exit, out, err) = std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let passed = called.incoming(before, SOON).expect("it rings there");
+                if answers {
+                    passed.answer();
+                } else {
+                    passed.hang_up();
+                }
+            });
+            cluster.command(&["call", "transfer", id, "1002", "--wait"])
+        });
+        assert!(
+            exit == code && format!("{out}{err}").contains(told),
+            "{exit} {out} {err}"
+        );
+    }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
 fn ringing_call_is_answered_at_another_phone() {
     let cluster = Cluster::start("office.toml");
     let [here, there] = two_nodes(&cluster);
@@ -186,7 +243,12 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     assert_eq!(nobody.0, 1, "{nobody:?}");
     assert!(nobody.2.contains("no extension"), "{nobody:?}");
     let before = called.calls().len();
-    assert_eq!(cluster.command(&["call", "transfer", &id, "1002"]).0, 0);
+    let (code, out, err) = cluster.command(&["call", "transfer", &id, "1002"]);
+    assert_eq!(
+        (code, out.trim()),
+        (0, "begun: nobody has answered yet"),
+        "{err}"
+    );
     let passed = called.incoming(before, SOON).expect("it rings there");
     passed.answer();
     hear_each_other([&call, &passed], [440, 620]);

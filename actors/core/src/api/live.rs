@@ -73,7 +73,8 @@ pub struct Agent {
     pub queues: Vec<String>,
 }
 
-/// Somebody with whom an agent talks, or who rings at the agent, or whom the agent calls.
+/// Somebody with whom an agent talks, or who rings at the agent, or whom the agent calls. Also a party that has taken
+/// the place of another one in a call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct AgentParty {
@@ -137,6 +138,13 @@ pub struct Call {
     /// The name of the customer or extension that was called.
     #[serde(default)]
     pub to_name: Option<String>,
+    /// The party that is in the call now instead of the caller, who has passed the other one on; else `null`.
+    #[serde(default)]
+    pub now_from: Option<AgentParty>,
+    /// The party that is in the call now instead of the dialled one, such as after a transfer, a forward or a
+    /// pickup; else `null`. Until somebody answers a transfer, it is the number or queue to which that leads.
+    #[serde(default)]
+    pub now_to: Option<AgentParty>,
     /// True if a phone of the house calls somebody outside.
     #[serde(default)]
     pub calls_out: bool,

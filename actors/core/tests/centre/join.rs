@@ -161,25 +161,140 @@ fn agent_asks_a_colleague_and_is_free_after_the_transfer() {
     }
 }
 
-#[test]
-fn colleague_who_still_rings_gets_the_party_passed_on() {
-    let mut world = phones();
-    let (call, caller, called) = talk(&mut world, "1001", "1002");
-    let consult = world.call("1002", "1003");
-    let asks = world.caller_leg(consult);
-    connect(&mut world, (call, called), (consult, asks));
+/// 1002 talks with 1001, calls this number at a service address, and connects the two while it rings.
+struct Early {
+    call: CallId,
+    caller: LegId,
+    called: LegId,
+    consult: CallId,
+    /// The leg that rang in the second call.
+    rung: LegId,
+}
+
+fn connects_early(world: &mut World, at: u8, to: &str) -> Early {
+    let (call, caller, called) = talk(world, "1001", "1002");
+    let Reply::Call { call: consult, leg } = world.invite_at(at, "1002", to) else {
+        panic!("the call to {to} was not admitted");
+    };
+    world.run();
+    let rung = world.far_leg(consult);
+    world.advance(3_000);
+    connect(world, (call, called), (consult, leg));
     assert!(!world.is_live(consult));
     assert_eq!(world.word(call), "transferring");
-    assert_eq!(told(&world, call, called), Some(100));
+    assert_eq!(told(world, call, called), Some(100));
+    assert!(matches!(hears(world, call, caller), Audio::Music(_)));
+    Early {
+        call,
+        caller,
+        called,
+        consult,
+        rung,
+    }
+}
+
+#[test]
+fn colleague_who_still_rings_gets_the_party_on_the_same_leg() {
+    for to in ["1003", "05550"] {
+        let mut world = phones();
+        let early = connects_early(&mut world, 1, to);
+        let Early {
+            call, caller, rung, ..
+        } = early;
+        assert_eq!(world.row(call).legs.len(), 3, "nobody is rung anew");
+        assert!(world.seen[&call].legs[&rung].known, "no second INVITE");
+        world.answers(call, rung);
+        hear_each_other(&world, call, caller, rung);
+        assert_eq!(told(&world, call, early.called), Some(200));
+        hangs_up(&mut world, call, caller);
+        let cdr = world.cdr(early.consult);
+        assert_eq!(
+            (cdr.disposition, cdr.joined),
+            (Disposition::Abandoned, Some(call))
+        );
+    }
+}
+
+#[test]
+fn party_comes_back_from_a_colleague_who_rang_on() {
+    for (refusal, status) in [(Some(Cause::BUSY), 486), (None, 480)] {
+        let mut world = phones();
+        let Early {
+            call,
+            caller,
+            called,
+            rung,
+            ..
+        } = connects_early(&mut world, 1, "1003");
+        match refusal {
+            Some(cause) => world.ends(call, rung, cause),
+            None => world.advance(limits::TRANSFER_RING_MS),
+        }
+        assert_eq!(told(&world, call, called), Some(status));
+        hear_each_other(&world, call, caller, called);
+        assert!(world.row(call).leg(rung).is_some_and(|leg| !leg.is_live()));
+    }
+}
+
+#[test]
+fn colleague_who_rings_at_another_node_misses_no_call() {
+    let mut world = phones();
+    let early = connects_early(&mut world, 2, "1003");
+    let third = world.leg_at(early.call, "sip:1003@desk");
+    assert_ne!(third, early.rung);
+    let legs = world.cdr(early.consult).legs;
+    let first = legs.iter().find(|leg| leg.id == early.rung);
+    assert_eq!(first.and_then(|leg| leg.cause), Some(Cause::ELSEWHERE));
+    world.answers(early.call, third);
+    hear_each_other(&world, early.call, early.caller, third);
+}
+
+#[test]
+fn colleague_who_rang_on_is_rung_anew_after_node_death() {
+    let mut world = phones();
+    let Early {
+        call, caller, rung, ..
+    } = connects_early(&mut world, 1, "1003");
+    let epoch = world.row(call).epoch;
+    world.node_down(1, 1);
+    world.run();
+    let cancelled = world.state(|state| state.orphaned_legs.get(&rung).map(|row| row.epoch));
+    assert_eq!(cancelled, Some(epoch), "the CANCEL matches the INVITE");
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
     hear_each_other(&world, call, caller, third);
-    hangs_up(&mut world, call, caller);
-    let cdr = world.cdr(consult);
-    assert_eq!(
-        (cdr.disposition, cdr.joined),
-        (Disposition::Abandoned, Some(call))
-    );
+}
+
+/// The numbers that lists show instead of the caller and of the dialled one; empty if these are still there.
+fn ends_now(world: &World, call: CallId) -> [String; 2] {
+    let ends = world.state(|state| state.changed_ends(&state.calls[&call]));
+    [ends.from, ends.to].map(|end| end.map(|end| end.number).unwrap_or_default())
+}
+
+#[test]
+fn lists_name_the_party_that_has_taken_the_place_of_another() {
+    for (caller_leaves, now) in [(false, ["", "1003"]), (true, ["1003", ""])] {
+        let mut world = phones();
+        let (call, caller, called) = talk(&mut world, "1001", "1002");
+        let leaves = if caller_leaves { caller } else { called };
+        assert_eq!(ends_now(&world, call), ["", ""]);
+        refer(&mut world, call, leaves, "1004");
+        let busy = world.leg_at(call, "sip:1004@desk");
+        world.ends(call, busy, Cause::BUSY);
+        assert_eq!(ends_now(&world, call), ["", ""]);
+        refer(&mut world, call, leaves, "1003");
+        assert_eq!(ends_now(&world, call), now);
+        let third = world.leg_at(call, "sip:1003@desk");
+        world.answers(call, third);
+        assert_eq!(ends_now(&world, call), now);
+    }
+    let mut world = phones();
+    let (call, _, called) = talk(&mut world, "1001", "1002");
+    let (consult, asks, asked) = talk_at(&mut world, 2, "1002", "1003");
+    connect(&mut world, (call, called), (consult, asks));
+    assert_eq!(ends_now(&world, call), ["", "1003"]);
+    refer(&mut world, call, asked, "4008");
+    assert_eq!(ends_now(&world, call), ["", "support"]);
 }
 
 #[test]

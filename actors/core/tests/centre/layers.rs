@@ -45,6 +45,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rules/counted",
             "rules/destinations",
             "rules/display",
+            "rules/ends",
             "rules/forged_calls",
             "rules/forward",
             "rules/forwarding",

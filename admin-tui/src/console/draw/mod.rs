@@ -336,7 +336,7 @@ fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     }
 }
 
-/// The last deed and how to take it back; or what went wrong; or the node that answers.
+/// The last deed and how to take it back; or a transfer that rings; or what went wrong; or the node that answers.
 fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.words());
     if let Some(last) = app.done(now) {
@@ -351,6 +351,9 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let x = canvas.put(area, (1, 0), &text, theme.tone(Tone::Good)) + 3;
         let hit = Hit::Key(KeyCode::Char('u'));
         canvas.put_spot(area, (x, 0), (undo, theme.key()), hit);
+    } else if let Some(deed) = app.passing.last() {
+        let text = words.fill("no answer yet: {deed}", &[("deed", deed.what.as_str())]);
+        canvas.put(area, (1, 0), &text, theme.tone(Tone::Warn));
     } else if let Some(trouble) = app.link.trouble.as_ref().filter(|_| !is_stale(app, now)) {
         canvas.put(area, (1, 0), trouble, theme.tone(Tone::Warn));
     } else if let Some(node) = &app.link.node {

@@ -170,6 +170,8 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
         let effects = desk.keys(keys);
         assert_eq!(desk.done(effects), Order::Command(action), "{keys:?}");
         assert_eq!(desk.app.mode, Mode::Browse);
+        // A transfer is done only with its event.
+        desk.send(super::passing::ended("call_1", 200));
         let screen = desk.screen(SIZE);
         assert!(screen.contains("done: "), "{keys:?}: {screen}");
         assert_eq!(screen.contains("u undo"), back.is_some(), "{keys:?}");

@@ -52,7 +52,7 @@ pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
         let who = who.collect::<Vec<_>>().join("  ");
         lines.push(field(look.say("customer"), words(&who)).of(Kind::Customer, customer));
     }
-    lines.push(field(look.say("number"), words(number)));
+    lines.push(field(look.say("number"), words(super::calls::number(call))));
     if let Some(agent) = &call.agent {
         let who = agent_label(name_of(look.model, Some(agent)), agent);
         lines.push(field(look.say("agent"), words(&who)).of(Kind::Agent, agent));

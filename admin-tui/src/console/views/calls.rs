@@ -1,6 +1,6 @@
 //! Live calls: those that look stuck, and the list.
 
-use strowger_core::api::Call;
+use strowger_core::api::{AgentParty, Call};
 
 use super::{Look, name_of, outsider, short_label, short_labels};
 use crate::console::grid::{
@@ -57,15 +57,20 @@ pub fn grid(look: &Look<'_>) -> Grid {
             let label = labels.get(agent.as_str());
             label.unwrap_or(agent).clone()
         });
-        // The number outside: that of the caller, unless a phone of the house calls.
-        let number = if call.calls_out { &call.to } else { &call.from };
-        let star = |is_theirs: bool| match &call.tier {
-            Some(_) if is_theirs => "★",
-            _ => "",
+        let number = number(call);
+        let star = |now: Option<&AgentParty>, is_theirs: bool| {
+            let has_tier = now.map_or(is_theirs && call.tier.is_some(), |now| now.tier.is_some());
+            if has_tier { "★" } else { "" }
         };
         let cells = vec![
-            words(&format!("{}{from}", star(!call.calls_out))),
-            words(&format!("{}{to}", star(call.calls_out))),
+            words(&format!(
+                "{}{from}",
+                star(call.now_from.as_ref(), !call.calls_out)
+            )),
+            words(&format!(
+                "{}{to}",
+                star(call.now_to.as_ref(), call.calls_out)
+            )),
             state(look, call),
             lasting(look.since(&call.started_at)),
             maybe(call.queue.as_deref().or(call.menu.as_deref())),
@@ -76,20 +81,38 @@ pub fn grid(look: &Look<'_>) -> Grid {
         ];
         // Numbers and ids are found as well as names.
         let agent = call.agent.as_deref().unwrap_or_default();
-        let others = format!("{} {} {agent}", call.from, call.to);
+        let now = call.now_from.iter().chain(&call.now_to);
+        let now: Vec<&str> = now.map(|now| now.number.as_str()).collect();
+        let others = format!("{} {} {agent} {}", call.from, call.to, now.join(" "));
         row(Kind::Call, &call.id, cells).also(Some(&others))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-/// The two ends of a call as people call them: the caller, and the agent, or else the party that was called.
+/// The number outside: that of the caller, unless a phone of the house calls.
+pub(super) fn number(call: &Call) -> &str {
+    let (now, first) = if call.calls_out {
+        (&call.now_to, &call.to)
+    } else {
+        (&call.now_from, &call.from)
+    };
+    now.as_ref()
+        .map_or(first.as_str(), |now| now.number.as_str())
+}
+
+/// The two ends of a call as people call them: the caller, and the agent, or else the party that was called. A party
+/// that has taken the place of one of these is named instead.
 fn ends(call: &Call, label: impl FnOnce(&String) -> String) -> (String, String) {
     let from = outsider(call.from_name.as_deref(), &call.from);
     let to = match &call.agent {
         Some(agent) if !call.calls_out => label(agent),
         _ => outsider(call.to_name.as_deref(), &call.to),
     };
-    (from, to)
+    let named = |now: &AgentParty| outsider(now.name.as_deref(), &now.number);
+    (
+        call.now_from.as_ref().map_or(from, named),
+        call.now_to.as_ref().map_or(to, named),
+    )
 }
 
 /// The caller of a call, by name if it is known.
@@ -113,7 +136,9 @@ fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
     let stuck = stuck.map(|one| (&one.call, &one.name, &one.from, one.agent.as_ref()));
     let mut known = callers.chain(stuck);
     let label = |agent: &String| short_label(model, agent, name_of(model, Some(agent)));
-    if let Some((_, name, from, agent)) = known.find(|(call, ..)| *call == id) {
+    // The board names the first caller, who may have left.
+    let has_left = model.call(id).is_some_and(|call| call.now_from.is_some());
+    if let Some((_, name, from, agent)) = known.find(|(call, ..)| *call == id && !has_left) {
         return Some((outsider(name.as_deref(), from), agent.map(label)));
     }
     let (from, to) = ends(model.call(id)?, label);

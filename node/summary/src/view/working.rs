@@ -6,6 +6,7 @@ use strowger_core::call::{CallRow, Cause, LegRole};
 use strowger_core::centre::agent::{Activity, AgentRow, AgentState};
 use strowger_core::ids::Extension;
 use strowger_core::state::State;
+use strowger_core::state::rules::ends::CallEnd;
 use strowger_core::time::TimeMs;
 
 use super::desk::is_out;
@@ -56,6 +57,15 @@ pub fn calls_outside(call: &CallRow) -> bool {
 /// The party at the other end of an agent's call.
 pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
     let own = state.own_leg(call, agent)?;
+    // After a transfer, the caller or the dialled party may have left.
+    let first = call.caller().filter(|first| first.id != own.id);
+    let other = call.peers(own.id).next().or(first);
+    if let Some(other) = other.filter(|_| call.last_passing().is_some()) {
+        return Some(api::AgentParty {
+            talks: own.answered_at.is_some(),
+            ..party_at(call, state.end_at(call, other))
+        });
+    }
     let has_dialled = is_out(call, own) && call.callback.is_none();
     let (number, name) = if has_dialled {
         (&call.to, extension_name(state, call, &call.to))
@@ -69,6 +79,18 @@ pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::
         customer: call.customer.as_ref().map(ToString::to_string),
         talks: call.answered_at.is_some() && own.answered_at.is_some(),
     })
+}
+
+/// The party at one end of a call.
+pub fn party_at(call: &CallRow, end: CallEnd) -> api::AgentParty {
+    let customer = call.customer.as_ref().filter(|_| end.is_customer);
+    api::AgentParty {
+        number: end.number,
+        name: Some(end.name).filter(|name| !name.is_empty()),
+        tier: None,
+        customer: customer.map(ToString::to_string),
+        talks: end.talks,
+    }
 }
 
 /// The party that an agent has called in vain just now.

@@ -101,6 +101,8 @@ impl NodeLegs {
         }
         let state = self.shared.state.read();
         let row = state.calls.get(&call.id);
+        // A leg that has joined another call gets its INVITE there.
+        let row = row.filter(|_| state.joined_by(leg).is_none_or(|other| other == call.id));
         row.is_some_and(|row| row.epoch == call.epoch && row.owner == self.shared.node)
     }
 }

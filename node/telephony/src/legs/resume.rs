@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_actors::ports::Legs;
-use strowger_core::call::{CallRow, Cause, LegRole, LegRow, Observed};
+use strowger_actors::ports::{LegEvent, Legs};
+use strowger_core::call::{CallRow, Cause, Desired, LegRole, LegRow, Observed};
 use strowger_core::ids::LegId;
 use strowger_core::reconcile::Audio;
 use strowger_core::state::State;
@@ -28,7 +28,7 @@ use super::super::session::{Heard, Offer, Session, SessionError};
 use super::super::sound::key_of;
 use super::super::terms::Terms;
 use super::super::{Shared, carrier, reports};
-use super::{Entry, NodeLegs, change, display, fax, log_refusal, opened};
+use super::{Entry, NodeLegs, change, display, ended, fax, log_refusal, opened, report};
 
 /// How long after its commit our answer to a caller may still be without an ACK (64 · T1).
 const ANSWER_REPEATED_MS: u64 = 32_000;
@@ -80,6 +80,40 @@ impl NodeLegs {
             self.answer(leg);
         }
         opened(&self.shared, leg);
+    }
+
+    /// Takes a leg that rings from another call of this node into this one. False while that call may
+    /// still send the INVITE, or commit the end of the leg.
+    pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
+        let (shared, leg) = (&self.shared, row.id);
+        let is_sent = shared
+            .legs
+            .with(leg, |entry| entry.sip.is_some() && !entry.ended);
+        if is_sent != Some(true) {
+            if patient {
+                return false;
+            }
+            self.forget(leg);
+            if row.want == Desired::Alert {
+                self.invite(call, leg);
+            } else {
+                let entry = Entry::new(call.id, call.address, false, Offer::default());
+                shared.legs.legs.lock().insert(leg, entry);
+                report(shared, leg, ended(Cause::CANCELLED));
+            }
+            return true;
+        }
+        // An answer that went to the actor of the other call is not committed there.
+        let answer = shared.legs.with(leg, |entry| {
+            entry.call = call.id;
+            entry.answered.then(|| entry.facts(&shared.vault))
+        });
+        self.hear(call.id, leg, Audio::Silence);
+        opened(shared, leg);
+        if let Some(answer) = answer.flatten() {
+            report(shared, leg, LegEvent::Answered(answer));
+        }
+        true
     }
 
     /// Resumes a leg from its checkpoint.

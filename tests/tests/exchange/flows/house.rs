@@ -46,6 +46,11 @@ impl House {
         self.cluster.service(place % self.cluster.sip().len())
     }
 
+    /// True if one node holds both service addresses.
+    pub fn is_one_node(&self, one: usize, other: usize) -> bool {
+        self.cluster.holder(self.at(one)) == self.cluster.holder(self.at(other))
+    }
+
     /// A registered phone. Most extensions have a host of their own.
     pub fn phone(&self, extension: &str, tone_hz: u32) -> Phone {
         let number: usize = extension.parse().expect("extensions are numbers");

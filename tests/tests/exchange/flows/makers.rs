@@ -261,7 +261,7 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
 }
 
 /// SIPp talks with one phone, calls another, and connects the two while it still rings there. The
-/// second phone then rings for the first one.
+/// second phone then rings on for the first one.
 fn connects_too_early(
     exchange: &mut Exchange,
     first: &mut Desk,
@@ -280,11 +280,16 @@ fn connects_too_early(
         .timeout(SOON)
         .start();
     first.answer();
-    eventually(SOON, "it rings a second time", || {
-        (second.asking().phases().len() == rung + 2).then_some(())
+    eventually(SOON, "it rings for the first phone", || {
+        let calls = exchange.cluster.any_api().list("/v1/calls")?;
+        calls
+            .iter()
+            .any(|call| call["state"] == "transferring")
+            .then_some(())
     });
     second.answer();
     hear_each_other(first, second);
+    assert_eq!(second.asking().phases().len(), rung + 1, "it rang once");
     let counts = sipp.wait();
     assert_eq!((counts.code, counts.successful), (0, 1), "{counts:?}");
     let stories = [

@@ -115,14 +115,14 @@ fn back_from_party_asked(house: &House) {
     let [caller, called, third] = house.three(["1407", "1408", "1409"]);
     let [call, own] = talk(&caller, &called, house.at(3));
     assert_eq!(own.hold(), Some(200));
-    let consult = called.call(house.at(4), "1409");
+    let consult = called.call(house.at(3), "1409");
     consult
         .wait(SOON, |view| view.phase == Phase::Ringing)
         .expect("it rings");
     assert_eq!(own.refer_to(&consult), Some(202));
     consult.ended(SOON).expect("the other call is over");
-    let again = third.incoming(1, SOON).expect("it rings for the caller");
-    again.hang_up();
+    let rings = third.incoming(0, SOON).expect("it rings on for the caller");
+    rings.hang_up();
     assert_eq!(outcome(&own, 0), 486);
     assert_eq!(own.resume(), Some(200));
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);

@@ -243,15 +243,25 @@ impl Case {
         }
         assert_eq!(own.hold(), Some(200));
         hears(call, MUSIC_HZ, "the customer on hold");
-        let consult = phones.agent.call(house.at(self.number + 2), &to);
+        // Where it rings, half of the cases have both calls at one node.
+        let is_beside = self.how == How::Rings && self.customer_ends;
+        let place = self.number + if is_beside { 0 } else { 2 };
+        let consult = phones.agent.call(house.at(place), &to);
         let (at, third) = if self.how == How::Rings {
             let first = self.rings(house, phones, 0);
             consult
                 .wait(SOON, |view| view.phase != Phase::Calling)
                 .expect("the agent hears it ring");
             let at = agreed(own.refer_to(&consult));
-            first.ended(SOON).expect("it rings for the agent no more");
-            (at, answered(1))
+            if self.to != To::Queue && house.is_one_node(self.number, place) {
+                consult.ended(SOON).expect("the agent's other call is over");
+                assert_eq!(first.view().phase, Phase::Ringing, "it rings on");
+                first.answer();
+                (at, first)
+            } else {
+                first.ended(SOON).expect("it rings for the agent no more");
+                (at, answered(1))
+            }
         } else {
             let third = parked.unwrap_or_else(|| answered(0));
             assert!(consult.answered(SOON), "{:?}", consult.view());

@@ -380,12 +380,18 @@ impl State {
     /// with another one already.
     pub(in crate::state) fn leave_leg_over(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
         let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
+        // A CANCEL has to match the INVITE, which another call may have sent.
+        let (address, epoch) = if leg.rings_from_other_call() {
+            (leg.address.unwrap_or(call.address), leg.epochs)
+        } else {
+            (call.address, call.epoch.saturating_add(leg.epochs))
+        };
         let row = OrphanedLegRow {
             leg: leg.id,
             call: call.id,
             tenant: call.tenant.clone(),
-            address: call.address,
-            epoch: call.epoch.saturating_add(leg.epochs),
+            address,
+            epoch,
             trunk: Self::trunk_of(call, leg).map(|(_, name)| name),
             from: self.shown_caller(call, &leg.role),
             target: leg.target.clone(),

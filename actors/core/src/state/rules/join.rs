@@ -7,16 +7,20 @@
 //!
 //! The owner of the other call takes the leg as it is, or from its checkpoint if another node had it.
 //! Events of the leg that the old owner still reports are merged into the other call.
+//! A leg that still rings has no checkpoint, so it joins only a call of the same node.
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, LegTarget, Stage};
+use crate::call::{
+    CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, LegTarget, Observed, Stage,
+    Why,
+};
 use crate::ids::{CallId, LegId};
 use crate::limits;
-use crate::state::State;
 use crate::state::event::Value;
-use crate::state::rules::legs::host_part;
+use crate::state::rules::legs::{host_part, is_called_in};
 use crate::state::rules::transfer::{Asks, Progress, Talk, Transfer};
+use crate::state::{Deadline, State};
 
 /// A leg in another call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -210,10 +214,7 @@ impl State {
         if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
             leg.want = Desired::Answer;
         }
-        self.at(
-            now.plus(limits::TRANSFER_LEFT_MS),
-            crate::state::Deadline::Call(id),
-        );
+        self.at(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
     }
 
     /// The party of a call that talks on there, and one of another call, talk with each other. The
@@ -257,13 +258,17 @@ impl State {
     }
 
     /// Nobody has answered yet in the other call: its caller passes the party of this one on to the
-    /// number dialled there, and leaves it.
+    /// number dialled there, and leaves it. Phones that ring there ring on if they can join this call.
     fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
         let call = self.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let by = self.party(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
         // It counts no more from now on, or the number dialled there would be found busy.
         self.note_joined(other, Some(id));
-        if let Err(cause) = self.pass_on(id, leg, &by) {
+        let rung = self.legs_that_ring_on(id, other);
+        if !rung.is_empty() {
+            self.begin_passing(id, leg);
+            self.take_ringing(id, other, &rung);
+        } else if let Err(cause) = self.pass_on(id, leg, &by) {
             self.note_joined(other, None);
             return Err(cause);
         }
@@ -275,6 +280,65 @@ impl State {
         };
         self.leave_for(other, id, ending);
         Ok(())
+    }
+
+    /// The legs that ring in the call `other`, if all of them can ring on in the call `id`; else none.
+    fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
+        let (Some(call), Some(consult)) = (self.calls.get(&id), self.calls.get(&other)) else {
+            return Vec::new();
+        };
+        let is_plain = consult.is_ringing() && consult.task.is_none() && consult.callback.is_none();
+        if !is_plain || consult.owner != call.owner {
+            return Vec::new();
+        }
+        let rung = consult.legs.iter().filter(|leg| is_called_in(leg));
+        let rung: Vec<LegRow> = rung.cloned().collect();
+        let can_move = |leg: &LegRow| {
+            let number = self.party(consult, leg).number;
+            let mut talking = call.talking();
+            let is_loop = talking.any(|one| self.party(call, one).number == number);
+            let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
+            // After a second move the row would not say under which epoch the INVITE was sent.
+            is_party && !is_loop && leg.seen == Observed::Fresh && leg.epochs == 0
+        };
+        let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
+        if has_room && rung.iter().all(can_move) {
+            rung
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Legs that ring in the call `other` ring on in the call `id`, as if its transfer had led to them.
+    fn take_ringing(&mut self, id: CallId, other: CallId, rung: &[LegRow]) {
+        let now = self.meta.now;
+        let Some(consult) = self.calls.get(&other).cloned() else {
+            return;
+        };
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.forward.clone_from(&consult.forward);
+            if let Some(until) = consult.group_rings_until() {
+                // The next members of the group ring when they would have.
+                call.stage = consult.stage.clone();
+                self.at(until, Deadline::Call(id));
+            }
+        }
+        let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
+        for old in rung {
+            self.move_leg((other, old.id), id, old.role.clone());
+            // If a trunk refuses, the next attempt dials the number that this names.
+            let payer = Self::payer(&consult, old);
+            let paid = payer.map(|(_, by)| Forwarded::on(&by, dialled, Why::Transfer, None));
+            let call = self.calls.get_mut(&id);
+            if let Some(leg) = call.and_then(|call| call.leg_mut(old.id)) {
+                (leg.want, leg.started_at) = (Desired::Alert, now);
+                leg.forwarded = old.forwarded.clone().or(paid);
+            }
+            self.charge(id);
+            if consult.ring_group().is_none() {
+                self.expect_answer(id, &old.role);
+            }
+        }
     }
 
     /// Ends a call whose party, or whose caller's wish, goes on in another one.

@@ -30,6 +30,7 @@ pub(in crate::state) mod dial;
 pub mod display;
 pub(in crate::state) mod emergency;
 pub(in crate::state) mod emergency_service;
+pub mod ends;
 pub mod erasures;
 pub(in crate::state) mod faq;
 pub(in crate::state) mod forged_calls;

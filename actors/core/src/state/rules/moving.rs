@@ -1,5 +1,5 @@
 //! A leg that is up goes on in another call. The owner of that call takes the leg as it is, or from its checkpoint
-//! if another node had it.
+//! if another node had it. Within one node a leg that still rings can move too (`join`).
 
 use crate::call::{Cause, Desired, Forwarded, LegRole, LegRow, Observed, Why};
 use crate::ids::{CallId, LegId};
@@ -35,7 +35,13 @@ impl State {
         let address = Some(at).filter(|at| target.owner == owner && target.address != *at);
         let copy = self.calls.get_mut(&from)?.leg_mut(leg)?;
         (copy.seen, copy.want) = (Observed::Ended, Desired::End(Cause::NORMAL));
-        (copy.ended_at, copy.cause) = (Some(now), Some(Cause::NORMAL));
+        let still_rings = old.target.is_some() && old.seen == Observed::Fresh;
+        let cause = if still_rings {
+            Cause::ELSEWHERE
+        } else {
+            Cause::NORMAL
+        };
+        (copy.ended_at, copy.cause) = (Some(now), Some(cause));
         (copy.held, copy.held_here, copy.checkpoint) = (false, false, None);
         let moved = LegRow {
             role,

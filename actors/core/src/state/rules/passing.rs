@@ -68,7 +68,6 @@ impl State {
         leg: LegId,
         by: &Caller,
     ) -> Result<(), Cause> {
-        let until = self.meta.now.plus(limits::TRANSFER_RING_MS);
         let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
         let to = call.transfers.last().map(|last| last.to.clone());
         let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
@@ -93,20 +92,9 @@ impl State {
         };
         // To a party of this very talk.
         let is_loop = call.talking().any(is_there);
-        let other = call.peers(leg).next().map(|other| other.id);
-        self.add_nobody(id);
-        let call = self.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
-        if let Some(other) = other {
-            call.put_first(other);
-        }
-        let is_agent = call
-            .caller()
-            .is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
-        call.stage = Stage::ringing(until);
-        call.forward = None;
-        call.note_hold(self.meta.now);
-        self.progress(id, Progress::Rings);
-        self.at(until, Deadline::Call(id));
+        self.begin_passing(id, leg);
+        let first = self.calls.get(&id).and_then(CallRow::caller);
+        let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
         let refused = match leads_to {
             _ if is_loop => return Err(Cause::from_status(482)),
             Destination::Extension(extension) => self.reach(id, &extension, None),
@@ -149,6 +137,25 @@ impl State {
             Destination::Refused(cause) => return Err(cause),
         };
         refused.map_or(Ok(()), |(_, cause)| Err(cause))
+    }
+
+    /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
+    pub(in crate::state) fn begin_passing(&mut self, id: CallId, leg: LegId) {
+        let now = self.meta.now;
+        let until = now.plus(limits::TRANSFER_RING_MS);
+        self.add_nobody(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let other = call.peers(leg).next().map(|other| other.id);
+        if let Some(other) = other {
+            call.put_first(other);
+        }
+        call.stage = Stage::ringing(until);
+        call.forward = None;
+        call.note_hold(now);
+        self.progress(id, Progress::Rings);
+        self.at(until, Deadline::Call(id));
     }
 
     /// The far end of a leg has hung up. True when it had passed on the party it talked with, or

@@ -67,7 +67,7 @@ impl State {
 
     /// Phones of this party begin to ring: sets the time at which its extension forwards the call
     /// if nobody answers.
-    fn expect_answer(&mut self, id: CallId, role: &LegRole) {
+    pub(in crate::state) fn expect_answer(&mut self, id: CallId, role: &LegRole) {
         let LegRole::Extension(extension) = role else {
             return;
         };

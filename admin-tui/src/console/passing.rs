@@ -1,0 +1,76 @@
+//! Transfers that the user has begun. Each of them counts as done only when an event says so.
+
+use std::time::Instant;
+
+use strowger_core::api::Event;
+
+use super::act::{Deed, Order};
+use super::app::{App, Effect, Notice};
+use crate::error::Failure;
+use crate::transfer::{Ending, Transfer};
+
+/// The transfer that a deed begins or completes.
+fn transfer_of(deed: &Deed) -> Option<Transfer> {
+    match &deed.order {
+        Order::Command(action) => Transfer::of(action),
+        Order::Post(..) | Order::Patch(..) | Order::Put(..) | Order::Delete(_) => None,
+    }
+}
+
+impl App {
+    /// Notes transfers before they are sent, because the event of their end may come before the answer.
+    pub(super) fn note_transfers(&mut self, effects: &[Effect]) {
+        for effect in effects {
+            if let Effect::Do(deed) = effect
+                && transfer_of(deed).is_some()
+            {
+                self.passing.push(Deed::clone(deed));
+                self.done_at = None;
+            }
+        }
+    }
+
+    /// Takes in the answer to a deed. A transfer that was accepted has only begun.
+    pub(super) fn deed_answered(&mut self, deed: Deed, outcome: Result<(), Failure>, now: Instant) {
+        if transfer_of(&deed).is_some() {
+            if outcome.is_ok() {
+                return;
+            }
+            if let Some(place) = self.passing.iter().rposition(|one| *one == deed) {
+                self.passing.remove(place);
+            }
+        }
+        self.notify(deed, outcome, now);
+    }
+
+    /// Tells the user of the transfers that have ended with this event.
+    pub(super) fn end_transfers(&mut self, event: &Event, now: Instant) {
+        for deed in std::mem::take(&mut self.passing) {
+            let Some(ending) = transfer_of(&deed).and_then(|one| one.ending(event)) else {
+                self.passing.push(deed);
+                continue;
+            };
+            self.is_dirty = true;
+            match ending {
+                Ending::Taken => self.notify(deed, Ok(()), now),
+                Ending::Failed(why) => {
+                    let words = self.words();
+                    let values = [("deed", deed.what.as_str()), ("why", words.say(why))];
+                    let text = words.fill("failed: {deed}: {why}", &values);
+                    self.notice = Some(Notice { text, is_bad: true });
+                }
+            }
+        }
+    }
+
+    /// Events may have been missed, so the end of a transfer may never be told.
+    pub(super) fn doubt_transfers(&mut self) {
+        if let Some(deed) = std::mem::take(&mut self.passing).pop() {
+            let values = [("deed", deed.what.as_str())];
+            let text = self
+                .words()
+                .fill("outcome unknown, see the list of calls: {deed}", &values);
+            self.notice = Some(Notice { text, is_bad: true });
+        }
+    }
+}
