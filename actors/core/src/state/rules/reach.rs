@@ -185,8 +185,8 @@ impl State {
         true
     }
 
-    /// Ends the call when no phone of the dialled party is left ringing; the caller is told the
-    /// best of their answers (RFC 3261 §16.7 step 6).
+    /// No phone of the dialled party is left ringing. A party that was passed on comes back; any other caller
+    /// is told the best of their answers (RFC 3261 §16.7 step 6).
     ///
     /// Unlike in step 5, a phone that answers 6xx does not speak for the others: common phones send
     /// 603 when somebody presses "decline", and mean that phone.

@@ -18,7 +18,7 @@ use crate::time::TimeMs;
 /// Phones of the dialled party ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ringing {
-    /// When the caller gets 480, or the group is over whose members ring.
+    /// When ringing times out: the caller gets 480, or the time of the ring group ends.
     pub until: TimeMs,
     /// The ring group, if these are its members.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -26,12 +26,12 @@ pub struct Ringing {
 }
 
 impl Stage {
-    /// Phones of the dialled party ring, until then at most.
+    /// Phones of the dialled party ring, until `until` at the latest.
     pub(crate) fn ringing(until: TimeMs) -> Self {
         Self::Ringing(Ringing { until, group: None })
     }
 
-    /// Members of a ring group ring, until then at most.
+    /// Members of a ring group ring, until `until` at the latest.
     pub(crate) fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
         let group = Some(group);
         Self::Ringing(Ringing { until, group })
@@ -48,16 +48,15 @@ impl Step for Ringing {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        let asks = call.asking();
+        let consulting = call.asking();
         match call.caller() {
-            // Somebody asks a third party, and hears it ring there.
-            _ if asks == Some(leg.id) => {
+            // Attended transfer: the party that consults hears the ringing tone or early media.
+            _ if consulting == Some(leg.id) => {
                 let early = observed.early.and_then(|early| call.leg(early));
                 let early = early.filter(|early| early.seen == Observed::Fresh);
                 early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id))
             }
-            // The exchange has called the caller, who hears how it goes on as if the phone had
-            // dialled.
+            // The exchange has rung the caller first. The caller now hears the ringing tone or early media.
             Some(caller) if caller.id == leg.id && call.was_prompted() => {
                 let early = observed.early.filter(|early| *early != leg.id);
                 early.map_or(Audio::Ringing, Audio::Bridge)
@@ -70,9 +69,9 @@ impl Step for Ringing {
             Some(caller) if caller.id == leg.id => {
                 observed.early.map_or(Audio::Silence, Audio::Bridge)
             }
-            // A party that has answered before and passes the caller on hears the caller no more.
+            // The new leg with early media is bridged. A party that has passed the caller on gets silence.
             Some(caller) if observed.early == Some(leg.id) && leg.seen == Observed::Fresh => {
-                Audio::Bridge(asks.unwrap_or(caller.id))
+                Audio::Bridge(consulting.unwrap_or(caller.id))
             }
             _ => Audio::Silence,
         }
@@ -120,22 +119,22 @@ impl Step for Ringing {
 impl State {
     /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
     pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
-        let is_beyond = matches!(leg.role, LegRole::Trunk(..));
-        if is_beyond && self.emergencies.contains(&id) {
-            // Where an emergency call goes next is decided in one place.
+        let is_trunk = matches!(leg.role, LegRole::Trunk(..));
+        if is_trunk && self.emergencies.contains(&id) {
+            // `rules::emergency` dials the next trunk for the calls that are noted here.
             self.undialled.insert(id);
             return;
         }
-        let is_worth_another = leg.cause.is_some_and(Self::is_worth_another);
-        let again = is_beyond && leg.want == Desired::Alert && is_worth_another;
+        let may_fail_over = leg.cause.is_some_and(Self::is_worth_another);
+        let again = is_trunk && leg.want == Desired::Alert && may_fail_over;
         let again = again && self.dial_out(id, leg.forwarded.clone()).is_ok();
         if !again && !self.follow_forward(id) && !self.forward_refused(id, leg) {
             self.far_legs_failed(id);
         }
     }
 
-    /// A destination has said nothing in time: the next one is tried, and this attempt is
-    /// taken back. Without a next one it goes on.
+    /// A destination has not responded in time: the next one is tried, and this attempt is cancelled. If there
+    /// is no next one, the call goes on waiting for this one.
     pub(in crate::state) fn attempt_silent(&mut self, id: CallId, leg: LegId) {
         let Some(call) = self.calls.get(&id) else {
             return;
@@ -153,7 +152,7 @@ impl State {
             return self.dial_emergency(id);
         }
         let forwarded = call.leg(leg).and_then(|leg| leg.forwarded.clone());
-        // Limits count one of the two, so this one makes room first.
+        // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
         self.mark_ending(id, leg, Cause::from_status(408));
         let has_next = self.dial_out(id, forwarded).is_ok();
         if let Some(row) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
