@@ -243,11 +243,11 @@ impl Extensions {
         channels.max(UNCONFIRMED_PER_TRUNK.min(ports))
     }
 
-    /// True if calls without ACK have more than half of the places of a trunk with so many channels.
+    /// True if calls without ACK have more than two thirds of the places of a trunk with so many channels.
     pub fn is_crowded(&self, trunk: &Of<TrunkName>, channels: u32) -> bool {
         let calls = self.unconfirmed.lock();
         let live = calls.get(&Device::Trunk(trunk.clone()));
-        live.is_some_and(|live| 2 * live > self.places_over(channels))
+        live.is_some_and(|live| 3 * live > 2 * self.places_over(channels))
     }
 
     /// A place with each of these devices, which may have so many.

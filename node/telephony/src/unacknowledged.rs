@@ -5,7 +5,7 @@
 //! ACK, calls that lack theirs leave most of the trunk's channels to others
 //! ([`AckProof::Doubted`]), and an alarm tells of them: the way between the carrier and us may be broken as well.
 //!
-//! A node has only so many places for calls without ACK. When they run short, the answers that have waited longest are
+//! A node has only so many places for calls without ACK. When they run short, the answer that has waited longest is
 //! given up, as a TCP stack does with half-open connections (RFC 4987 §3.4): a carrier needs its place for a round trip.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -34,7 +34,7 @@ const WITHIN_MS: u64 = 60_000;
 /// The alarm ends this long after the last of them, ms.
 const STANDS_MS: u64 = 600_000;
 
-/// While calls over a trunk are doubted and places run short, an answer still waits this long for its ACK: a round trip
+/// While calls over a trunk are doubted and places run short, an answer waits at least this long for its ACK: a round trip
 /// to another continent.
 const ROUND_TRIP: Duration = Duration::from_millis(200);
 
@@ -53,10 +53,10 @@ struct Answer {
     sent_at: Instant,
 }
 
-/// Removes the answers that are at least so old, and returns their legs.
-fn take_older(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> Vec<LegId> {
-    let old = answers.partition_point(|answer| now.duration_since(answer.sent_at) >= age);
-    answers.drain(..old).map(|answer| answer.leg).collect()
+/// Removes the oldest answer if it is at least so old, and returns its leg.
+fn take_oldest(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> Option<LegId> {
+    let oldest = answers.pop_front_if(|answer| now.duration_since(answer.sent_at) >= age);
+    oldest.map(|answer| answer.leg)
 }
 
 fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
@@ -70,7 +70,7 @@ impl Unacknowledged {
         let mut all = self.answers.lock();
         let answers = all.entry(trunk.clone()).or_default();
         // These legs have their ACK, or have ended for want of it.
-        take_older(answers, ACK_HURRIED, now);
+        while take_oldest(answers, ACK_HURRIED, now).is_some() {}
         answers.push_back(Answer { leg, sent_at: now });
     }
 
@@ -135,22 +135,20 @@ pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> Ack
     }
 }
 
-/// The places for calls over a trunk run short: ends the calls whose ACK should have come by now.
+/// The places for calls over a trunk run short, and another call comes: ends the one that has waited longest for its ACK.
+/// Only one ends, so that the others wait as long as the rate of new calls allows.
 pub(super) fn make_room(shared: &Shared, trunk: &Of<TrunkName>) {
     let patience = if shared.unacknowledged.doubts(trunk, wall()) {
         ROUND_TRIP
     } else {
         Duration::from_millis(ACK_LATE_MS)
     };
-    let late = {
+    let next_late = || {
         let mut all = shared.unacknowledged.answers.lock();
-        let answers = all.get_mut(trunk);
-        answers.map(|answers| take_older(answers, patience, Instant::now()))
+        take_oldest(all.get_mut(trunk)?, patience, Instant::now())
     };
-    for leg in late.unwrap_or_default() {
-        if let Some(sip) = shared.legs.without_ack(leg) {
-            sip.give_up_ack();
-        }
+    if let Some(sip) = std::iter::from_fn(next_late).find_map(|leg| shared.legs.without_ack(leg)) {
+        sip.give_up_ack();
     }
 }
 
