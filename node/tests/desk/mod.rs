@@ -30,6 +30,9 @@ steps = [{id = "hello", say = "Hello.", choices = [{label = "new", go = "end"}]}
   {id = "end", say = "Bye."}]
 [[faq]]
 file = "faq.csv"
+[[extension]]
+range = "1900-1900"
+contact = "sip:{id}@127.0.0.61:5080"
 "#;
 
 const FAQ: &str = "question,answer\nHow long is the guarantee?,Two years: call +49 30 12345678.\n保修期多长？,两年。\n";
@@ -173,6 +176,25 @@ async fn a_desk_goes_with_the_call_from_ring_to_outcome() {
     let trail = bench.get("/v1/audit?last=1").await;
     assert_eq!(text_at(&trail, "/0/what"), "call outcome");
     assert_eq!(text_at(&trail, "/0/on"), call);
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_desk_names_the_party_to_whom_its_agent_is_passed_on() {
+    let bench = exchange().await;
+    let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+    let id = bench.call().await;
+    let agent = bench.leg(id, |role| matches!(role, LegRole::Agent(_)));
+    let caller = bench.leg(id, |role| *role == LegRole::Caller);
+    let both = vec![answered(agent), answered(caller)];
+    bench.observe(id, both).await;
+    let pass_on =
+        json!({"type": "call_transfer", "call": id.to_string(), "to": "1900", "by": "1003"});
+    assert_eq!(give(&bench, &bench.token, pass_on).await, 200);
+    let third = bench.leg(id, |role| matches!(role, LegRole::Extension(_)));
+    bench.observe(id, vec![answered(third)]).await;
+    let desk = read(&bench, &own, "/v1/desk").await;
+    assert_eq!(text_at(&desk, "/call/with"), "1900", "{desk}");
     bench.context.stop.cancel();
 }
 

@@ -80,7 +80,7 @@ pub fn board(state: &State, by: &Watching<'_>, alarms: Vec<api::Alarm>) -> api::
     let notices = std::mem::take(&mut agents.notices).into_iter();
     let notices = notices.take(limits::BOARD_ROWS);
     let calls: Vec<&CallRow> = calls(state, by.sight).collect();
-    let stuck = calls.iter().filter_map(|call| stuck(by, call));
+    let stuck = calls.iter().filter_map(|call| stuck(state, by, call));
     let unreached = state.unreached.values();
     let unreached = unreached.filter(|row| is_seen(by, row));
     let zone = state.sites.values().next();
@@ -446,7 +446,7 @@ fn caller(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::Board
 }
 
 /// Why a call looks stuck, if it does.
-fn stuck(by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCall> {
+fn stuck(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCall> {
     let name = |leg: &LegRow| party(&call.from.number, &leg.role);
     let mut live = call.legs.iter().filter(|leg| leg.is_live());
     let silent = live.find_map(|leg| {
@@ -466,11 +466,21 @@ fn stuck(by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCall> {
     });
     let held = held.map(|since| ("hold", None, Some(since)));
     let (why, party, since) = silent.or(held)?;
+    let (from, name, customer) = match state.changed_ends(call).from {
+        Some(end) => {
+            let now = super::working::party_at(call, end);
+            (now.number, now.name, now.customer)
+        }
+        None => {
+            let customer = call.customer.as_ref().map(ToString::to_string);
+            (call.from.number.clone(), told(call), customer)
+        }
+    };
     Some(api::BoardCall {
         call: call.id.to_string(),
-        from: call.from.number.clone(),
-        name: told(call),
-        customer: call.customer.as_ref().map(ToString::to_string),
+        from,
+        name,
+        customer,
         agent: call.agent.as_ref().map(ToString::to_string),
         why: why.to_owned(),
         party,

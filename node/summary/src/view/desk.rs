@@ -111,6 +111,9 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
         rest.offer.clone_from(&call.summary.strategy);
         let queue = queue_of(agent, call);
         let mut shown = live_call(site, (call, leg), queue, now);
+        if let Some(peer) = working::peer_after_transfer(call, leg) {
+            shown.with = name_at(state, call, peer);
+        }
         take_notes(&mut shown, &call.summary, &id);
         shown.client = client(site, call.client.as_ref());
         desk.call = Some(shown);
@@ -317,6 +320,14 @@ pub fn party(site: &Site, number: &str) -> String {
     let spec = site.extensions.get(&Extension::from(number));
     let name = spec.and_then(|spec| spec.name.clone());
     name.unwrap_or_else(|| number.to_owned())
+}
+
+/// The name or else the number of the party at a leg; `None` if it hides them.
+fn name_at(state: &State, call: &CallRow, leg: &LegRow) -> Option<String> {
+    let end = state.end_at(call, leg);
+    let known = [end.name, end.number].into_iter();
+    let mut shown = known.filter(|_| !state.party(call, leg).hidden);
+    shown.find(|text| !text.is_empty())
 }
 
 fn live_call(

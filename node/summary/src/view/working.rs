@@ -2,7 +2,7 @@
 //! in vain. Names of customers are not in the state; the interface adds them.
 
 use strowger_core::api;
-use strowger_core::call::{CallRow, Cause, LegRole};
+use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_core::centre::agent::{Activity, AgentRow, AgentState};
 use strowger_core::ids::Extension;
 use strowger_core::state::State;
@@ -54,13 +54,17 @@ pub fn calls_outside(call: &CallRow) -> bool {
     call.from.extension.is_some() && call.callback.is_none() && is_dialled
 }
 
+/// The leg at the other end of `own` if somebody was passed on: then the caller or the dialled party may have left.
+pub fn peer_after_transfer<'c>(call: &'c CallRow, own: &LegRow) -> Option<&'c LegRow> {
+    call.last_passing()?;
+    let first = call.caller().filter(|first| first.id != own.id);
+    call.peers(own.id).next().or(first)
+}
+
 /// The party at the other end of an agent's call.
 pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
     let own = state.own_leg(call, agent)?;
-    // After a transfer, the caller or the dialled party may have left.
-    let first = call.caller().filter(|first| first.id != own.id);
-    let other = call.peers(own.id).next().or(first);
-    if let Some(other) = other.filter(|_| call.last_passing().is_some()) {
+    if let Some(other) = peer_after_transfer(call, own) {
         return Some(api::AgentParty {
             talks: own.answered_at.is_some(),
             ..party_at(call, state.end_at(call, other))
