@@ -307,6 +307,9 @@ impl Client {
                     why: error.to_string(),
                     sent: false,
                 })?;
+                if text.len() > limits::UNASKED_BYTES_MAX {
+                    request = request.header("Expect", "100-continue");
+                }
                 request
                     .header("Content-Type", "application/json")
                     .send(text)

@@ -202,3 +202,7 @@ pub const TRANSFER_GLANCE: Duration = Duration::from_secs(1);
 
 /// The same with `--wait`. Forwards and ring groups may ring one after the other.
 pub const TRANSFER_AWAITED: Duration = Duration::from_secs(600);
+
+/// A longer request is sent only when the node asks for it (RFC 9110 §10.1.1). A node that refuses the token closes the
+/// connection at once, and its answer would be lost while the rest is still being sent.
+pub const UNASKED_BYTES_MAX: usize = 16_384;

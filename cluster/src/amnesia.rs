@@ -145,7 +145,9 @@ impl Core {
         self.compare_with_peer(from, report.of_you.as_ref());
         let said = |error: StoreError| error.to_string();
         // If the disk hangs, the nodes that asked give up after the same time.
-        let turn = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
+        let turn = self
+            .peer_position_lock
+            .try_lock_for(limits::AMNESIA_TIMEOUT);
         let _turn = turn.ok_or("the disk takes too long")?;
         let known = stored_position(&self.store, from).map_err(said)?;
         let now = report.seen;
@@ -384,7 +386,9 @@ pub async fn report_regularly(core: Arc<Core>) {
     while core.next_turn(&mut pause).await {
         let members: BTreeSet<NodeNumber> =
             core.members().iter().map(|member| member.node).collect();
-        core.peers_with_lost_data.lock().retain(|node| members.contains(node));
+        core.peers_with_lost_data
+            .lock()
+            .retain(|node| members.contains(node));
         let others = members.into_iter().filter(|node| *node != core.node);
         let answers = others.map(|node| {
             let core = core.clone();

@@ -314,7 +314,12 @@ impl Cluster {
     /// Members that came back with data older than what they had acknowledged, as far as this
     /// node has seen. They are fenced off.
     pub fn forgetful(&self) -> Vec<NodeNumber> {
-        self.core.peers_with_lost_data.lock().iter().copied().collect()
+        self.core
+            .peers_with_lost_data
+            .lock()
+            .iter()
+            .copied()
+            .collect()
     }
 
     /// Nodes that were admitted with a join token and have never started. Reads the store, so call

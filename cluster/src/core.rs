@@ -114,7 +114,8 @@ impl Core {
         let last_applied_leader = *self.outputs.last_applied_leader.lock();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader == Some(self.node) && last_applied_leader == Some(metrics.vote.leader_id)
+        metrics.current_leader == Some(self.node)
+            && last_applied_leader == Some(metrics.vote.leader_id)
     }
 
     /// Whether `node` is alive, as far as this node knows.

@@ -98,3 +98,28 @@ fn learned_node_that_is_down_is_not_forgotten() {
     let nodes = std::fs::read_to_string(&known).expect("there");
     assert_eq!(nodes, format!("{}\n{down}\n", node.url));
 }
+
+#[test]
+fn refusal_of_a_large_site_is_heard() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("http://{}", listener.local_addr().expect("bound"));
+    // Like a node, it refuses the token without reading what follows.
+    std::thread::spawn(move || {
+        for mut socket in listener.incoming().flatten() {
+            let lines = BufReader::new(&socket).lines();
+            let head = lines.map_while(Result::ok);
+            head.take_while(|line| !line.is_empty()).for_each(drop);
+            let refusal = b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n";
+            socket.write_all(refusal).expect("the client listens");
+        }
+    });
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let site = folder.path().join("site.toml");
+    let text = "[[queue]]\nname = \"main\"\nmusic = \"hold.wav\"\n";
+    std::fs::write(&site, text).expect("a temporary folder");
+    let music = vec![0; 4_000_000];
+    std::fs::write(folder.path().join("hold.wav"), music).expect("a temporary folder");
+    let site = site.to_str().expect("a plain name");
+    let output = run(&url, &["site", "apply", site]);
+    assert_eq!(code(&output), 1, "{}", stderr(&output));
+}
