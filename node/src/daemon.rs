@@ -234,7 +234,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
     };
     let serving = async {
         node.announce(&config).await;
-        node.keep_status().await;
+        node.keep_status(&config).await;
     };
     let removed = tokio::select! {
         () = serving => None,
@@ -376,7 +376,13 @@ impl Node {
 
     /// Waits until the node is ready, and prints that.
     async fn announce(&self, config: &NodeConfig) {
+        let mut is_started = false;
         while !self.tell_status() {
+            // Only a command of the operator helps then, and the operator still waits for the start.
+            if !is_started && self.context.is_hindered() {
+                notify::ready();
+                is_started = true;
+            }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         let sip: Vec<String> = {
@@ -416,9 +422,34 @@ impl Node {
         false
     }
 
-    /// Keeps that up to date, for ever.
-    async fn keep_status(&self) {
+    /// The URLs at which the command line on this machine reaches the nodes: this one first.
+    fn urls(&self, config: &NodeConfig) -> Vec<String> {
+        let state = self.context.state.read();
+        let others = state.nodes.values().filter(|node| node.id.0 != config.id);
+        let others = others.map(|node| node.address);
+        let all = std::iter::once(Ipv4Addr::LOCALHOST.into()).chain(others);
+        let url = |address: IpAddr| {
+            let scheme = if address.is_loopback() {
+                "http"
+            } else {
+                "https"
+            };
+            format!("{scheme}://{}", SocketAddr::new(address, config.listen.api))
+        };
+        all.map(url).collect()
+    }
+
+    /// Keeps that status and the file with these URLs up to date, for ever.
+    async fn keep_status(&self, config: &NodeConfig) {
+        let mut written = Vec::new();
         loop {
+            let urls = self.urls(config);
+            if urls != written {
+                written.clone_from(&urls);
+                let data = config.data.clone();
+                // The disk may hang. If it is full, commands learn of the other nodes by themselves.
+                tokio::task::spawn_blocking(move || founding::write_nodes(&data, &urls));
+            }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
             self.tell_status();
         }

@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: "{{ $value }} nodes are down"
           description: "Others have their calls. `strowger node list` names them; start them again."
+      - alert: StrowgerNoSpareNode
+        expr: max by (job) (sum without (state) (strowger_nodes)) == 2
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "the exchange has two nodes, and stops when either fails"
+          description: "Let a third machine join: `strowger node invite`."
       - alert: StrowgerNodeSilent
         expr: up{job="strowger"} == 0
         for: 2m

@@ -33,7 +33,7 @@ pub struct Selection {
     /// Calls that began before this
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Calls from or to this number
+    /// Calls from or to this number: the whole one, in national or international form
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
     /// Calls of this queue, by its name or the beginning of it

@@ -108,7 +108,7 @@ shapes! {
             "working" "unfit"];
     /// An agent who could have taken a call, part of an explanation.
     CONSIDERED: ["AGENT" "agent", "IDLE" "idle_ms", "CALLS" "calls", "TALK" "talk_ms",
-        "LAST OFFER" "last_offer"],
+        "TURN (LOWEST FIRST)" "last_offer"],
         csv ["agent" "idle_ms" "calls" "talk_ms" "last_offer"];
     /// An agent who could not take a call, part of an explanation.
     EXCLUDED: ["AGENT" "agent", "REASON" "reason"],

@@ -177,6 +177,8 @@ pub mod code {
     pub const NAME_UNKNOWN: &str = "SW0632";
     /// A carrier refuses one call after the other.
     pub const TRUNK_REFUSES: &str = "SW0634";
+    /// A service address of a node that is up does not answer.
+    pub const ADDRESS_SILENT: &str = "SW0654";
     /// Answers to calls over a trunk are not acknowledged.
     pub const TRUNK_UNACKNOWLEDGED: &str = "SW0653";
     /// An address that no trunk names has too many calls at once.

@@ -40,7 +40,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
     let joined = joined.map_err(|error| {
         let next = match &error {
             JoinError::OtherNode(_) | JoinError::NodeTaken(_) => {
-                "correct [node] id in the node file, and use the same token again"
+                "delete the node file or correct its [node] id, and use the same token again"
             }
             _ => "make a new token with `strowger node invite` and use it once, in time",
         };
@@ -137,6 +137,19 @@ fn write_first_token(data: &Path, identity: &Identity) -> Result<(), Fault> {
 fn write_authority(data: &Path, identity: &Identity) -> Result<(), Fault> {
     let certificate = pem(identity.authority_certificate());
     write_unless_there(&ca_file(data), &certificate, 0o644)
+}
+
+/// Writes the URLs of the nodes beside the token. The command line on this machine asks them when this node is dead.
+///
+/// # Errors
+/// The data folder cannot be written.
+pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), Fault> {
+    let text = format!("{}\n", urls.join("\n"));
+    write_unless_there(
+        &token_file(data).with_extension("token.nodes"),
+        &text,
+        0o600,
+    )
 }
 
 fn write_unless_there(path: &Path, text: &str, mode: u32) -> Result<(), Fault> {

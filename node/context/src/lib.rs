@@ -312,6 +312,13 @@ impl NodeContext {
         why
     }
 
+    /// True if this node takes part in the cluster, but its machine cannot serve: it lacks disk space, or the rights
+    /// or the network for its service addresses.
+    pub fn is_hindered(&self) -> bool {
+        let own = NodeId(self.cluster.node());
+        self.reaches_majority() && !view::machines::unable(&self.state.read(), own).is_empty()
+    }
+
     /// The time for responses: the wall clock, but never behind the time of the log.
     pub fn now(&self) -> TimeMs {
         let wall = SystemTime::now()

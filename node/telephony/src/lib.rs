@@ -48,6 +48,7 @@
 //! | [`qualify`] | asks phones and trunks whether they are there |
 //! | [`silence`] | asks far ends that send no audio whether they are still there |
 //! | [`quality`] | how calls sound, and alarms about parties who are not heard |
+//! | [`probes`] | an alarm when the service address of another node does not answer |
 //! | [`soundless`] | an alarm when talk after talk has no sound in either direction |
 //! | [`sound`] | prompts and music, and events of the RTP engine |
 //! | [`speech`] | announcements, put together from recorded words |
@@ -95,6 +96,7 @@ mod neighbours;
 pub mod no_account;
 pub mod orphaned_legs;
 pub mod phones_gone;
+pub mod probes;
 pub mod proving;
 pub mod public;
 pub mod pushed_out;
@@ -481,6 +483,7 @@ impl Telephony {
         tokio::spawn(legs::watch_callers(Arc::clone(&shared)));
         tokio::spawn(legs::watch_keys(Arc::clone(&shared)));
         tokio::spawn(quality::keep(Arc::clone(&shared)));
+        tokio::spawn(probes::keep(Arc::clone(&shared)));
         tokio::spawn(soundless::keep(Arc::clone(&shared)));
         tokio::spawn(refusals::keep(Arc::clone(&shared)));
         tokio::spawn(known::keep(Arc::clone(&shared)));

@@ -6,6 +6,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -158,6 +159,36 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
 }
 
 #[test]
+fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
+    let Some(cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let closed = eventually(SOON, "the address is held", || holder(&cluster, 1, 2));
+    let firewall = |rules: &str| {
+        let done = cluster.on_machine(closed, || Command::new("nft").arg(rules).status());
+        assert!(done.is_ok_and(|status| status.success()), "nft {rules}");
+    };
+    firewall(
+        "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; \
+         add rule inet wall in udp dport 5060 drop",
+    );
+    let raised = || {
+        let alarms = alarms(&cluster, closed).into_iter();
+        let raised = alarms.filter(|alarm| alarm["code"] == "SW0654");
+        raised.map(|alarm| alarm["what"].to_string()).collect()
+    };
+    let told: Vec<String> = eventually(2 * SOON, "an alarm", || {
+        Some(raised()).filter(|told: &Vec<String>| !told.is_empty())
+    });
+    let address = moving(2).ip().to_string();
+    assert!(told.len() == 1 && told[0].contains(&address), "{told:?}");
+    let (code, out, _) = cluster.command(&["doctor"]);
+    assert!(code == 1 && out.contains("does not answer SIP"), "{out}");
+    firewall("delete table inet wall");
+    eventually(SOON, "the alarm ends", || raised().is_empty().then_some(()));
+}
+
+#[test]
 fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -282,7 +313,7 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
 
 #[test]
 fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
-    let Some(cluster) = Apart::start(site().text(), &passwords()) else {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
     };
     let log = cluster.log_file(2);
@@ -303,6 +334,18 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     let (code, out, err) = cluster.command_there(2, &["--api", &url, "node", "invite"]);
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("swj1."), "{out}");
+
+    // No command has run on this machine before its node ends.
+    let data = cluster.log_file(3).with_file_name("../data");
+    eventually(SOON, "the daemon names the other nodes", || {
+        let nodes = std::fs::read_to_string(data.join("admin.token.nodes")).ok()?;
+        (nodes.lines().count() == 3).then_some(())
+    });
+    cluster.end(3);
+    let [token, ca] = ["admin.token", "ca.pem"].map(|name| data.join(name).display().to_string());
+    let list = ["--token-file", &token, "--ca-file", &ca, "node", "list"];
+    let (code, _, err) = cluster.command_there(3, &list);
+    assert_eq!(code, 0, "{err}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 

@@ -106,7 +106,9 @@ impl Finding {
         // The cause may lie in the disk or the network of the node. What concerns the whole exchange is told by the
         // node that leads, whichever that is.
         let what = match one.code.as_str() {
-            code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => one.what.clone(),
+            code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => {
+                one.what.clone()
+            }
             _ => format!("{node}: {}", one.what),
         };
         let about = if is_of_site(&one.code) {
@@ -132,7 +134,8 @@ impl Finding {
 fn is_of_site(condition: &str) -> bool {
     matches!(
         condition,
-        code::CAMPAIGN_IDLE
+        code::ADDRESS_SILENT
+            | code::CAMPAIGN_IDLE
             | code::NO_SOUND
             | code::PHONES_GONE
             | code::REPORT_UNWRITTEN
