@@ -106,6 +106,21 @@ pub fn leg_named(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     (is_named && is_peer).then_some(OtherLeg { call, leg })
 }
 
+/// The caller's leg of a call for which we have sent nothing but 100, so that its phone knows no tag of ours. A Call-ID
+/// alone proves nothing: this is for a REFER, where `apply` checks that both legs are those of one party.
+pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
+    if !dialog.to_tag.is_empty() {
+        return None;
+    }
+    let state = shared.state.read();
+    state.calls.values().find_map(|call| {
+        let caller = call.caller().filter(|leg| leg.is_live())?;
+        let is_named = caller.answered_at.is_none() && caller.sip_call_id == dialog.call_id;
+        let (call, leg) = (call.id, caller.id);
+        is_named.then_some(OtherLeg { call, leg })
+    })
+}
+
 /// The leg whose place the sender of an INVITE wants, if it names one.
 ///
 /// # Errors

@@ -10,7 +10,8 @@ use strowger_core::site::Site;
 use strowger_core::state::command::{Action, Refusal, Reply};
 use strowger_core::state::rules::join::OtherLeg;
 
-use crate::harness::{World, answered, ended, refusal, site};
+use crate::harness::{World, answered, ended, held, refusal, site};
+use crate::join::connect;
 use crate::transfer::{hangs_up, hears, refer, talk, told, transfers};
 
 /// Parking places 701 and 702, and a pickup group at 1001 to 1003.
@@ -193,6 +194,32 @@ fn parked_party_hears_music_until_somebody_dials_the_place() {
     let passed = [("1002".to_string(), "701".to_string(), 200)];
     assert_eq!(transfers(&world, call), passed);
     assert_eq!(world.cdr(call).talk_ms, 15_000);
+}
+
+#[test]
+fn phone_that_dials_the_place_first_parks_its_party() {
+    for (at, presses) in [(1, true), (2, true), (1, false)] {
+        let mut world = phones();
+        let (call, caller, called) = talk(&mut world, "1005", "1002");
+        world.observe(call, vec![held(called, true)]);
+        let Reply::Call { call: asking, leg } = world.invite_at(at, "1002", "701") else {
+            panic!("the place is free");
+        };
+        world.run();
+        assert!(matches!(hears(&world, asking, leg), Audio::Music(_)));
+        if !presses {
+            world.advance(limits::TRANSFER_RING_MS);
+            world.run();
+            assert_eq!(world.cdr(asking).disposition, Disposition::NoAnswer);
+            assert_eq!(world.word(call), "held");
+            continue;
+        }
+        connect(&mut world, (call, called), (asking, leg));
+        assert_eq!(world.word(call), "parked");
+        assert_eq!(told(&world, call, called), Some(200));
+        let taker = takes_up(&mut world, "1006", "701");
+        hear_each_other(&world, call, caller, taker);
+    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use super::{HeaderName, ParseError};
 pub struct Replaces {
     /// Call-ID.
     pub call_id: String,
-    /// The receiver's own tag.
+    /// The receiver's own tag. Phones leave it empty for a call that has had no response with a tag yet.
     pub to_tag: String,
     /// The tag of the receiver's peer.
     pub from_tag: String,
@@ -25,17 +25,13 @@ impl Replaces {
     pub fn parse(value: &str) -> Option<Self> {
         let cut = value.find(';')?;
         let (call_id, params) = value.split_at_checked(cut)?;
-        let tag = |name| {
-            param_of(params, name)
-                .flatten()
-                .filter(|tag| !tag.is_empty())
-        };
+        let tag = |name| param_of(params, name).flatten();
         let call_id = call_id.trim();
         (!call_id.is_empty()).then_some(())?;
         Some(Self {
             call_id: call_id.to_owned(),
             to_tag: tag("to-tag")?.to_owned(),
-            from_tag: tag("from-tag")?.to_owned(),
+            from_tag: tag("from-tag").filter(|tag| !tag.is_empty())?.to_owned(),
             early_only: param_of(params, "early-only").is_some(),
         })
     }
@@ -83,6 +79,8 @@ mod tests {
         }
         let early = Replaces::parse("a;to-tag=1;from-tag=2;early-only");
         assert!(early.is_some_and(|early| early.early_only));
+        let untagged = Replaces::parse("a;to-tag=;from-tag=2");
+        assert!(untagged.is_some_and(|untagged| untagged.to_tag.is_empty()));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use strowger_core::state::rules::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
 
 use super::super::Shared;
-use super::super::replaces::{catch_up, entry_ahead, leg_named};
+use super::super::replaces::{catch_up, entry_ahead, leg_named, leg_without_tag};
 use super::{Entry, log_refusal, redirect, report};
 
 /// Takes in the REFER of a leg. Trunks, strangers, legs without a talk, and those that have asked
@@ -64,7 +64,8 @@ fn pass(
     (to, replaces): (&Uri, Option<&Replaces>),
     is_known: bool,
 ) {
-    let joins = replaces.and_then(|dialog| leg_named(shared, dialog));
+    let joins = replaces
+        .and_then(|dialog| leg_named(shared, dialog).or_else(|| leg_without_tag(shared, dialog)));
     if replaces.is_some() && joins.is_none() && !is_known {
         let status = 481;
         return tell(shared, leg, TransferReport { request, status });

@@ -30,6 +30,35 @@ impl State {
         call.parked_at().or_else(|| self.returns_from(call))
     }
 
+    /// True if the extension that has begun this call holds the other party of a talk.
+    pub(in crate::state) fn holds_a_party(&self, id: CallId) -> bool {
+        let Some(own) = self.calls.get(&id) else {
+            return false;
+        };
+        if own.from.extension.is_none() {
+            return false;
+        }
+        let others = self.calls.values();
+        let mut others = others.filter(|call| call.id != id && call.tenant == own.tenant);
+        others.any(|call| {
+            let mut holding = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
+            holding.any(|leg| self.party(call, leg).extension == own.from.extension)
+        })
+    }
+
+    /// A phone has dialled a free place as the first step of an attended transfer. It is answered and hears music,
+    /// until its transfer button parks the party that it holds.
+    pub(in crate::state) fn await_parking(&mut self, id: CallId) {
+        let until = self.meta.now.plus(limits::TRANSFER_RING_MS);
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::ringing(until);
+            if let Some(caller) = call.legs.first_mut() {
+                caller.want = Desired::Answer;
+            }
+        }
+        self.at(until, Deadline::Call(id));
+    }
+
     /// Parks the party that was passed on. Its phones ring no more.
     pub(crate) fn park(&mut self, id: CallId, place: String, return_ms: u64) {
         let until = self.meta.now.plus(return_ms);

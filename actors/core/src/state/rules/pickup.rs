@@ -91,7 +91,8 @@ impl State {
         self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
     }
 
-    /// The caller has dialled a parking place. Returns how the call ends if no call is parked there.
+    /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
+    /// holds nobody who could be.
     pub(in crate::state) fn fetch_parked(
         &mut self,
         id: CallId,
@@ -99,6 +100,10 @@ impl State {
     ) -> Option<(Disposition, Cause)> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let call = self.parked_call(&tenant, place);
+        if call.is_none() && self.holds_a_party(id) {
+            self.await_parking(id);
+            return None;
+        }
         self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
     }
 
