@@ -411,20 +411,24 @@ impl Transport {
         })
     }
 
-    /// Writes queued messages on one long-lived stream. If a write fails, its message is lost, as
-    /// one-way messages may be.
+    /// Writes queued messages on one long-lived stream of the live connection. A stream of an
+    /// earlier connection is given up, because it may lead to a process that has ended. If a write
+    /// fails, its message is lost, as one-way messages may be.
     async fn deliver(self: Arc<Self>, node: NodeNumber, mut messages: mpsc::Receiver<Vec<u8>>) {
         let mut stream: Option<SendStream> = None;
+        let mut opened_on: Option<usize> = None;
         loop {
             let body = tokio::select! {
                 () = self.stop.cancelled() => return,
                 body = messages.recv() => body,
             };
             let Some(body) = body else { return };
-            if stream.is_none()
-                && let Ok(connection) = self.connect(node).await
-            {
+            let Ok(connection) = self.connect(node).await else {
+                continue;
+            };
+            if stream.is_none() || opened_on != Some(connection.stable_id()) {
                 stream = connection.open_uni().await.ok();
+                opened_on = Some(connection.stable_id());
             }
             if let Some(open) = &mut stream
                 && wire::send_frame(open, &body).await.is_err()

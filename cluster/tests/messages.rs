@@ -1,0 +1,48 @@
+//! One-way messages between nodes.
+
+use std::pin::Pin;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use strowger_cluster::{Lane, PeerHandler};
+use strowger_core::ports::NodeNumber;
+use strowger_kit::cluster::{block, cluster_of, wait};
+
+const PATIENCE: Duration = Duration::from_secs(10);
+
+type Answer = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
+
+struct Inbox(mpsc::Sender<Vec<u8>>);
+
+impl PeerHandler for Inbox {
+    fn call(&self, _: NodeNumber, _: Lane, body: Vec<u8>) -> Answer {
+        Box::pin(async { Ok(body) })
+    }
+
+    fn message(&self, _: NodeNumber, body: Vec<u8>) {
+        let _ = self.0.send(body);
+    }
+}
+
+#[test]
+fn first_message_to_a_restarted_node_arrives() {
+    let mut nodes = cluster_of(3, |_| {});
+    let receiver = nodes[2].cluster().node();
+    for start in 0..3 {
+        let (inbox, messages) = mpsc::channel();
+        nodes[2].cluster().set_handler(Arc::new(Inbox(inbox)));
+        let sender = nodes[0].cluster();
+        wait("the receiver answers", || {
+            let call = sender.call(receiver, Lane::Control, Vec::new(), Duration::from_secs(1));
+            block(call).is_ok()
+        });
+        for number in 0..2 {
+            sender.send(receiver, vec![start, number]).expect("queued");
+        }
+        for number in 0..2 {
+            assert_eq!(messages.recv_timeout(PATIENCE), Ok(vec![start, number]));
+        }
+        nodes[2].close();
+        nodes[2].open(|_| {});
+    }
+}
