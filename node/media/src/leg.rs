@@ -88,6 +88,8 @@ pub(crate) struct Leg {
     reception: Reception,
     /// The packet before the last one has not come.
     misses_one: bool,
+    /// Packets that waited too long to be relayed. For the other phone they are lost, not withheld.
+    pub(crate) stale_dropped: u64,
     outgoing: Outgoing,
     /// Encrypts all that is sent, and opens all that comes.
     srtp: Option<Box<Protection>>,
@@ -141,6 +143,7 @@ impl Leg {
             clock: Clock::default(),
             reception: Reception::default(),
             misses_one: false,
+            stale_dropped: 0,
             outgoing: new_stream(),
             srtp: None,
             counted: Vec::new(),
@@ -415,7 +418,7 @@ impl Leg {
     /// this leg has something of its own to send, is held, or has no known address.
     pub(crate) fn send(
         &mut self,
-        from: LegKey,
+        from: &Self,
         received: &Received<'_>,
         now: Instant,
         rules: &Rules,
@@ -451,7 +454,8 @@ impl Leg {
             return;
         };
         let relayed = Relayed {
-            from,
+            from: from.key,
+            count: from.figures.packets_received - from.stale_dropped,
             ssrc: packet.ssrc,
             sequence: packet.sequence,
             timestamp: packet.timestamp,

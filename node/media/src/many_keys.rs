@@ -165,6 +165,7 @@ fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
         let audio = packet.event.is_none();
         let relayed = Relayed {
             from: LegKey(1),
+            count: 0,
             ssrc: SSRC,
             sequence: packet.sequence,
             timestamp: packet.timestamp,

@@ -5,6 +5,8 @@
 //! digits) is mapped into it by offsets that are chosen anew when the feed changes; the first
 //! packet of a new feed carries the marker. Loss and reordering of a relayed source remain
 //! visible in the sequence numbers, so that the phone can conceal them (RFC 3550 §5.1).
+//! Packets that this node withholds, as during a hold, leave no gap: the phone would report them
+//! as lost.
 
 use std::time::{Duration, Instant};
 
@@ -46,9 +48,14 @@ struct Relay {
     ssrc: u32,
     sequence_offset: u16,
     timestamp_offset: u32,
-    /// Highest sequence number of the source, and by how much it advanced since the feed began.
+    /// Highest sequence number of the source, and by how much it advanced since
+    /// `sequence_offset` was chosen.
     highest: u16,
     advanced: u32,
+    /// [`Relayed::count`] of the latest packet.
+    count: u64,
+    /// Packets were withheld, and their gap is not closed yet.
+    has_withheld: bool,
     /// Timestamp and time of the latest audio packet.
     audio: Option<(u32, Instant)>,
 }
@@ -58,7 +65,7 @@ struct Relay {
 pub(crate) struct Place {
     pub(crate) sequence: u16,
     pub(crate) timestamp: u32,
-    /// First packet of its feed.
+    /// First packet of its feed, or first audio after audio that was withheld.
     pub(crate) first: bool,
 }
 
@@ -66,6 +73,9 @@ pub(crate) struct Place {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Relayed {
     pub(crate) from: LegKey,
+    /// Packets that the leg `from` has received so far. If it rises by more than one, packets
+    /// were withheld.
+    pub(crate) count: u64,
     pub(crate) ssrc: u32,
     pub(crate) sequence: u16,
     pub(crate) timestamp: u32,
@@ -174,7 +184,16 @@ impl Outgoing {
             && relay.continues(packet, now)
         {
             let step = packet.sequence.wrapping_sub(relay.highest) as i16;
-            if step > 0 {
+            relay.has_withheld |= packet.count > relay.count + 1;
+            relay.count = packet.count;
+            let resumes = step > 0 && std::mem::take(&mut relay.has_withheld);
+            if resumes {
+                // The timestamps keep their offset, so that a key in progress stays one key.
+                let next = self.sequence.wrapping_add(1);
+                relay.sequence_offset = next.wrapping_sub(packet.sequence);
+                relay.highest = packet.sequence;
+                relay.advanced = 0;
+            } else if step > 0 {
                 relay.highest = packet.sequence;
                 relay.advanced = relay
                     .advanced
@@ -187,11 +206,12 @@ impl Outgoing {
             if packet.audio && step > 0 {
                 relay.audio = Some((packet.timestamp, now));
             }
+            let leaps = timestamp != self.timestamp.wrapping_add(self.frame);
             self.note(sequence, timestamp, packet.samples, now);
             return Some(Place {
                 sequence,
                 timestamp,
-                first: false,
+                first: resumes && packet.audio && leaps,
             });
         }
         let sequence = self.sequence.wrapping_add(1);
@@ -203,6 +223,8 @@ impl Outgoing {
             timestamp_offset: timestamp.wrapping_sub(packet.timestamp),
             highest: packet.sequence,
             advanced: 0,
+            count: packet.count,
+            has_withheld: false,
             audio: packet.audio.then_some((packet.timestamp, now)),
         });
         self.note(sequence, timestamp, packet.samples, now);
@@ -280,6 +302,7 @@ mod tests {
     fn packet(from: LegKey, sequence: u16, timestamp: u32) -> Relayed {
         Relayed {
             from,
+            count: 0,
             ssrc: 7,
             sequence,
             timestamp,

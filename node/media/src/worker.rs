@@ -366,11 +366,12 @@ impl Worker {
                 };
                 // Its digits were taken above. As audio it is too old to be relayed.
                 if received.is_stale(age) {
+                    leg.stale_dropped += 1;
                     sink.tally.stale_dropped += 1;
                 } else {
                     for one in leg.lost_before(&received).iter().chain([&received]) {
                         leg.mix_in(one, age, now);
-                        other.send(leg.key, one, now, rules, send, sink);
+                        other.send(leg, one, now, rules, send, sink);
                     }
                 }
             }

@@ -124,6 +124,55 @@ fn a_held_leg_is_neither_sent_to_nor_heard() {
 }
 
 #[test]
+fn packets_that_are_withheld_do_not_look_lost() {
+    let (engine, _events) = engine(30_170..=30_179, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let (of_a, of_b) = (a.media(Codec::Pcmu), b.media(Codec::Pcmu));
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 1);
+    let mut last = b.listen();
+    for reason in ["no bridge", "not sent to", "not heard"] {
+        match reason {
+            "no bridge" => engine.unbridge(a.leg),
+            "not sent to" => engine.configure(
+                b.leg,
+                LegMedia {
+                    send: false,
+                    ..of_b
+                },
+            ),
+            _ => engine.configure(
+                a.leg,
+                LegMedia {
+                    receive: false,
+                    ..of_a
+                },
+            ),
+        }
+        .expect("parts them");
+        let received = engine.stats(a.leg).expect("open").packets_received;
+        for _ in 0..5 {
+            a.talk(Codec::Pcmu, 2);
+        }
+        a.wait_until_received(&engine, received + 5);
+        engine.configure(a.leg, of_a).expect("resumes");
+        engine.configure(b.leg, of_b).expect("resumes");
+        engine.bridge(a.leg, b.leg).expect("bridges");
+        engine.stats(a.leg).expect("carried out");
+        a.talk(Codec::Pcmu, 3);
+        let next = b.listen();
+        assert_eq!(next.sequence, last.sequence.wrapping_add(1), "{reason}");
+        assert!(next.marker, "{reason}");
+        // A packet that the network loses still leaves its gap.
+        a.sequence = a.sequence.wrapping_add(1);
+        a.talk(Codec::Pcmu, 4);
+        last = b.listen();
+        assert_eq!(last.sequence, next.sequence.wrapping_add(2), "{reason}");
+    }
+}
+
+#[test]
 fn digits_pass_with_their_payload_type_and_are_reported_once() {
     let (engine, events) = engine(30_060..=30_069, 1);
     let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
