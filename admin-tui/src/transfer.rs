@@ -31,6 +31,11 @@ impl Transfer {
         Some(Self { call, asks_first })
     }
 
+    /// True if this command takes the party back: then the transfer has not failed.
+    pub fn is_taken_back_by(&self, action: &Action) -> bool {
+        matches!(action, Action::CallReconnect { call } if *call == self.call)
+    }
+
     /// Its end, if this event tells of it.
     pub fn ending(&self, event: &Event) -> Option<Ending> {
         if !event.entity.eq_ignore_ascii_case(&self.call) {

@@ -21,9 +21,15 @@ impl App {
     /// Notes transfers before they are sent, because the event of their end may come before the answer.
     pub(super) fn note_transfers(&mut self, effects: &[Effect]) {
         for effect in effects {
-            if let Effect::Do(deed) = effect
-                && transfer_of(deed).is_some()
-            {
+            let Effect::Do(deed) = effect else {
+                continue;
+            };
+            if let Order::Command(action) = &deed.order {
+                let is_taken_back = |one: Transfer| one.is_taken_back_by(action);
+                self.passing
+                    .retain(|begun| !transfer_of(begun).is_some_and(is_taken_back));
+            }
+            if transfer_of(deed).is_some() {
                 self.passing.push(Deed::clone(deed));
                 self.done_at = None;
             }

@@ -54,6 +54,21 @@ fn question_is_done_when_the_colleague_answers() {
 }
 
 #[test]
+fn taking_the_party_back_is_no_failure() {
+    let mut desk = Desk::new();
+    let effects = desk.keys("4a1005\n");
+    desk.done(effects);
+    let mut asking = call(1, "1771", "consulting");
+    "call_1".clone_into(&mut asking.id);
+    desk.answer(Answer::Calls(vec![asking]));
+    let effects = desk.keys("b");
+    desk.done(effects);
+    desk.send(ended("call_1", 487));
+    let screen = desk.screen(SIZE);
+    assert!(screen.contains("done: take the party"), "{screen}");
+}
+
+#[test]
 fn list_names_the_parties_that_are_in_a_call_now() {
     let mut desk = Desk::new();
     let mut passed = call(7, "1771", "bridged");
