@@ -16,6 +16,7 @@ use strowger_core::state::command::{Command, Observation};
 use strowger_core::state::encode_row;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_kit::rows::Copy;
+use strowger_kit::site;
 use strowger_kit::world::{World, answered, ended};
 
 /// A contact centre with this many agents at work, in a queue without wrap-up, so that it is the

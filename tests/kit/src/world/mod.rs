@@ -109,6 +109,12 @@ pub struct World {
     pub whispers_last: bool,
 }
 
+impl Default for World {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl World {
     /// Does the same thing many times. The state is checked at the end and not after each entry,
     /// which takes the longer the more there is in it.
