@@ -136,6 +136,8 @@ pub struct LegStats {
     pub round_trip_us: Option<u32>,
     /// Reports of the phone about our packets.
     pub remote_reports: u32,
+    /// The packets that we had sent when the last of these reports came. It cannot tell of later ones.
+    pub sent_when_reported: u64,
     /// The highest sequence number of ours that the phone has received. Its upper half counts the
     /// cycles (RFC 3550 §6.4.1).
     pub remote_highest: u32,

@@ -274,7 +274,10 @@ fn received(before: &LegStats, now: &LegStats) -> Option<Stretch> {
 /// The sound that has arrived at a far end between two of its reports; `None` before the second one.
 fn delivered(before: &LegStats, now: &LegStats) -> Option<Stretch> {
     let passed = i64::from(now.remote_highest) - i64::from(before.remote_highest);
-    let sent = narrow(now.packets_sent.saturating_sub(before.packets_sent));
+    let sent = narrow(
+        now.sent_when_reported
+            .saturating_sub(before.sent_when_reported),
+    );
     let lost = now.remote_lost.saturating_sub(before.remote_lost);
     let (packets, lost) = match u32::try_from(passed) {
         _ if before.remote_reports == 0 => return None,

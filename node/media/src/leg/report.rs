@@ -26,6 +26,7 @@ impl Leg {
             sink.tally.foreign_dropped += 1;
             return;
         }
+        let known = self.remote_reports.reports;
         if !self
             .remote_reports
             .read(bytes, self.outgoing.ssrc(), clock, now)
@@ -33,6 +34,9 @@ impl Leg {
             self.figures.malformed_dropped += 1;
             sink.tally.malformed_dropped += 1;
             return;
+        }
+        if self.remote_reports.reports != known {
+            self.figures.sent_when_reported = self.figures.packets_sent;
         }
         self.pin.has_reported(source.ip());
         // If the report came to the RTP port, we answer at the ordinary RTCP port.

@@ -72,7 +72,7 @@ fn counts_become_figures_of_both_directions() {
     let mut stats = LegStats {
         packets_received: 240,
         packets_lost: 10,
-        packets_sent: 250,
+        sent_when_reported: 250,
         remote_reports: 1,
         remote_highest: 1_000,
         ..LegStats::default()
@@ -84,7 +84,7 @@ fn counts_become_figures_of_both_directions() {
     };
     assert_eq!(sound.measure(&stats), Some(bad));
     stats.packets_received += 250;
-    stats.packets_sent += 250;
+    stats.sent_when_reported += 250;
     (stats.remote_reports, stats.remote_highest) = (2, 1_250);
     stats.remote_lost = 25;
     let good = sound.measure(&stats).map(|one| one.score());
@@ -97,7 +97,7 @@ fn counts_become_figures_of_both_directions() {
     assert_eq!(sound.news(now), None, "it is told once");
 
     // The phone goes on reporting, and none of our packets has arrived.
-    stats.packets_sent += 250;
+    stats.sent_when_reported += 250;
     stats.remote_reports = 3;
     assert_eq!(sound.measure(&stats), None, "and nothing has come from it");
     let live = sound.live(now).expect("measured");
@@ -135,4 +135,21 @@ fn a_trunk_that_sounds_bad_is_an_alarm_until_it_is_good() {
     assert_eq!(trips, (4, 4 * 30_000));
     minute(3, 100);
     assert_eq!(minute(0, 0), 0, "a trunk without calls is not bad");
+}
+
+#[test]
+fn sound_that_begins_after_a_report_is_not_lost() {
+    let mut sound = LegSound::default();
+    let mut stats = LegStats {
+        packets_sent: 250,
+        sent_when_reported: 250,
+        remote_reports: 1,
+        remote_highest: 1_000,
+        ..LegStats::default()
+    };
+    sound.measure(&stats);
+    // The phone reports during a hold, and its party is back before the next measurement.
+    (stats.remote_reports, stats.packets_sent) = (2, 450);
+    sound.measure(&stats);
+    assert!(!sound.hears_nothing);
 }
