@@ -20,7 +20,7 @@
 //! | `received` | a packet on its way from one leg to others |
 //! | `mix`, `ring`, `jitter` | several far ends at once: their sum, the sound of each, its delay |
 //! | `noise` | comfort noise, heard while nobody speaks at a far end |
-//! | [`recorder`] | the sound of legs on two channels, in passages of 1.6 seconds |
+//! | [`recorder`] | the sound of legs on two channels, in passages of 1.4 seconds |
 //! | `rtp`, `clock` | wire format of packets, and their timestamps |
 //! | [`srtp`] | encryption of packets |
 //! | [`browser`] | browsers as far ends: the way to them, and their keys |

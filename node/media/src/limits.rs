@@ -30,7 +30,7 @@ pub const EVENT_QUEUE: usize = 16_384;
 /// Events one worker keeps back while the queue is full. Beyond it they are lost and counted.
 pub const EVENT_BACKLOG: usize = 4_096;
 
-/// Passages of recordings that wait to be taken: 26 MB, or eight seconds of two hundred recordings.
+/// Passages of recordings that wait to be taken: 23 MB, or seven seconds of two hundred recordings.
 /// Beyond it they are lost and counted.
 pub const PASSAGES_WAITING: usize = 1_024;
 

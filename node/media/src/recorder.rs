@@ -1,8 +1,8 @@
 //! Records the sound of legs on two channels.
 //!
 //! A thread of its own takes the sound out of the rings of the legs (`ring`) ten times a second, so that
-//! no worker works or waits for it. It gives the sound on in passages of 1.6 seconds: if the node dies, less
-//! than two seconds are lost, those included that wait for late packets.
+//! no worker works or waits for it. It gives the sound on in passages of 1.4 seconds: if the node dies, less
+//! than two seconds are lost, those included that wait for late packets, and the takeover.
 //! Two legs that are recorded stay on the relay, and legs that nobody records have no ring.
 //!
 //! Samples are A-law, so each passage can be played by itself. Of phones that send G.711 nothing is
@@ -29,8 +29,8 @@ use crate::types::LegKey;
 /// Samples of a channel that are read at once, and how long they last.
 const FRAME: usize = 800;
 const FRAME_TIME: Duration = Duration::from_millis(100);
-/// Bytes of a whole passage: sixteen frames of two channels.
-pub const PASSAGE_BYTES: usize = 2 * 16 * FRAME;
+/// Bytes of a whole passage: fourteen frames of two channels.
+pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
 /// Sound is read so long after its time, so that packets may be late.
 const SETTLED: Duration = Duration::from_millis(200);
 /// If sound was not read so long after its time, the rings no longer have it. They hold a second, of
@@ -41,7 +41,7 @@ const KEPT: Duration = Duration::from_millis(600);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RecordingKey(pub u128);
 
-/// Up to 1.6 seconds of a recording.
+/// Up to 1.4 seconds of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Passage {
     /// The recording.

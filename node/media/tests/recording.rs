@@ -43,7 +43,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     recorder
         .record(KEY, 400, [&[caller], &[agent]])
         .expect("records");
-    talk(&mut phones[..2], 120);
+    talk(&mut phones[..2], 105);
     assert_eq!(engine.totals().legs_mixed, 0);
     let first = passages.recv_timeout(PATIENCE).expect("a passage");
     assert_eq!((first.key, first.at), (KEY, 400));
@@ -56,7 +56,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     recorder
         .record(KEY, 0, [&[], &[agent, third]])
         .expect("goes on");
-    talk(&mut phones, 100);
+    talk(&mut phones, 85);
     let second = passages.recv_timeout(PATIENCE).expect("the next one");
     let samples = PASSAGE_BYTES as u64 / 2;
     assert_eq!(second.at, 400 + samples, "without a gap");
