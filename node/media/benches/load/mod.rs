@@ -8,9 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use nix::sys::socket::{setsockopt, sockopt};
 use strowger_media::Codec;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 1));
+/// Bytes that wait in the socket of the phones.
+const BUFFER: usize = 8 << 20;
 /// Slices of the 20 ms period.
 const SLICES: usize = 20;
 /// A longer time between two packets is a gap in the sound. Phones bridge shorter ones.
@@ -76,6 +79,11 @@ pub struct Phones {
 impl Phones {
     pub fn new() -> Self {
         let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
+        // The usual buffer holds what all phones get in 25 ms: if the listener rests longer, it loses packets itself.
+        // Only root may have more than the system's limit.
+        if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
+            setsockopt(&socket, sockopt::RcvBuf, &BUFFER).expect("sets");
+        }
         let over = Arc::new(AtomicBool::new(false));
         let ear = socket.try_clone().expect("clones");
         Self {
