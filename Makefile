@@ -14,12 +14,18 @@ DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 build:
 	@packaging/setup.sh build
 	@[ -e "$(RELEASE)/strowgerd" ] || \
-	    echo "compiling the programs for the first time (10 to 15 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (15 to 20 minutes on two cores)" >&2
 	$(RUN) cargo build --locked --release -p strowger-node -p strowger
 
-# Three nodes on this machine, phones that call each other, and the console.
-demo: build
-	$(OUT)/release/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
+# Three nodes on this machine, phones that call each other, and the console. The programs are those of
+# `make test`, which compile in half the time of optimised ones. With one small test among the targets,
+# cargo chooses the features that `make test` needs, so nothing is compiled twice.
+demo:
+	@packaging/setup.sh build
+	@[ -e "$(OUT)/debug/strowgerd" ] || \
+	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
+	$(RUN) cargo build --locked --workspace --bins --test withdrawal
+	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 
 # A Debian package, and a tarball with the same files, in target/package.
 package: build
