@@ -93,6 +93,11 @@ impl Gauges for Calls {
         endpoint.map_or_else(Vec::new, |endpoint| endpoint.carried(threads))
     }
 
+    fn carried_bytes(&self) -> u64 {
+        let bytes = self.0.shared().endpoint().map(Endpoint::carried_bytes);
+        bytes.map_or(0, |bytes| u64::try_from(bytes).unwrap_or(u64::MAX))
+    }
+
     fn forget_carried(&self, is_written: &dyn Fn(&str) -> bool) {
         if let Some(endpoint) = self.0.shared().endpoint() {
             endpoint.forget_carried(is_written);

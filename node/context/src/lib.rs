@@ -93,6 +93,10 @@ pub trait Gauges: Send + Sync + 'static {
         let _ = threads;
         Vec::new()
     }
+    /// The memory that all kept SIP messages take, in bytes.
+    fn carried_bytes(&self) -> u64 {
+        0
+    }
     /// Forgets the SIP messages of calls if `is_written` is true for the text of one of them.
     fn forget_carried(&self, is_written: &dyn Fn(&str) -> bool) {
         let _ = is_written;

@@ -41,6 +41,8 @@ pub struct Readings<'a> {
     pub rtp_ports: u64,
     /// RTP packets transcoded here between far ends without a common codec since the node started.
     pub rtp_transcoded: u64,
+    /// Memory of the SIP messages that are kept for ladders.
+    pub ladder_bytes: u64,
     /// Live call actors on this node.
     pub call_actors: u64,
     /// Tasks of this node's runtime that have not ended.
@@ -210,6 +212,12 @@ pub fn text(readings: &Readings<'_>) -> String {
             "gauge",
             "Write buffers and caches of the store here.",
             cluster.store_memory,
+        ),
+        (
+            "strowger_ladder_memory_bytes",
+            "gauge",
+            "SIP messages of the last calls that are kept here.",
+            readings.ladder_bytes,
         ),
         (
             "strowger_memory_allocated_bytes",
@@ -641,6 +649,7 @@ mod tests {
             cluster: &cluster,
             rtp_ports: 7,
             rtp_transcoded: 16,
+            ladder_bytes: 4_096,
             call_actors: 10,
             tasks: 11,
             sip_messages: (8, 9),
@@ -702,6 +711,7 @@ mod tests {
             "strowger_raft_applied 99\n",
             "strowger_rtp_ports_in_use 7\n",
             "strowger_rtp_transcoded_total 16\n",
+            "strowger_ladder_memory_bytes 4096\n",
             "strowger_call_actors 10\n",
             "strowger_tasks 11\n",
             "strowger_memory_allocated_bytes 21\n",

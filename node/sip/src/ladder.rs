@@ -89,6 +89,11 @@ impl Ladder {
         self.size_max > 0
     }
 
+    /// The memory that the messages take, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        self.kept.lock().size
+    }
+
     /// Keeps a message that we have sent. It stays where it is in memory.
     pub(crate) fn sent(&self, flow: &Flow, bytes: &Bytes) {
         if self.is_on()

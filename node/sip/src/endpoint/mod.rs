@@ -354,6 +354,12 @@ impl Endpoint {
         self.core.ladder.carried(threads)
     }
 
+    /// The memory that these messages take, in bytes.
+    #[must_use]
+    pub fn carried_bytes(&self) -> usize {
+        self.core.ladder.size()
+    }
+
     /// Forgets the messages of calls of which `is_written` is true for the text of one message.
     pub fn forget_carried(&self, is_written: impl Fn(&str) -> bool) {
         self.core.ladder.forget(is_written);

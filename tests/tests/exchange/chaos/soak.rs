@@ -39,12 +39,13 @@ struct Held {
     tasks: f64,
     /// Sockets, pipes and the like. Files are left out: the store has as many as its data needs.
     descriptors: f64,
-    /// Memory in use according to the allocator, without the buffers and caches of the store: these
-    /// are limited and take hours to fill. Both counts include memory that was requested and not
+    /// Memory in use according to the allocator, without the buffers and caches of the store and the
+    /// SIP messages kept for ladders: these are limited and take hours to fill. The counts include memory that was requested and not
     /// written to yet.
     memory_kib: f64,
     store_kib: f64,
-    /// Memory held from the system for both.
+    ladder_kib: f64,
+    /// Memory held from the system for all three.
     resident_kib: f64,
 }
 
@@ -64,13 +65,15 @@ impl Held {
         let resident = resident.trim().trim_end_matches(" kB");
         let kib = |name: &str| Some(api.metric(name, &[])? / 1_024.0);
         let store_kib = kib("strowger_store_memory_bytes")?;
+        let ladder_kib = kib("strowger_ladder_memory_bytes")?;
         Some(Self {
             ports: api.metric("strowger_rtp_ports_in_use", &[])?,
             actors: api.metric("strowger_call_actors", &[])?,
             tasks: api.metric("strowger_tasks", &[])?,
             descriptors: descriptors.count() as f64,
-            memory_kib: kib("strowger_memory_allocated_bytes")? - store_kib,
+            memory_kib: kib("strowger_memory_allocated_bytes")? - store_kib - ladder_kib,
             store_kib,
+            ladder_kib,
             resident_kib: resident.parse().ok()?,
         })
     }
@@ -92,7 +95,7 @@ impl Held {
             .filter(|((_, now), (_, before))| *now > before * GROWTH)
             .map(|((name, now), (_, before))| format!("{name}: {before} before, {now} now"))
             .collect();
-        let in_use = self.memory_kib + self.store_kib;
+        let in_use = self.memory_kib + self.store_kib + self.ladder_kib;
         if self.resident_kib > in_use * WASTE {
             let resident = self.resident_kib;
             more.push(format!(
@@ -107,14 +110,15 @@ impl fmt::Display for Held {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} ports, {} call actors, {} tasks, {} descriptors, {:.1} MiB of memory and {:.1} MiB \
-             of the store's in use, {:.1} MiB held",
+            "{} ports, {} call actors, {} tasks, {} descriptors, {:.1} MiB of memory, {:.1} MiB \
+             of the store's and {:.1} MiB of ladders in use, {:.1} MiB held",
             self.ports,
             self.actors,
             self.tasks,
             self.descriptors,
             self.memory_kib / 1_024.0,
             self.store_kib / 1_024.0,
+            self.ladder_kib / 1_024.0,
             self.resident_kib / 1_024.0
         )
     }
