@@ -116,6 +116,13 @@ impl Phone {
         speaks.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
+    /// The same, and the phone refuses calls that do not offer G.722.
+    pub fn need_g722(&self) {
+        self.speak_g722();
+        let needs = &self.core.needs_g722;
+        needs.store(true, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Sets the behaviour for re-INVITEs from now on. Before, they are accepted.
     pub fn set_changes(&self, changes: Changes) {
         self.core.lock().changes = changes;

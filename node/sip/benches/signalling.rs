@@ -102,7 +102,7 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
         from: NameAddr::new(Uri::sip(Some("a"), "demo.invalid", None)),
         to: NameAddr::new(Uri::sip(Some("b"), "demo.invalid", None)),
         sdp: Some(SDP.to_owned()),
-        other_sdp: None,
+        other_sdps: Vec::new(),
         headers: Vec::new(),
         credentials: None,
         keeps_crossed: false,

@@ -226,7 +226,7 @@ impl Phone {
             from: self.address_of_record(),
             to: NameAddr::new(callee),
             sdp,
-            other_sdp: None,
+            other_sdps: Vec::new(),
             headers: Vec::new(),
             credentials: Some(self.credentials()),
             keeps_crossed: false,

@@ -71,15 +71,15 @@ async fn answer_given_in_a_183_holds_when_the_200_has_none() {
 }
 
 #[tokio::test]
-async fn refused_offer_is_made_once_more_in_its_other_form() {
+async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
     for last in [200, 488] {
         let (us, script) = (side(), Script::new().await);
         let flow = Flow::udp(us.address, script.address());
         let mut invite = spec(flow, Some(sdp(1)));
-        invite.other_sdp = Some(sdp(2));
+        invite.other_sdps = vec![sdp(2), sdp(3)];
         let (sink, mut at_leg) = events();
         let leg = us.endpoint.invite(invite, sink).unwrap();
-        for (version, status) in [(1, 488), (2, last)] {
+        for (version, status) in [(1, 488), (2, 606), (3, last)] {
             let (request, from) = loop {
                 // The one before may have been repeated.
                 let (request, from) = script.request("INVITE").await;
@@ -95,7 +95,7 @@ async fn refused_offer_is_made_once_more_in_its_other_form() {
         let outcome = at_leg.next().await;
         if last == 200 {
             assert!(matches!(outcome, LegEvent::Answered { .. }), "{outcome:?}");
-            assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(2)));
+            assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(3)));
         } else {
             assert!(matches!(outcome, LegEvent::Failed { status: 488, .. }));
         }

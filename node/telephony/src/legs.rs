@@ -148,7 +148,7 @@ pub(super) struct Entry {
     ports: Option<Ports>,
     /// For a call to a host with further addresses that were not tried: the address it went to.
     other_than: Option<SocketAddr>,
-    /// The phone, if our offer to it has two forms, until it answers.
+    /// The phone, if our offer to it has two forms.
     insists: Option<strict::Phone>,
     /// How the far end sends its keys.
     keys_sent: keys::KeysSent,

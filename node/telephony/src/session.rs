@@ -320,8 +320,21 @@ impl Session {
         text
     }
 
+    /// Our last offer with all codecs that the far end may have, if it lacks any. A phone that has only
+    /// G.722 or Opus refuses the first one, and takes this; the sound is transcoded then.
+    pub fn fuller_offer(&self) -> Option<String> {
+        let all = self.answering();
+        (all.codecs != self.local.codecs).then(|| sdp::offer(&all))
+    }
+
     /// The far end has taken our offer in this form.
     pub fn has_offered(&mut self, text: String) {
+        if self.local.previous.as_ref() == Some(&text) {
+            return;
+        }
+        if let Some(audio) = sdp::parse(&text).ok().as_ref().and_then(sdp::Sdp::audio) {
+            self.local.codecs = shared_codecs(audio);
+        }
         self.local.previous = Some(text);
     }
 

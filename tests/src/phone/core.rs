@@ -87,6 +87,7 @@ pub(super) struct Core {
     offers_late: AtomicBool,
     pub allows_update: AtomicBool,
     pub speaks_g722: AtomicBool,
+    pub needs_g722: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -112,6 +113,7 @@ impl Core {
             offers_late: AtomicBool::new(false),
             allows_update: AtomicBool::new(false),
             speaks_g722: AtomicBool::new(false),
+            needs_g722: AtomicBool::new(false),
             state: Mutex::new(State {
                 closed: false,
                 policy: Policy::Ring,
@@ -599,6 +601,9 @@ impl Core {
                     return;
                 }
                 let mut record = self.incoming(request, from);
+                if self.needs_g722.load(Ordering::Relaxed) && !request.body.contains("G722/") {
+                    return self.respond_invite(&mut record, 488);
+                }
                 let talks = |other: &Record| other.view.phase == Phase::Up;
                 match policy {
                     Policy::Refuse(status) => self.respond_invite(&mut record, status),

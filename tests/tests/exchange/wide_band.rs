@@ -1,5 +1,5 @@
 //! Phones with G.722: two of them talk in it, also after the death of their node. Sound is
-//! transcoded only for a phone that has nothing but G.711.
+//! transcoded only for a phone that has nothing but G.711, or lacks it.
 
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
@@ -95,4 +95,16 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     assert!(call.answered(SOON), "{:?}", call.view());
     hears_in(&call, 880, false, "the caller of a phone with G.711");
     shows(&cluster, ["PCMU", "PCMU"], false);
+    call.hang_up();
+    let second = narrow.incoming(1, SOON).expect("it rang there");
+    second.ended(SOON).expect("it is told");
+
+    // A phone with G.711 switched off refuses the first offer, and takes the second.
+    called.need_g722();
+    let call = narrow.call(living[0], "1004");
+    assert!(call.answered(SOON), "{:?}", call.view());
+    let other = called.incoming(1, SOON).expect("it was answered there");
+    hears_in(&call, 620, false, "the caller with G.711");
+    hears_in(&other, 880, true, "the phone without it");
+    shows(&cluster, ["PCMU", "G722"], true);
 }

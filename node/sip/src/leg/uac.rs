@@ -34,9 +34,8 @@ pub struct InviteSpec {
     pub to: NameAddr,
     /// The offer; `None` asks the callee for one.
     pub sdp: Option<String>,
-    /// The offer in another form. If the callee cannot take the first one (415, 488, 606), it gets this one,
-    /// once.
-    pub other_sdp: Option<String>,
+    /// The offer in other forms. If the callee cannot take one (415, 488, 606), it gets the next.
+    pub other_sdps: Vec<String>,
     /// Further headers. Max-Forwards stands in place of the usual one.
     pub headers: Vec<(HeaderName, String)>,
     /// Answers challenges to the INVITE and to later requests.
@@ -65,8 +64,8 @@ pub(super) struct Calling {
     pub(super) attempts: u32,
     /// Copy of [`InviteSpec::keeps_crossed`].
     pub(super) keeps_crossed: bool,
-    /// Copy of [`InviteSpec::other_sdp`], until it is sent.
-    other_sdp: Option<String>,
+    /// Those of [`InviteSpec::other_sdps`] that are not sent yet.
+    other_sdps: Vec<String>,
     /// SDP from provisional responses, the last one of each To tag.
     early: Vec<(Option<String>, String)>,
 }
@@ -84,7 +83,7 @@ impl Calling {
             backing_off: false,
             attempts: 0,
             keeps_crossed: false,
-            other_sdp: None,
+            other_sdps: Vec::new(),
             early: Vec::new(),
         }
     }
@@ -102,7 +101,7 @@ impl Calling {
             backing_off: false,
             attempts: 0,
             keeps_crossed: false,
-            other_sdp: None,
+            other_sdps: Vec::new(),
             early: Vec::new(),
         }
     }
@@ -187,7 +186,7 @@ impl Machine {
         }
         let mut calling = Calling::new(request.clone(), !request.body.is_empty());
         calling.keeps_crossed = spec.keeps_crossed;
-        calling.other_sdp = spec.other_sdp;
+        calling.other_sdps = spec.other_sdps;
         self.calling = Some(calling);
         if let Some(patience) = spec.heard_within {
             self.arm(core, LegTimer::Unheard, patience);
@@ -476,16 +475,17 @@ impl Machine {
         true
     }
 
-    /// After a refusal of our offer, sends the INVITE again with the other form of it; false if there is none
+    /// After a refusal of our offer, sends the INVITE again with the next form of it; false if there is none
     /// any more.
     fn offer_other(&mut self, core: &Core, response: &Response) -> bool {
         if !matches!(response.status, 415 | 488 | 606) {
             return false;
         }
         let calling = self.calling.as_mut().filter(|calling| !calling.cancelled);
+        let calling = calling.filter(|calling| !calling.other_sdps.is_empty());
         let other = calling.and_then(|calling| {
-            let sdp = calling.other_sdp.take()?;
-            Some((sdp, calling.request.take()?))
+            let request = calling.request.take()?;
+            Some((calling.other_sdps.remove(0), request))
         });
         let Some((sdp, mut request)) = other else {
             return false;

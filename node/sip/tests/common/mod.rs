@@ -196,7 +196,7 @@ pub fn spec(flow: Flow, sdp: Option<String>) -> strowger_sip::leg::InviteSpec {
         from: NameAddr::new(Uri::sip(Some("caller"), "demo.invalid", None)),
         to: NameAddr::new(Uri::sip(Some("callee"), "demo.invalid", None)),
         sdp,
-        other_sdp: None,
+        other_sdps: Vec::new(),
         headers: Vec::new(),
         credentials: None,
         keeps_crossed: false,

@@ -16,7 +16,7 @@ use super::super::far_end::Contact;
 use super::super::reports::Report;
 use super::super::{Shared, late_notice, refusals, unacknowledged};
 use super::{Entry, accept, answered, end_sip, ended, opened, renewed, report};
-use super::{change, declined, fax, heard, outgoing, redirect, refer, resume, secure};
+use super::{change, declined, fax, heard, outgoing, redirect, refer, resume, secure, strict};
 
 /// Takes in the events of SIP legs, for ever.
 pub async fn run(shared: Arc<Shared>, mut reports: mpsc::UnboundedReceiver<Report>) {
@@ -100,6 +100,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             report(shared, leg, LegEvent::Alerting { early_media: false });
         }
         SipEvent::Progress { sdp: Some(sdp), .. } => {
+            strict::note(shared, leg);
             let early_media = accept(shared, leg, &sdp).is_ok();
             report(shared, leg, LegEvent::Alerting { early_media });
         }

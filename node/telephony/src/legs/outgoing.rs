@@ -295,7 +295,11 @@ impl NodeLegs {
         if target.flow.is_some() && is_browser(&way.uri) {
             session.face_browser();
         }
-        let offers = strict::offers(shared, (target, &flow), (secure, session.offer()));
+        let offer = session.offer();
+        // A carrier gets G.722 unasked only if the site names it.
+        let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
+        let fuller = session.fuller_offer().filter(|_| may_be_wide);
+        let offers = strict::offers(shared, (target, &flow), secure, (offer, fuller));
         let mut entry = Entry::new(call.id, address, false, Offer::default());
         entry.session = Some(session);
         entry.ports = ports;
@@ -351,7 +355,7 @@ impl NodeLegs {
             from: caller::sender(&shown, &way.host, way.account.as_deref()),
             to: NameAddr::new(to),
             sdp: Some(offers.first),
-            other_sdp: offers.other,
+            other_sdps: offers.others,
             headers,
             credentials: way.credentials,
             keeps_crossed: language.is_some(),

@@ -48,54 +48,60 @@ impl OpenPhones {
     }
 }
 
-/// Our offer in its two forms.
+/// Our offer in its forms.
 pub(super) struct Offers {
     /// The one to begin with.
     pub(super) first: String,
-    /// The one for a far end that refuses the first.
-    pub(super) other: Option<String>,
-    /// The phone, if there are two.
+    /// Those for a far end that refuses it, in the order in which they are tried.
+    pub(super) others: Vec<String>,
+    /// The phone, if it gets each offer with and without a choice.
     pub(super) phone: Option<Phone>,
 }
 
 /// The forms of an offer to a phone that is called on this path. Over a path that others can read, there is
-/// only the one with a choice: a phone that insists would not be protected there.
+/// only the one with a choice: a phone that insists would not be protected there. `fuller` is the offer with
+/// further codecs, which comes last.
 pub(super) fn offers(
     shared: &Shared,
     (target, flow): (&LegTarget, &Flow),
-    (secure, offer): (Secure, String),
+    secure: Secure,
+    (offer, fuller): (String, Option<String>),
 ) -> Offers {
     let has_two = target.flow.is_some() && secure == Secure::Wanted && is_private(flow);
     if !has_two || !offer.contains(OPEN) {
         return Offers {
             first: offer,
-            other: None,
+            others: fuller.into_iter().collect(),
             phone: None,
         };
     }
-    let strict = offer.replacen(OPEN, STRICT, 1);
     let phone = (target.uri.clone(), flow.remote.ip());
     let is_open = shared.legs.open.0.lock().contains(&phone);
-    let (first, other) = if is_open {
-        (offer, strict)
-    } else {
-        (strict, offer)
+    let both = |open: String| {
+        let strict = open.replacen(OPEN, STRICT, 1);
+        if is_open {
+            [open, strict]
+        } else {
+            [strict, open]
+        }
     };
+    let [first, second] = both(offer);
+    let fuller = fuller.into_iter().flat_map(both);
     Offers {
         first,
-        other: Some(other),
+        others: std::iter::once(second).chain(fuller).collect(),
         phone: Some(phone),
     }
 }
 
-/// A phone has answered. Notes which form of our offer it has taken: further offers follow on that one.
+/// The far end answers our first offer. Notes which form of it was sent last: the answer is to that one, and
+/// further offers follow on it.
 pub(super) fn note(shared: &Shared, leg: LegId) {
     let taken = shared.legs.with(leg, |entry| {
-        let phone = entry.insists.take()?;
         let offer = entry.sip.as_ref().and_then(Leg::dialog)?.local_sdp?;
         let is_open = !offer.contains(STRICT);
         entry.session.as_mut()?.has_offered(offer);
-        Some((phone, is_open))
+        Some((entry.insists.clone()?, is_open))
     });
     if let Some((phone, is_open)) = taken.flatten() {
         shared.legs.open.note(phone, is_open);
