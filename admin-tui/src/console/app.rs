@@ -2,6 +2,7 @@
 //! clock is used here, so tests can drive all of it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent};
@@ -12,6 +13,7 @@ use super::ask::Question;
 use super::due::Ask;
 use super::grid::{Grid, Selection, Sort, Step};
 use super::haste::Haste;
+use super::kept::{KeptGrids, Made};
 use super::keys::{Act, BINDINGS, Binding, command};
 use super::model::{Answer, Model, Topic, concerned};
 use super::mouse::Spot;
@@ -187,6 +189,7 @@ pub struct App {
     /// The rows that the user has chosen.
     pub(super) selections: BTreeMap<Part, Selection>,
     sorts: BTreeMap<Part, Sort>,
+    grids: KeptGrids,
 }
 
 impl Default for App {
@@ -214,6 +217,7 @@ impl Default for App {
             filters: BTreeMap::new(),
             selections: BTreeMap::new(),
             sorts: BTreeMap::new(),
+            grids: KeptGrids::default(),
         }
     }
 }
@@ -312,6 +316,9 @@ impl App {
             }
             Msg::Resize | Msg::Tick => Vec::new(),
         };
+        if is_news {
+            self.grids.clear();
+        }
         self.note_transfers(&effects);
         let due = self.model.books.due(self.wishes(), now);
         effects.extend(due.into_iter().map(Effect::Ask));
@@ -343,6 +350,9 @@ impl App {
         let may_move = !self.opened.is_empty() || answer.topic() == self.view.topic();
         let before = may_move.then(|| self.selected(now)).flatten();
         let is_new = self.model.fold(answer, now);
+        if is_new {
+            self.grids.clear();
+        }
         if is_new && before.is_some() && before != self.selected(now) {
             self.haste.moves(before, now);
         }
@@ -374,9 +384,15 @@ impl App {
     }
 
     /// A list, filtered and sorted as the user wants it.
-    pub fn grid(&self, part: Part, now: Instant) -> Grid {
-        let grid = views::grid(part, &self.look(now), self.filter());
-        grid.sorted(self.sort(part))
+    pub fn grid(&self, part: Part, now: Instant) -> Arc<Grid> {
+        let (filter, sort) = (self.filter(), self.sort(part));
+        let made = Made {
+            filter: filter.to_owned(),
+            sort,
+            second: self.model.clock_ms(now).map(|ms| ms / 1_000),
+        };
+        let make = || views::grid(part, &self.look(now), filter).sorted(sort);
+        self.grids.get(part, made, make)
     }
 
     /// The column by which a list is sorted.
@@ -711,9 +727,9 @@ impl App {
             return;
         }
         let part = self.focus();
-        let rows = self.grid(part, now).rows;
+        let grid = self.grid(part, now);
         let selection = self.selections.entry(part).or_default();
-        selection.step(step, &rows, page);
+        selection.step(step, &grid.rows, page);
     }
 
     /// Selects a row of a list, or a line of the thing that is open. True if it was selected before.

@@ -115,6 +115,11 @@ impl Books {
         book.is_some_and(|book| book.answered.is_some())
     }
 
+    /// True while a request is not answered.
+    pub fn is_waiting(&self) -> bool {
+        self.0.values().any(|book| book.under_way)
+    }
+
     /// Age of the last answer to `topic`; `None` if there was none.
     pub fn age(&self, topic: Topic, now: Instant) -> Option<Duration> {
         let answered = self.0.get(&topic)?.answered?;

@@ -12,7 +12,7 @@
 //! | [`words`] | the language of the screen |
 //! | [`model`], [`trial`] | the latest answers |
 //! | [`wants`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
-//! | [`grid`] | lists: columns, filter, order, selection |
+//! | [`grid`], [`kept`] | lists: columns, filter, order, selection; lists that were made already |
 //! | [`views`] | content of each list, and of each thing that is opened |
 //! | [`draw`] | the screen |
 //! | [`feed`] | requests and the event stream |
@@ -28,6 +28,7 @@ pub(crate) mod feed;
 mod feed_tests;
 mod grid;
 mod haste;
+mod kept;
 mod keys;
 mod model;
 mod mouse;
@@ -101,8 +102,8 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
             why: "stdin or stdout is none".to_owned(),
         });
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
+    // With a second thread, each event would wake both.
+    let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(broken)?;
@@ -129,16 +130,18 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
     let mut hang_up = signal(SignalKind::hangup())?;
     let theme = Theme::from_env();
     let mut screen = Screen::take(with_mouse)?;
-    let mut keys = EventStream::new();
+    let (typed, mut keys) = mpsc::channel(limits::MESSAGES_MAX);
+    tokio::spawn(read_keys(typed));
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     let mut drawn: Option<Instant> = None;
     let mut second = None;
+    let mut undrawn_since: Option<Instant> = None;
     tokio::spawn(feed::stream(client.clone(), to.clone()));
     tokio::spawn(feed::learn(client.clone()));
     loop {
         let msg = tokio::select! {
-            key = keys.next() => match key {
+            key = keys.recv() => match key {
                 Some(event) => input(event?),
                 None => return Ok(()),
             },
@@ -168,15 +171,31 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         let clock = app.model.clock_ms(now).map(|ms| ms / 1_000);
         let is_due = drawn.is_none_or(|at| now.duration_since(at) >= limits::DRAW_INTERVAL);
         let is_new = app.is_dirty || clock != second;
+        if !is_new {
+            continue;
+        }
+        // Answers to requests that were sent together are drawn together, unless one of them is late.
+        let undrawn = now.duration_since(*undrawn_since.get_or_insert(now));
+        let is_whole = !app.model.books.is_waiting() || undrawn >= limits::TICK_INTERVAL;
         // Several messages in a row are drawn once, after the last of them.
-        if is_new && (is_due || is_of_user) && messages.is_empty() {
+        if ((is_due && is_whole) || is_of_user) && messages.is_empty() {
             let mut shown = None;
             screen
                 .terminal
                 .draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
             app.drawn = shown.unwrap_or_default();
             app.is_dirty = false;
-            (drawn, second) = (Some(now), clock);
+            (drawn, second, undrawn_since) = (Some(now), clock, None);
+        }
+    }
+}
+
+/// Passes on what the terminal sends. It is a task of its own, because each look at this stream waits for a lock.
+async fn read_keys(to: mpsc::Sender<io::Result<Event>>) {
+    let mut events = EventStream::new();
+    while let Some(event) = events.next().await {
+        if to.send(event).await.is_err() {
+            return;
         }
     }
 }

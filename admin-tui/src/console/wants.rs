@@ -25,8 +25,14 @@ const BESIDE: [Topic; 5] = [
 impl App {
     /// The data that the screen shows. Of a topic that is wished for twice, the first wish counts.
     pub(super) fn wishes(&self) -> Vec<Wish> {
-        let shown = std::iter::once(self.view.topic()).chain(self.opened_topics().iter().copied());
-        let shown = shown.map(|topic| (topic, topic.freshness()));
+        // Beside other lists the calls only give names to questions, and they are much to read.
+        let shows_calls = !self.opened.is_empty() || self.view == View::Anyone;
+        let further = self.opened_topics().iter().map(|&topic| match topic {
+            Topic::Calls if !shows_calls => (topic, Freshness::News),
+            _ => (topic, topic.freshness()),
+        });
+        let own = self.view.topic();
+        let shown = std::iter::once((own, own.freshness())).chain(further);
         let beside = BESIDE.map(|topic| (topic, Freshness::Rare));
         let mut wishes: Vec<Wish> = Vec::new();
         let board = std::iter::once((Topic::Board, Freshness::Live));

@@ -2,6 +2,7 @@
 //! wide or high terminal has room for agents who need a look, calls that look stuck, the last half hour and the
 //! exchange.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use ratatui::layout::Rect;
@@ -83,8 +84,8 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
     let wish = |section: Section, is_core: bool| {
         let (least, most) = match section {
             Section::List(Part::Alarms) => {
-                let rows = app.grid(Part::Alarms, now).rows;
-                let lines = rows.iter().enumerate();
+                let grid = app.grid(Part::Alarms, now);
+                let lines = grid.rows.iter().enumerate();
                 let lines = lines.map(|(at, row)| problem(at, row, area.width).lines());
                 let lines = u16::try_from(lines.sum::<usize>()).unwrap_or(u16::MAX);
                 let most = lines.max(1).saturating_add(1).min(area.height / 3);
@@ -175,7 +176,9 @@ fn column(
             Section::List(part) => {
                 parts.push(part);
                 let mut grid = app.grid(part, now);
-                grid.has_heads = has_heads(part, canvas.is_wide(WIDE));
+                if !has_heads(part, canvas.is_wide(WIDE)) {
+                    Arc::make_mut(&mut grid).has_heads = false;
+                }
                 heading(canvas, own, app, part);
                 if part == Part::Alarms {
                     problems(canvas, inner, app, &grid);

@@ -1,0 +1,70 @@
+//! Lists that were made already. One picture needs the same list several times, and a list of 500 agents is the most
+//! expensive thing that the console makes.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::grid::{Grid, Sort};
+use super::view::Part;
+
+/// All that a list depends on, beside the data and the language.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Made {
+    /// The filter.
+    pub filter: String,
+    /// The order.
+    pub sort: Option<Sort>,
+    /// The second of the exchange's clock, because times in the rows go on.
+    pub second: Option<i64>,
+}
+
+/// The latest list of each part of the screen.
+#[derive(Debug, Default)]
+pub struct KeptGrids(RefCell<BTreeMap<Part, (Made, Arc<Grid>)>>);
+
+impl KeptGrids {
+    /// The list of a part. It is made anew unless the last one was made in the same way.
+    pub fn get(&self, part: Part, made: Made, make: impl FnOnce() -> Grid) -> Arc<Grid> {
+        if let Some((_, grid)) = self.0.borrow().get(&part).filter(|(own, _)| *own == made) {
+            return Arc::clone(grid);
+        }
+        let grid = Arc::new(make());
+        self.0.borrow_mut().insert(part, (made, Arc::clone(&grid)));
+        grid
+    }
+
+    /// Forgets all lists, because the data or the language may have changed.
+    pub fn clear(&mut self) {
+        self.0.get_mut().clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::console::words::Words;
+
+    fn get(kept: &KeptGrids, filter: &str, second: i64) -> Arc<Grid> {
+        let made = Made {
+            filter: filter.to_owned(),
+            sort: None,
+            second: Some(second),
+        };
+        let make = || Grid::new(&[], Vec::new(), &Words::default());
+        kept.get(Part::Agents, made, make)
+    }
+
+    #[test]
+    fn list_is_made_once_until_something_changes() {
+        let mut kept = KeptGrids::default();
+        let first = get(&kept, "", 1);
+        assert!(Arc::ptr_eq(&first, &get(&kept, "", 1)));
+        let later = get(&kept, "", 2);
+        assert!(!Arc::ptr_eq(&first, &later));
+        let filtered = get(&kept, "amy", 2);
+        assert!(!Arc::ptr_eq(&later, &filtered));
+        kept.clear();
+        assert!(!Arc::ptr_eq(&filtered, &get(&kept, "amy", 2)));
+    }
+}
