@@ -98,6 +98,15 @@ pub const BROWSER_PING: Duration = Duration::from_secs(25);
 pub const RATE_SOURCES_MAX: usize = 65_536;
 /// Datagrams read from one socket before other tasks get a turn.
 pub const RECEIVE_BATCH_MAX: usize = 64;
+/// A socket is flooded when so many datagrams were read from it and it was never empty. The burst after a
+/// pause of the node is shorter, and refuses nobody.
+pub const FLOOD_BEGINS_AFTER: usize = 1_024;
+/// Datagrams read from a flooded socket before other tasks get a turn.
+pub const FLOOD_BATCH_MAX: usize = 2_048;
+/// The INVITEs among them that are handled as usual. Further ones get 503 if they begin an ordinary call.
+pub const FLOOD_INVITES_MAX: usize = 32;
+/// A flood is over when batches of [`RECEIVE_BATCH_MAX`] have been enough for so long.
+pub const FLOOD_LASTS: Duration = Duration::from_secs(1);
 /// How long a leg whose 2xx crossed our CANCEL waits for its owner to end it. An owner that plays
 /// an announcement first takes 5 s at most.
 pub const CROSSED_MAX: Duration = Duration::from_secs(6);

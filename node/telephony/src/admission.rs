@@ -66,9 +66,18 @@ const MESSAGE_TOO_LONG: Cause = Cause {
 /// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
 /// gets the caller.
 pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
-    let is_refused = shared.arriving.is_full(claim_of(request))
-        && !replaces::names_ours(shared, request)
-        && !is_for_help(shared, request);
+    shared.arriving.is_full(claim_of(request)) && put_off(shared, request)
+}
+
+/// The same while more datagrams come than this node can handle. A phone that answers our challenge is not refused
+/// for that: half of the work for it is done.
+pub fn is_refused_in_flood(shared: &Shared, request: &Request) -> bool {
+    claim_of(request) == Claim::New && put_off(shared, request)
+}
+
+/// Counts a new call as refused, unless it must not be. True if it is.
+fn put_off(shared: &Shared, request: &Request) -> bool {
+    let is_refused = !replaces::names_ours(shared, request) && !is_for_help(shared, request);
     if is_refused {
         shared.strangers.refuse(Refused::Busy);
     }

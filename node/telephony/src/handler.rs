@@ -53,6 +53,10 @@ impl Handler for SipHandler {
         admission::is_too_busy(&self.shared, invite)
     }
 
+    fn is_refused_in_flood(&self, invite: &Request) -> bool {
+        admission::is_refused_in_flood(&self.shared, invite)
+    }
+
     fn on_refusal_lost(&self, source: IpAddr) {
         unacknowledged::refusal_lost(&self.shared, source);
     }

@@ -40,6 +40,12 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
+    /// The same for a new call from a socket at which more comes than this node can handle.
+    fn is_refused_in_flood(&self, invite: &Request) -> bool {
+        let _ = invite;
+        true
+    }
+
     /// Nobody at this address has acknowledged our refusal of an INVITE over UDP, which was repeated for 64 · T1.
     fn on_refusal_lost(&self, source: IpAddr) {
         let _ = source;

@@ -367,7 +367,7 @@ impl Endpoint {
 
     /// Reads a message that another node received for a leg on this node.
     pub fn inject(&self, raw: &[u8], flow: Flow) {
-        self.core.take_in(raw, flow, true);
+        self.core.take_in(raw, flow, receive::Came::PassedOn);
     }
 
     /// Sends bytes that another node wrote, from an address bound here. False when it is not

@@ -153,6 +153,9 @@ pub(crate) trait Receiver: Send + Sync + 'static {
     /// One datagram, one stream frame or one WebSocket message.
     fn received(&self, bytes: &[u8], flow: Flow);
 
+    /// A datagram from a flooded socket, which has brought enough new calls for now.
+    fn received_in_flood(&self, bytes: &[u8], flow: Flow);
+
     /// The server to which we may connect over TLS at this address.
     fn server_at(&self, remote: SocketAddr) -> Option<Server>;
 

@@ -2,6 +2,9 @@
 //!
 //! Datagrams are read into one buffer, in batches of limited size, and handled at once. There is
 //! no task or queue for a single message.
+//!
+//! If more comes than these batches take, the system would drop datagrams blindly, also those of calls
+//! under way. So in such a flood each batch empties the socket, and only its first INVITEs may begin a call.
 
 use super::{BindError, Flow, Receiver, SOCKET_BUFFER_BYTES, Transport};
 use crate::limits;
@@ -45,17 +48,26 @@ pub(super) async fn run(
     local: SocketAddr,
 ) {
     let mut buffer = vec![0_u8; limits::MESSAGE_BYTES_MAX + 1];
+    let mut backlog = Backlog::default();
     loop {
         if socket.readable().await.is_err() {
             return;
         }
         let now = Instant::now();
-        for _ in 0..limits::RECEIVE_BATCH_MAX {
+        let is_flooded = backlog.is_flooded(now);
+        let most = if is_flooded {
+            limits::FLOOD_BATCH_MAX
+        } else {
+            limits::RECEIVE_BATCH_MAX
+        };
+        let (mut read, mut invites) = (0, 0);
+        while read < most {
             // An ICMP error for an earlier send appears here as an error. It only ends this
             // batch.
             let Ok((length, remote)) = socket.try_recv_from(&mut buffer) else {
                 break;
             };
+            read += 1;
             let bytes = buffer.get(..length).unwrap_or_default();
             // Skip keep-alives of phones behind a NAT: CRLF, or a few zero bytes.
             if bytes.iter().all(|b| matches!(b, b'\r' | b'\n' | 0 | b' ')) {
@@ -66,8 +78,65 @@ pub(super) async fn run(
                 continue;
             }
             transport.stats.received();
-            receiver.received(bytes, Flow::udp(local, remote));
+            invites += usize::from(bytes.starts_with(b"INVITE "));
+            if is_flooded && invites > limits::FLOOD_INVITES_MAX {
+                receiver.received_in_flood(bytes, Flow::udp(local, remote));
+            } else {
+                receiver.received(bytes, Flow::udp(local, remote));
+            }
         }
+        backlog.note(read, most, now);
         tokio::task::yield_now().await;
+    }
+}
+
+/// Tells whether datagrams come faster than batches of the usual size take them.
+#[derive(Default)]
+struct Backlog {
+    /// Datagrams read since the socket was last empty.
+    unbroken: usize,
+    /// When the last batch began that showed a flood.
+    flooded_at: Option<Instant>,
+}
+
+impl Backlog {
+    fn is_flooded(&self, now: Instant) -> bool {
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::FLOOD_LASTS;
+        self.flooded_at.is_some_and(is_recent)
+    }
+
+    /// Takes in a batch that began at `began` and has read so many of the `most` that it might.
+    fn note(&mut self, read: usize, most: usize, began: Instant) {
+        self.unbroken = if read < most { 0 } else { self.unbroken + read };
+        if self.unbroken >= limits::FLOOD_BEGINS_AFTER || read > limits::RECEIVE_BATCH_MAX {
+            self.flooded_at = Some(began);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const USUAL: usize = limits::RECEIVE_BATCH_MAX;
+
+    #[test]
+    fn bursts_are_no_flood_but_a_socket_that_never_empties_is() {
+        let (mut backlog, now) = (Backlog::default(), Instant::now());
+        let batches = limits::FLOOD_BEGINS_AFTER / USUAL;
+        for _ in 0..10 {
+            backlog.note(0, USUAL, now);
+            (1..batches).for_each(|_| backlog.note(USUAL, USUAL, now));
+            assert!(!backlog.is_flooded(now));
+        }
+        backlog.note(USUAL, USUAL, now);
+        assert!(backlog.is_flooded(now));
+
+        // It lasts as long as the usual batches would not do.
+        let later = now + limits::FLOOD_LASTS / 2;
+        backlog.note(USUAL + 1, limits::FLOOD_BATCH_MAX, later);
+        backlog.note(USUAL, limits::FLOOD_BATCH_MAX, now + limits::FLOOD_LASTS);
+        assert!(backlog.is_flooded(now + limits::FLOOD_LASTS));
+        assert!(!backlog.is_flooded(later + limits::FLOOD_LASTS));
     }
 }
