@@ -4,9 +4,10 @@ use std::time::{Duration, Instant};
 
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::{Formula, Reason};
-use strowger_core::crm::task::{keys as task_keys, read_opt_out};
+use strowger_core::crm::task::{keys as task_keys, read_opt_out, tasks_at};
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CampaignName, ClientName, CustomerId};
+use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::decode_row;
@@ -47,8 +48,9 @@ pub struct Most {
     pub time: Duration,
     /// So many customers are named; the others are only counted.
     pub named: usize,
-    /// Those are named as well who would not get a task.
-    pub hindered: bool,
+    /// The look only tells who is called: it names those as well who would not get a task, and counts those who have
+    /// one already.
+    pub is_trial: bool,
 }
 
 /// A part of all customers.
@@ -58,7 +60,7 @@ pub struct Portion {
     pub looked_at: u64,
     /// Those about whom the rule is.
     pub about: u64,
-    /// Those of them who would get a task.
+    /// Those of them who would get a task; in a trial also those whose task is still open.
     pub callable: u64,
     /// The first ones about whom the rule is.
     pub found: Vec<Candidate>,
@@ -122,20 +124,20 @@ impl<'s> Look<'s> {
         portion: &mut Portion,
         most: &Most,
     ) -> bool {
-        let Some(found) = self.judge(rows, customer) else {
+        let Some(found) = self.judge(rows, customer, most.is_trial) else {
             return false;
         };
         let is_callable = found.hindrance.is_none();
         portion.about += 1;
         portion.callable += u64::from(is_callable);
-        if (is_callable || most.hindered) && portion.found.len() < most.named {
+        if (is_callable || most.is_trial) && portion.found.len() < most.named {
             portion.found.push(found);
         }
         is_callable
     }
 
     /// The customer, if the rule is about this one.
-    fn judge(&self, rows: &dyn RowsRead, customer: Customer) -> Option<Candidate> {
+    fn judge(&self, rows: &dyn RowsRead, customer: Customer, is_trial: bool) -> Option<Candidate> {
         if !customer.is_known_to(self.client) {
             return None;
         }
@@ -147,13 +149,18 @@ impl<'s> Look<'s> {
         let reasons = self.rule.explain(&facts, &clock);
         let customer = facts.customer;
         Some(Candidate {
-            hindrance: self.hindrance(rows, &customer),
+            hindrance: self.hindrance(rows, &customer, is_trial),
             reasons,
             customer,
         })
     }
 
-    fn hindrance(&self, rows: &dyn RowsRead, customer: &Customer) -> Option<&'static str> {
+    fn hindrance(
+        &self,
+        rows: &dyn RowsRead,
+        customer: &Customer,
+        is_trial: bool,
+    ) -> Option<&'static str> {
         let (tenant, profile) = (&self.site.tenant, &customer.profile);
         let Some(number) = profile.numbers.first() else {
             return Some("has no number");
@@ -166,6 +173,16 @@ impl<'s> Look<'s> {
         let listed = listed.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
         let at = listed.map(|at| TimeMs(u64::from_be_bytes(at)));
         let is_listed = at.is_some_and(|at| is_listed_since(self.spec, at, self.now));
-        is_listed.then_some("was on the list before")
+        let is_left_out = is_listed && !(is_trial && self.has_open_task(rows, &profile.id));
+        is_left_out.then_some("was on the list before")
+    }
+
+    /// True if the customer is on the list, and is still to be called.
+    fn has_open_task(&self, rows: &dyn RowsRead, customer: &CustomerId) -> bool {
+        let tenant = &self.site.tenant;
+        let own = task_keys::of_customer(tenant, customer);
+        let tasks = tasks_at(rows, tenant, (&own, None), TASKS_OF_ONE);
+        let mut tasks = tasks.iter();
+        tasks.any(|task| task.campaign == *self.name && task.state.is_open())
     }
 }

@@ -127,6 +127,9 @@ fn everybody_is_there(cluster: &Cluster) {
         let campaign = seen(cluster, "/v1/campaigns/heat-pump-check")?;
         campaign["due"].as_u64().filter(|due| *due > 5)
     });
+    // Those who are on the list already will be called too.
+    let tried = seen(cluster, "/v1/campaigns/heat-pump-check/try").expect("a trial");
+    assert_eq!(tried["callable"], tried["found"], "{tried:#}");
     eventually(SOON, "a fifth is the best", || {
         let all = seen(cluster, "/v1/segments")?;
         let mut segments = all["segments"].as_array()?.iter();

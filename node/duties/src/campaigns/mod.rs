@@ -145,7 +145,7 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
             tasks: room,
             time: limits::CUSTOMERS_LOOK_TIME,
             named: room,
-            hindered: false,
+            is_trial: false,
         };
         Some(look.portion(&*rows, after.as_ref(), &most))
     });

@@ -130,7 +130,7 @@ pub async fn trial(
             tasks: usize::MAX,
             time: limits::CUSTOMERS_TRY_TIME,
             named: limit,
-            hindered: true,
+            is_trial: true,
         };
         Some(look.portion(rows, after.as_ref(), &most))
     });
