@@ -63,6 +63,8 @@ pub enum Kind {
     Time,
     /// Milliseconds, shown in seconds.
     Duration,
+    /// Milliseconds, shown in seconds with their thousandths.
+    ExactDuration,
     /// A whole number.
     Number,
     /// A text that is a decimal number.
@@ -108,6 +110,18 @@ impl Layout {
             name: "Calls".to_owned(),
             columns: columns.collect(),
         }
+    }
+
+    /// That of the calls behind a statement, which charges a second minute for a talk of 60.4 seconds: nothing is cut
+    /// from their durations.
+    pub fn proof() -> Self {
+        let mut layout = Self::calls();
+        for column in &mut layout.columns {
+            if column.kind == Kind::Duration {
+                column.kind = Kind::ExactDuration;
+            }
+        }
+        layout
     }
 }
 
@@ -170,6 +184,10 @@ impl Cell {
             }),
             // Whole seconds, as lists show them.
             Kind::Duration => value.as_u64().map(|ms| number(ms / 1_000)),
+            Kind::ExactDuration => value.as_u64().and_then(|ms| {
+                let text = format!("{}.{:03}", ms / 1_000, ms % 1_000);
+                Some(Self::Decimal(text.parse().ok()?, text))
+            }),
             Kind::Number => value.as_u64().map(number),
             Kind::Names => value.as_array().and_then(|names| {
                 let names = names.iter().filter_map(Value::as_str);

@@ -17,7 +17,7 @@ use super::listing::{Order, shown};
 use crate::client::{Client, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
-use crate::sheet::{Separator, Sheet};
+use crate::sheet::{Layout, Separator, Sheet};
 use crate::{limits, text};
 
 /// Conditions that the records must meet.
@@ -388,7 +388,11 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let mut pages = Pages::new(&session.client, &asked.selection, newest_first, "");
     // The first page tells the time zone.
     let mut page = pages.next(wanted)?;
-    let mut sheet = Sheet::create(&asked.file, asked.separator, &pages.zone)?;
+    let mut sheet = if asked.selection.month.is_some() {
+        Sheet::of(&asked.file, asked.separator, &pages.zone, Layout::proof())?
+    } else {
+        Sheet::create(&asked.file, asked.separator, &pages.zone)?
+    };
     let (mut count, mut told) = (0, 0);
     while let Some(records) = page {
         for record in &records {

@@ -39,6 +39,18 @@ fn text_is_no_formula_and_numbers_keep_their_digits() {
 }
 
 #[test]
+fn the_proof_of_a_statement_shows_that_a_minute_has_begun() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let (path, zone) = (folder.path().join("proof.csv"), zone("Europe/Berlin"));
+    let mut sheet = Sheet::of(&path, None, &zone, Layout::proof()).expect("begun");
+    let call = json!({"wait_ms": 20_004, "talk_ms": 60_400});
+    sheet.add(&call).expect("added");
+    sheet.finish().expect("written");
+    let text = std::fs::read_to_string(&path).expect("there");
+    assert!(text.contains(";20,004;60,400;"), "{text}");
+}
+
+#[test]
 fn a_german_file_has_semicolons_and_local_times() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = folder.path().join("calls.csv");
