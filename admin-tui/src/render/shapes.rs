@@ -221,7 +221,7 @@ shapes! {
         csv ["file" "records" "timezone"];
     /// A customer.
     CUSTOMER: ["CUSTOMER" "id", "NAME" "name", "TIER" "tier", "TIER BY RULE" "tier_by_rule", "NUMBERS" "numbers",
-        "TAGS" "tags", "OWNER" "owner", "LAST CONTACT" "last_contact_at",
+        "TAGS" "tags", "OWNER" "owner", "CLIENT" "client", "LAST CONTACT" "last_contact_at",
         "LAST AGENT" "last_agent", "VERSION" "version"],
         csv ["id" "name" "tier" "tags" "numbers" "owner" "client" "fields" "version" "created_at"
             "updated_at" "last_contact_at" "last_agent" "fetched_from" "fetched_at" "by" "tier_by_rule"];
