@@ -46,8 +46,9 @@ function typed(message) {
  */
 export async function login(texts, check) {
   makeForm(texts);
-  const linked = fromAddress();
-  let token = sessionStorage.getItem('token') ?? linked;
+  // A link does not take the tab away from somebody who works in it. It counts if the token of the tab is refused.
+  const known = [sessionStorage.getItem('token'), fromAddress()].filter(Boolean);
+  let token = known.shift();
   let message = '';
   for (;;) {
     token ||= await typed(message);
@@ -56,7 +57,7 @@ export async function login(texts, check) {
       break;
     } catch (error) {
       if (error instanceof Refused) {
-        token = null;
+        token = known.shift();
         message = error.message;
       } else {
         byId('login-message').textContent = say('no_contact');
