@@ -229,11 +229,16 @@ const OF_CALLERS: [&str; 9] = [
     "wait_max_ms",
 ];
 
+/// Figures of the time of agents. A queue has none, because an agent may serve several at once.
+const OF_STAFF: [&str; 3] = ["staffed_ms", "paused_ms", "occupancy_permille"];
+
 /// The figures of one subject below each other, with the words that say how they are counted.
 fn in_words(one: &Value, has_callers: bool) -> String {
+    let has_staff = !has_callers || one["staffed_ms"].as_u64().is_some_and(|ms| ms > 0);
     let meant = MEANINGS
         .iter()
-        .filter(|meaning| has_callers || !OF_CALLERS.contains(&meaning.field));
+        .filter(|meaning| has_callers || !OF_CALLERS.contains(&meaning.field))
+        .filter(|meaning| has_staff || !OF_STAFF.contains(&meaning.field));
     let lines = meant.map(|meaning| {
         let words = match meaning.field {
             "sl_permille" => one["sl_words"].as_str().unwrap_or_default(),
@@ -392,6 +397,8 @@ mod tests {
             assert!(text.contains(wanted), "{wanted}: {text}");
         }
         assert!(!in_words(&one, false).contains("service level"));
+        assert!(!text.contains("signed in"), "a queue has no time of agents");
+        assert!(in_words(&one, false).contains("occupancy"));
     }
 
     #[test]

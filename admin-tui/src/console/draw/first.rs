@@ -375,6 +375,8 @@ fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
     let levels: Vec<u64> = levels.map(|level| level.unwrap_or(0)).collect();
     let texts = queue.map(|queue| {
         let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
+        // The trend may not have the callers of this minute yet.
+        let peak = peak.max(queue.waiting);
         let (now, peak) = (queue.waiting.to_string(), peak.to_string());
         let level = level.map_or_else(|| "-".to_owned(), percent);
         let goal = queue.sl_goal_permille.map(percent).unwrap_or_default();
