@@ -153,8 +153,14 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         late.push(ms(shown.saturating_duration_since(rang)));
         rings.answer();
         assert!(call.answered(SOON), "{:?}", call.view());
+        // The queue has answered the caller long before. Until the agent's answer is committed, the key declines.
+        eventually(SOON, "the agent talks", || {
+            let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
+            (agent.json["state"] == "talking").then_some(())
+        });
         keys.push(ms(hang_up(&cluster, token, &id, &rings)));
-        assert!(call.ended(SOON).is_some(), "the caller is told");
+        let told = call.ended(SOON);
+        assert!(told.is_some(), "offer {offer}: the caller is told");
     }
     let line = |times: &[f64]| {
         let [half, most, longest] = [0.5, 0.99, 1.0].map(|share| quantile(times, share));
