@@ -243,14 +243,14 @@ fn minutes_that_did_not_begin_are_given_back() {
 fn limits_hold_while_nodes_die() {
     let mut world = limited(|site| {
         of_trunk(site, "a").calls = Some(1);
-        own(site).minutes_per_day = Some(2);
-        own(site).calls_per_hour = Some(1);
+        own(site).minutes_per_day = Some(3);
+        own(site).calls_per_hour = Some(2);
     });
     let call = world.call("1001", "85550");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
-    // It rings anew, and is one call all the same.
+    // It rings anew, and is one call at once. The lost attempt has taken one of the minutes.
     let leg = world.leg(call, is_out).id;
     assert_eq!(spending(&world, payer("1001")).calls, 1);
     let other = world.invite_at(2, "1002", "85550");
@@ -290,6 +290,26 @@ fn arrives(world: &World, at: u8) -> Command {
         source: None,
         ack: Default::default(),
     })
+}
+
+#[test]
+fn attempt_lost_with_its_node_counts_as_a_call() {
+    let cases: [fn(&mut Site); 2] = [
+        |site| own(site).calls_per_hour = Some(1),
+        |site| own(site).minutes_per_day = Some(1),
+    ];
+    for change in cases {
+        let mut world = limited(change);
+        let call = world.call("1001", "85550");
+        let owner = world.row(call).owner;
+        world.node_down(owner.0, 1);
+        world.run();
+        assert!(!world.is_live(call), "the carrier gets no second call");
+        let row = spending(&world, payer("1001"));
+        let begun = row.begun_lately(TimeMs(world.now));
+        assert_eq!((row.calls, begun, row.day.minutes), (0, 1, 1));
+        restarts_equal(&world);
+    }
 }
 
 #[test]

@@ -373,8 +373,18 @@ impl State {
         }
     }
 
+    /// An attempt was lost with its node. The far end may have answered it, and then charges for it. So it
+    /// counts as a call with one minute, and the next attempt has to fit the limits as a further call.
+    pub(in crate::state) fn close_lost_bill(&mut self, leg: LegId) {
+        let now = self.meta.now;
+        if let Some(bill) = self.bills.get_mut(&leg) {
+            bill.since = Some(now);
+        }
+        self.close_bill(leg, now);
+    }
+
     /// The call of this leg is tried anew over another way, and counts there.
-    pub(in crate::state) fn withdraw_bill(&mut self, leg: LegId) {
+    fn withdraw_bill(&mut self, leg: LegId) {
         let Some(bill) = self.bills.get(&leg).cloned() else {
             return;
         };

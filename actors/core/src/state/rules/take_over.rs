@@ -230,7 +230,7 @@ impl State {
                 row.ended_at = Some(now);
                 row.cause = Some(Cause::NODE_LOST);
             }
-            self.withdraw_bill(leg.id);
+            self.close_lost_bill(leg.id);
             self.discharge(id, leg);
             self.vacate_leg(id, &leg.role);
             let who = (leg.role.clone(), leg.forwarded.clone());
