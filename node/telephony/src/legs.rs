@@ -316,7 +316,13 @@ impl Entry {
         self.far.contact = contact;
         self.unconfirmed.take_if(|_| contact == Contact::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
-            self.far.host = dialog.flow.remote.ip();
+            // A connection that was lost with its node is replaced by the address in the far end's Contact.
+            // Behind a NAT its audio does not come from there.
+            let flow = dialog.flow;
+            let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
+            if !(is_unconnected && self.resumed_at.is_some()) {
+                self.far.host = flow.remote.ip();
+            }
         }
         if let Some(session) = &mut self.session {
             session.far_end_is(engine, self.far);

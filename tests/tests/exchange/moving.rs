@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones};
+use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::behind::Behind;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::connected::ConnectedPhone;
@@ -161,6 +162,43 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     for number in ["1007", "5550001"] {
         one_record(&cluster, number);
     }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let home = Behind::nat(phones()).expect("a network behind a NAT");
+    let account = Account {
+        address: home.address(),
+        port: 0,
+        server: Some(moving(1)),
+        user: "1005",
+        password: &secret("1005"),
+        transport: "tls",
+        tone_hz: 440,
+        answers: false,
+    };
+    let mut inside = home.enter(|| Baresip::start(&account));
+    assert!(inside.registers(SOON), "{}", inside.log());
+    let outside = phone(1, "1006", 620);
+    inside.dial(&format!("sip:1006@{}", moving(1).ip()));
+    let call = outside.incoming(0, SOON).expect("it rings there");
+    hears(&call, 440, "the caller is heard");
+
+    let victim = holder(&cluster, 1);
+    cluster.kill(victim);
+    eventually(SOON, "the address has moved", || {
+        (holder(&cluster, 1) != victim).then_some(())
+    });
+    let before = inside.tenths_of(620);
+    eventually(SOON, "the caller hears on", || {
+        (inside.tenths_of(620) >= before + 10).then_some(())
+    });
+    call.audio().forget();
+    hears(&call, 440, "the caller is heard on");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
