@@ -219,6 +219,56 @@ async fn a_client_sees_nothing_of_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_limited_token_changes_anything_of_the_others() {
+    let bench = Bench::for_two("", &[]).await;
+    let [foreign @ [live, over], _] = bench.calls_of_two().await;
+    let mut passed = Vec::new();
+    for wish in [
+        json!({"role": "supervisor", "client": "acme"}),
+        json!({"role": "supervisor", "queues": ["main"]}),
+        json!({"role": "reader", "client": "acme"}),
+        json!({"role": "agent", "agent": "a1"}),
+    ] {
+        let token = bench.token(wish.clone()).await;
+        // Usual questions and leads belong to no queue.
+        let commands = OPERATIONS.iter().filter_map(|one| one.command);
+        let commands = commands.filter(|command| !["faq_opened", "lead_call"].contains(command));
+        let mut requests = Vec::new();
+        for (command, call) in commands.flat_map(|command| [(command, live), (command, over)]) {
+            // One object with the fields of all commands.
+            let body = json!({
+                "id": "x", "type": command, "agent": "zelda", "call": call.to_string(),
+                "extension": "1002", "at": "1002", "to": "1002", "callback": call.to_string(),
+                "reason": "", "by_s": 1, "weight": 1, "node": "nothing", "hours": "nothing",
+                "text": "", "outcome": "", "ms": 1, "caller": "nothing", "trunk": "nothing",
+                "on": true, "result": "taken", "field": "region", "value": "", "script": "nothing",
+                "lead": "nothing", "case": (command == "case_call").then_some("nothing"),
+            });
+            requests.push(("POST", "/v1/commands".to_owned(), body));
+        }
+        let is_of_one = |path: &str| {
+            let things = path.split('/').nth(2).unwrap_or_default();
+            path.contains('{') && ["agents", "queues", "calls", "cdrs"].contains(&things)
+        };
+        for operation in OPERATIONS.iter().filter(|one| is_of_one(one.path)) {
+            let path = path_to(operation.path, false, foreign);
+            requests.push((operation.method, path, json!({})));
+        }
+        for (method, path, body) in requests {
+            let (status, _) = bench.status(&token, method, &path, &body).await;
+            if ![403, 404].contains(&status) {
+                passed.push(format!(
+                    "{wish}: {method} {path} {}: {status}",
+                    body["type"]
+                ));
+            }
+        }
+    }
+    assert!(passed.is_empty(), "{passed:#?}");
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_client_sees_its_own_figures_calls_and_records() {
     let bench = Bench::for_two("", &[]).await;
     let [_, [live, over]] = bench.calls_of_two().await;
