@@ -114,20 +114,16 @@ fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
         lines.push(field(look.say("node"), words(node)).of(Kind::Node, node));
     }
     lines.push(field(look.say("address"), words(&anchored)));
-    let is_secret = |leg: &Leg| leg.media.as_deref() == Some("srtp");
-    let has_secret = call.legs.iter().any(is_secret);
     for leg in &call.legs {
         let mut parties = call.parties.iter();
         let is_transcoded = parties.any(|party| party.leg == leg.id && party.transcoded);
         let codec = leg.codec.as_deref().map(|codec| {
             let mut shown = vec![codec];
             shown.extend(is_transcoded.then(|| look.say("transcoded")));
-            if is_secret(leg) {
-                shown.push(look.say("encrypted"));
-            } else if has_secret {
-                // Somebody may rely on the other leg.
-                shown.push(look.say("in the clear"));
-            }
+            shown.extend(leg.media.as_deref().map(|media| match media {
+                "srtp" => look.say("encrypted"),
+                _ => look.say("in the clear"),
+            }));
             shown.join(", ")
         });
         lines.extend(leg_lines(look, leg, codec.as_deref()));
