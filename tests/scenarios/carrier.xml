@@ -1,7 +1,10 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The far end of a trunk: rings, answers, and stays until the exchange hangs up. -->
+<!-- The far end of a trunk: rings, answers, and stays until the exchange hangs up. A CANCEL ends
+     the call only while it rings (RFC 3261, 9.2). -->
 <scenario name="carrier">
-  <recv request="INVITE"/>
+  <recv request="INVITE">
+    <action><ereg regexp="[0-9]+" search_in="hdr" header="CSeq:" assign_to="number"/></action>
+  </recv>
   <send>
     <![CDATA[
       SIP/2.0 180 Ringing
@@ -15,8 +18,8 @@
 
     ]]>
   </send>
-  <pause milliseconds="200"/>
-  <send retrans="500">
+  <recv request="CANCEL" timeout="200" ontimeout="answer"/>
+  <send>
     <![CDATA[
       SIP/2.0 200 OK
       [last_Via:]
@@ -24,6 +27,45 @@
       [last_To:];tag=[pid]k[call_number]
       [last_Call-ID:]
       [last_CSeq:]
+      Content-Length: 0
+
+    ]]>
+  </send>
+  <send retrans="500">
+    <![CDATA[
+      SIP/2.0 487 Request Terminated
+      [last_Via:]
+      [last_From:]
+      [last_To:];tag=[pid]k[call_number]
+      [last_Call-ID:]
+      CSeq: [$number] INVITE
+      Content-Length: 0
+
+    ]]>
+  </send>
+  <recv request="ACK" next="end"/>
+  <label id="too_late"/>
+  <send>
+    <![CDATA[
+      SIP/2.0 200 OK
+      [last_Via:]
+      [last_From:]
+      [last_To:];tag=[pid]k[call_number]
+      [last_Call-ID:]
+      [last_CSeq:]
+      Content-Length: 0
+
+    ]]>
+  </send>
+  <label id="answer"/>
+  <send retrans="500">
+    <![CDATA[
+      SIP/2.0 200 OK
+      [last_Via:]
+      [last_From:]
+      [last_To:];tag=[pid]k[call_number]
+      [last_Call-ID:]
+      CSeq: [$number] INVITE
       Contact: <sip:[local_ip]:[local_port]>
       Content-Type: application/sdp
       Content-Length: [len]
@@ -39,6 +81,7 @@
   </send>
   <!-- A caller that is slow to read the answer repeats its INVITE. -->
   <recv request="INVITE" optional="true"/>
+  <recv request="CANCEL" optional="true" next="too_late"/>
   <recv request="ACK"/>
   <!-- Whoever takes over from a dead node cannot know that the ACK was sent. -->
   <recv request="ACK" optional="true"/>
@@ -55,4 +98,5 @@
 
     ]]>
   </send>
+  <label id="end"/>
 </scenario>

@@ -1,5 +1,6 @@
 //! Bad input gets a clear answer and does no harm.
 
+use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +66,7 @@ fn the_torture_messages_of_rfc_4475() {
         .set_read_timeout(Some(Duration::from_millis(150)))
         .expect("a UDP socket");
     let watcher = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);
-    let mut answers = Vec::new();
+    let (mut answers, mut heard) = (Vec::new(), BTreeSet::new());
     for (name, bytes) in &messages {
         socket
             .send_to(bytes, server)
@@ -74,6 +75,10 @@ fn the_torture_messages_of_rfc_4475() {
         let mut buffer = [0u8; 65_535];
         while let Ok((length, _)) = socket.recv_from(&mut buffer) {
             let text = String::from_utf8_lossy(&buffer[..length]).into_owned();
+            if !heard.insert(text.clone()) {
+                // Nobody acknowledges the refusal of an earlier INVITE, so it is repeated.
+                continue;
+            }
             let status = text
                 .strip_prefix("SIP/2.0 ")
                 .and_then(|rest| rest.get(..3)?.parse().ok());

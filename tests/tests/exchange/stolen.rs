@@ -15,8 +15,6 @@ const PER_HOUR: usize = 20;
 const RATE: u32 = 7;
 const LOAD: Duration = Duration::from_secs(35);
 const TALK: Duration = Duration::from_millis(1_500);
-/// Calls that ring when their node dies ring anew. What was rung before is ended at once, and is no talk.
-const TALK_MIN_S: f64 = 0.5;
 /// After this time somebody is told.
 const TOLD_MAX: Duration = Duration::from_secs(5);
 
@@ -45,25 +43,38 @@ fn thief(cluster: &Cluster, node: u64) -> Running {
     .start()
 }
 
-/// From when to when each call talked at the far end, in seconds, by its own log of messages.
-fn talks(log: &str) -> Vec<(f64, f64)> {
-    let (mut begun, mut talks) = (BTreeMap::new(), Vec::new());
+/// A call as the far end saw it. Times are seconds.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    acknowledged: Option<f64>,
+    /// The first CANCEL or BYE.
+    ended: Option<f64>,
+}
+
+impl Seen {
+    fn talks_at(&self, at: f64) -> bool {
+        let has_begun = self.acknowledged.is_some_and(|from| from <= at);
+        has_begun && self.ended.is_none_or(|until| at < until)
+    }
+}
+
+/// All calls that have reached the far end, by its own log of messages. Also those that only rang.
+fn calls(log: &str) -> Vec<Seen> {
+    let mut calls = BTreeMap::<&str, Seen>::new();
     for line in log.lines() {
         let fields: Vec<&str> = line.split('\t').map(str::trim).collect();
         let [_, _, at, "R", call, _, start, ..] = fields.as_slice() else {
             continue;
         };
-        let Ok(at) = at.parse::<f64>() else {
-            continue;
-        };
-        if start.starts_with("ACK ") {
-            begun.entry(*call).or_insert(at);
-        } else if start.starts_with("BYE ") {
-            talks.extend(begun.remove(call).map(|from| (from, at)));
+        let at = at.parse::<f64>().ok();
+        match (start.split(' ').next(), calls.get_mut(call)) {
+            (Some("INVITE"), None) => drop(calls.insert(call, Seen::default())),
+            (Some("ACK"), Some(seen)) => seen.acknowledged = seen.acknowledged.or(at),
+            (Some("BYE" | "CANCEL"), Some(seen)) => seen.ended = seen.ended.or(at),
+            _ => {}
         }
     }
-    talks.retain(|(from, to)| to - from >= TALK_MIN_S);
-    talks
+    calls.into_values().collect()
 }
 
 #[test]
@@ -98,7 +109,8 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
         began.elapsed().as_millis()
     );
     eventually(LOAD, "half of the calls are over", || {
-        let over = talks(&carrier.messages()).len();
+        let calls = calls(&carrier.messages());
+        let over = calls.iter().filter(|call| call.ended.is_some()).count();
         (over >= PER_HOUR / 2).then_some(())
     });
     let victim = cluster.leader();
@@ -108,19 +120,21 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
         let counts = thief.wait();
         println!("node {node}: {} calls tried", counts.created);
     }
-    let talks = talks(&carrier.messages());
-    let together = |at: f64| {
-        let live = talks.iter().filter(|(from, to)| (*from..*to).contains(&at));
-        live.count()
-    };
-    let most = talks.iter().map(|(from, _)| together(*from)).max();
+    let calls = calls(&carrier.messages());
+    let together = |at: f64| calls.iter().filter(|call| call.talks_at(at)).count();
+    let beginnings = calls.iter().filter_map(|call| call.acknowledged);
+    let most = beginnings.map(together).max();
     println!(
-        "{} talks at the far end, {most:?} at once at the most",
-        talks.len()
+        "{} calls have reached the far end, {most:?} talked at once at the most",
+        calls.len()
     );
     assert_eq!(most, Some(AT_ONCE), "never one more at once");
-    assert!(talks.len() <= PER_HOUR, "never one more within the hour");
-    assert!(talks.len() > PER_HOUR / 2, "calls go on after the kill");
+    assert!(calls.len() <= PER_HOUR, "never one more within the hour");
+    // An attempt that was counted may have died with its node before it was sent.
+    assert!(
+        calls.len() >= PER_HOUR - AT_ONCE,
+        "calls go on after the kill"
+    );
     let (code, out, err) = cluster.command(&["limit", "show", "1001"]);
     assert_eq!(code, 0, "{err}");
     println!("{out}");
