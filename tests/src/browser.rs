@@ -55,6 +55,8 @@ impl Browser {
             .args(["--autoplay-policy=no-user-gesture-required"])
             // The exchange of a test has no other network, and sound would find no way.
             .args(["--allow-loopback-in-peer-connection"])
+            // Each exchange of a test has an authority of its own.
+            .args(["--ignore-certificate-errors"])
             .arg(format!("--window-size={width},{height}"))
             .arg(format!("--user-data-dir={}", profile.path().display()))
             .arg("about:blank")
@@ -101,6 +103,13 @@ impl Browser {
     /// Opens an address.
     pub fn open(&mut self, url: &str) {
         self.ask("Page.navigate", &json!({"url": url}));
+    }
+
+    /// Opens an address, and lets its page connect to any server, whatever its policy says.
+    pub fn open_without_policy(&mut self, url: &str) {
+        self.ask("Page.enable", &json!({}));
+        self.ask("Page.setBypassCSP", &json!({"enabled": true}));
+        self.open(url);
     }
 
     /// Runs a line of JavaScript in the page and returns its value.

@@ -14,9 +14,11 @@ use strowger_tests::poll::eventually;
 const SOON: Duration = Duration::from_secs(15);
 /// The page promises to go on with another node within a second; the rest is for a busy machine.
 const MOVED_MAX: Duration = Duration::from_millis(1_500);
+/// A caller who leaves at once has had no talk, and nothing is wrapped up.
+const TALK: Duration = Duration::from_secs(2);
 
 /// The page of agent a1 at node 1, after logging in by a link.
-fn page(cluster: &Cluster, program: &Path) -> Browser {
+pub(super) fn page(cluster: &Cluster, program: &Path) -> Browser {
     let words = ["token", "create", "--role", "agent", "--agent", "a1"];
     let (code, token, err) = cluster.command(&words);
     assert_eq!(code, 0, "{err}");
@@ -111,6 +113,72 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
         let mut agents = agents.iter().filter(|one| one["id"] == "a1");
         agents.any(|one| one["state"] == "paused").then_some(())
     });
+    texts_stay_with_their_call(&cluster, &mut page, (&phone, &caller));
+    cluster.kill(2);
+    page.shows(SOON, "No new calls");
+}
+
+/// The next call rings in the middle of a note, and in the middle of the subject of a case.
+fn texts_stay_with_their_call(
+    cluster: &Cluster,
+    page: &mut Browser,
+    (phone, caller): (&Phone, &Phone),
+) {
+    page.press("r");
+    page.shows(SOON, "Ready");
+    let next_rings = |page: &mut Browser, place: usize| {
+        let call = caller.call(cluster.service(2), "4008");
+        let rings = phone.incoming(place, SOON).expect("the phone rings");
+        page.shows(SOON, "A call for you");
+        (call, rings)
+    };
+    let end_talk = |page: &mut Browser| {
+        page.shows(SOON, "Wrap-up");
+        let done =
+            json!({"id": page.run("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
+        let answer = cluster.api(2).post("/v1/commands", &done);
+        assert_eq!(answer.expect("it answers").status, 200);
+    };
+    let press_each = |page: &mut Browser, text: &str| {
+        // Longer than a key counts as part of a text.
+        std::thread::sleep(Duration::from_millis(1_200));
+        text.chars()
+            .for_each(|letter| page.press(&letter.to_string()));
+    };
+
+    let (first, rings) = next_rings(page, 1);
+    rings.answer();
+    page.shows(SOON, "Talking");
+    page.press("n");
+    page.type_text("wants a");
+    std::thread::sleep(TALK);
+    first.hang_up();
+    end_talk(page);
+    let (second, rings) = next_rings(page, 2);
+    press_each(page, " dryer and more");
+    page.shows(SOON, "about the call before");
+    page.press("Escape");
+    assert_eq!(page.run("document.getElementById('note').value"), "");
+    eventually(SOON, "the record has the whole note", || {
+        let records = json!(cluster.api(2).list("/v1/cdrs")?).to_string();
+        records.contains("wants a dryer and more").then_some(())
+    });
+    println!("a note stays with its call while the next one rings");
+
+    rings.answer();
+    page.shows(SOON, "Talking");
+    page.press("k");
+    page.shows(SOON, "New: Complaint");
+    page.press("2");
+    page.type_text("It is a");
+    std::thread::sleep(TALK);
+    second.hang_up();
+    end_talk(page);
+    let (_third, rings) = next_rings(page, 3);
+    press_each(page, "dryer");
+    page.shows(SOON, "Letters do nothing");
+    assert!(rings.view().ended.is_none(), "no letter has declined it");
+    println!("the rest of another text presses no key");
 }
 
 /// Waits until the page and the phone have heard each other for a second more.

@@ -2,6 +2,8 @@
 //! other, whichever side connects. Asterisk has a phone of ours behind it, and Kamailio a baresip. The two call each other,
 //! and talk on when the node of their call is killed.
 
+mod all_makers;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
@@ -92,7 +94,7 @@ const DIALPLAN: &str = "[from-exchange]
 exten => 2001,1,Dial(PJSIP/desk)
 
 [from-desk]
-exten => _3XXX,1,Dial(PJSIP/${EXTEN}@exchange)
+exten => _[35]XXX,1,Dial(PJSIP/${EXTEN}@exchange)
 ";
 
 /// The authority that vouches for both far ends.
@@ -170,9 +172,8 @@ fn secret_call(cluster: &Cluster) -> Value {
     call
 }
 
-#[test]
-#[ignore = "fetches Asterisk and Kamailio; make show D=secure-trunks runs it"]
-fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
+/// Starts the exchange, with `more` at the end of its site, and both far ends. `act` runs when the trunks are up.
+fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
     // Before the cluster starts, because its network has no way out.
     let Some(asterisk) = Unpacked::new("asterisk") else {
         return;
@@ -182,6 +183,9 @@ fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
     };
     let authority = Authority::new();
     let mut cluster = Cluster::start_with("secure.toml", |folder| {
+        let file = folder.join("secure.toml");
+        let site = std::fs::read_to_string(&file).expect("the site is there");
+        std::fs::write(file, site + more).expect("a temporary folder");
         let vouches = authority.certificate.pem();
         std::fs::write(folder.join("peers.pem"), vouches).expect("a temporary folder");
     });
@@ -217,8 +221,14 @@ fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
         (trunks.len() == 2 && are_up).then_some(())
     });
     println!("Asterisk and Kamailio are up: each side has proved who it is");
-    talk_and_kill(&mut cluster, phones);
+    act(&mut cluster, phones);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "fetches Asterisk and Kamailio; make show D=secure-trunks runs it"]
+fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
+    with_trunks("", talk_and_kill);
 }
 
 fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
