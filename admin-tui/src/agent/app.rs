@@ -63,7 +63,7 @@ pub enum Mode {
     Case,
     /// They belong to the answer for a missing field.
     Missing,
-    /// They belong to a text whose call is over. They do nothing before Enter or Esc.
+    /// They belong to a text that a call has cut short. They do nothing before Enter or Esc.
     Over,
     /// They belong to the number, or the question, for an action.
     Typing(Act, String),
@@ -82,6 +82,8 @@ pub enum Msg {
     Click(u16, u16),
     /// The desk was read from the node of this name, or no node gave it.
     Read(String, Box<Result<Desk, Failure>>),
+    /// The node that gives the desk reaches too few others to take new calls, or enough of them.
+    CutOff(bool),
     /// Commands were answered: the first one that failed, or all.
     Given(Vec<Action>, Result<(), Failure>),
     /// A search was answered.
@@ -149,7 +151,7 @@ pub struct App {
     pub desk: Desk,
     /// The present meaning of letters.
     pub mode: Mode,
-    /// The note of the present call.
+    /// The note of the present call, or of the one before as long as the agent types it.
     pub note: Note,
     /// Outcomes chosen so far, from the first level on.
     pub chosen: Vec<String>,
@@ -163,6 +165,8 @@ pub struct App {
     pub cases: Cases,
     /// All that belongs to the customer is shown with its fields.
     pub is_whole: bool,
+    /// Too few nodes run to take new calls.
+    pub is_cut_off: bool,
     /// Language of the screen.
     pub language: Language,
     /// Time zone of the agent.
@@ -206,6 +210,7 @@ impl App {
             talk: Talk::default(),
             cases: Cases::default(),
             is_whole: false,
+            is_cut_off: false,
             language,
             zone,
             hits: Vec::new(),
@@ -240,6 +245,10 @@ impl App {
             Msg::Read(node, read) => {
                 self.is_looking = false;
                 self.take(node, *read, now)
+            }
+            Msg::CutOff(is_cut_off) => {
+                self.is_cut_off = is_cut_off;
+                Vec::new()
             }
             Msg::Given(actions, outcome) => {
                 self.given(&actions, outcome, now);
@@ -389,8 +398,7 @@ impl App {
             }
             if stage == DeskStage::Rings {
                 self.leave_lead(now);
-                // The next key is to answer the call.
-                self.mode = Mode::Keys;
+                self.make_way();
                 self.found = None;
             }
         }
@@ -449,26 +457,6 @@ impl App {
             None => why.to_owned(),
         };
         self.tell(text, false, now);
-    }
-
-    /// Begins another note if there is another call, and sends what was typed last for the old one.
-    fn begin_note(&mut self) -> Option<Effect> {
-        let Some(call) = self.desk.call.clone() else {
-            // A note can still be written about a call that is over.
-            self.text_over();
-            return None;
-        };
-        if call.id == self.note.call {
-            return None;
-        }
-        self.text_over();
-        let last = self.send_note();
-        self.note = Note {
-            call: call.id,
-            text: call.note.unwrap_or_default(),
-            due: None,
-        };
-        last
     }
 
     fn given(&mut self, actions: &[Action], outcome: Result<(), Failure>, now: i64) {
@@ -538,9 +526,10 @@ impl App {
         let hit = self.hits.iter().find(|(place, _)| place.contains(at));
         match hit.map(|(_, letter)| *letter) {
             Some(letter) if matches!(self.mode, Mode::Choice(_)) => self.pick(letter, now),
-            Some(letter) if matches!(self.mode, Mode::Keys | Mode::Over) => {
-                self.mode = Mode::Keys;
-                self.press(letter, now)
+            Some(letter) if matches!(self.mode, Mode::Keys | Mode::Over | Mode::Note) => {
+                let mut effects = self.end_note(now);
+                effects.extend(self.press(letter, now));
+                effects
             }
             _ => Vec::new(),
         }
@@ -559,10 +548,7 @@ impl App {
         self.notice.take_if(|notice| notice.is_bad);
         match (key.code, &mut self.mode) {
             (KeyCode::Esc, Mode::Keys) => self.step_back(),
-            (KeyCode::Esc | KeyCode::Enter, Mode::Note) => {
-                self.end_text(now);
-                return self.send_note().into_iter().collect();
-            }
+            (KeyCode::Esc | KeyCode::Enter, Mode::Note) => return self.end_note(now),
             (KeyCode::Esc | KeyCode::Enter, Mode::Case | Mode::Missing) => {
                 let goes_on = key.code == KeyCode::Enter && self.mode == Mode::Case;
                 self.end_text(now);

@@ -538,7 +538,13 @@ fn typing(app: &App, look: Look) -> Vec<Row> {
             };
             vec![line(name, &end(app.talk.text()), Text::Typed)]
         }
-        Mode::Note => vec![line(Text::Note, &end(&app.note.text), Text::Typed)],
+        Mode::Note => {
+            let name = match app.is_note_earlier() {
+                true => Text::EarlierNote,
+                false => Text::Note,
+            };
+            vec![line(name, &end(&app.note.text), Text::Typed)]
+        }
         Mode::Over => {
             let words = Text::TalkOver.say(language);
             vec![Row::Line(format!(" {words}"), look.strong())]
@@ -586,6 +592,13 @@ fn news(app: &App, look: Look, now: i64) -> Row {
     if let Some(silence) = app.silence(now) {
         let words = Text::Attaching.say(language);
         return Row::Line(format!(" {}  {words}", duration(silence)), look.loud());
+    }
+    if app.is_cut_off {
+        return Row::Line(format!(" {}", Text::CutOff.say(language)), look.loud());
+    }
+    let is_text = !matches!(app.mode, Mode::Keys | Mode::Choice(_));
+    if is_text && DeskStage::of(desk) == DeskStage::Rings {
+        return Row::Line(format!(" {}", Text::EndText.say(language)), look.loud());
     }
     if let Some(notice) = app.notice(now) {
         let style = match notice.is_bad {

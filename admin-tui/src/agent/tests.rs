@@ -387,7 +387,7 @@ fn text_that_is_typed_while_it_rings_turns_nobody_away() {
     next["call"]["id"] = json!("call_2");
     station.read("127.0.0.1", next);
     assert!(station.keys(" dad").is_empty(), "the call came in between");
-    station.now += 1_000;
+    assert_eq!(station.keys("\n").len(), 1, "the note is sent");
     let call = "call_2".to_owned();
     assert_eq!(station.keys(" "), [Action::Answer { call }]);
 }
@@ -437,7 +437,7 @@ fn contacts_have_the_time_of_the_site() {
 }
 
 #[test]
-fn note_is_sent_when_typing_pauses_and_before_the_next_call() {
+fn note_is_sent_when_typing_pauses_and_when_it_is_left() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("nhot").is_empty(), "letters are text");
     station.now += 1_000;
@@ -452,7 +452,8 @@ fn note_is_sent_when_typing_pauses_and_before_the_next_call() {
     next["call"]["id"] = json!("call_2");
     let next: Desk = serde_json::from_value(next).expect("a desk");
     let read = Msg::Read("127.0.0.1".to_owned(), Box::new(Ok(next)));
-    assert_eq!(station.commands(read), [note("hot tea")]);
+    assert!(station.commands(read).is_empty());
+    assert_eq!(station.keys("\u{1b}"), [note("hot tea")]);
     assert_eq!(station.app.note.text, "");
 }
 
@@ -578,7 +579,17 @@ fn another_node_is_named_and_silence_is_told() {
     let read = Msg::Read("127.0.0.2".to_owned(), Box::new(Err(silent)));
     station.commands(read);
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("0:09  no node answers"), "{last}");
+    assert_eq!(last, " 0:09  no node answers, trying again");
+}
+
+#[test]
+fn agent_is_told_when_too_few_nodes_run() {
+    let mut station = Station::at(at_rest("ready"));
+    for is_cut_off in [true, false] {
+        station.commands(Msg::CutOff(is_cut_off));
+        let last = station.screen(60, 12).pop().expect("a line");
+        assert_eq!(last.contains("NO NEW CALLS"), is_cut_off, "{last}");
+    }
 }
 
 #[test]

@@ -118,7 +118,7 @@ impl App {
                 Act::Lead | Act::LeadProduct | Act::LeadNote | Act::LeadNext
             )
         {
-            self.mode = Mode::Keys;
+            self.cut_short();
         }
     }
 

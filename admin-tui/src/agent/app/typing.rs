@@ -6,8 +6,8 @@ use super::super::keys::{self, Act};
 use super::super::talk;
 use super::super::words::Text;
 use super::{
-    App, Effect, Mode, NOTE_LETTERS, NOTE_PAUSE_MS, NUMBER_LETTERS, QUESTION_LETTERS, TWICE_MS,
-    TYPING_MS, place,
+    App, Effect, Mode, NOTE_LETTERS, NOTE_PAUSE_MS, NUMBER_LETTERS, Note, QUESTION_LETTERS,
+    TWICE_MS, TYPING_MS, place,
 };
 
 impl App {
@@ -19,13 +19,74 @@ impl App {
 
     /// The call of a text is over. Its last words are on their way, and what the agent still types presses no key.
     pub(super) fn text_over(&mut self) {
-        if matches!(self.mode, Mode::Case | Mode::Missing) {
-            self.mode = Mode::Over;
+        match self.mode {
+            Mode::Case | Mode::Missing => self.mode = Mode::Over,
+            Mode::Typing(
+                Act::CaseField | Act::CallAgain | Act::Transfer | Act::Consult | Act::Add,
+                _,
+            ) => self.cut_short(),
+            _ => {}
         }
+    }
+
+    /// Gives up a choice or a text. If the text was begun, its rest presses no key.
+    pub(super) fn cut_short(&mut self) {
+        self.mode = match &self.mode {
+            Mode::Keys | Mode::Choice(_) => Mode::Keys,
+            Mode::Typing(_, typed) if typed.is_empty() => Mode::Keys,
+            Mode::Typing(..) | Mode::Note | Mode::Case | Mode::Missing | Mode::Over => Mode::Over,
+        };
+    }
+
+    /// The phone begins to ring. The next key is to answer the call, unless the agent is in the middle of a text.
+    pub(super) fn make_way(&mut self) {
+        match &self.mode {
+            Mode::Note => {}
+            // These do not depend on a call.
+            Mode::Typing(Act::CaseNote | Act::Search, typed) if !typed.is_empty() => {}
+            _ => self.cut_short(),
+        }
+    }
+
+    /// True while the agent types the note of a call that has made room for another one.
+    pub fn is_note_earlier(&self) -> bool {
+        let call = self.desk.call.as_ref();
+        call.is_some_and(|call| call.id != self.note.call)
+    }
+
+    /// Begins another note if there is another call, and sends what was typed last for the old one. A note that is
+    /// being typed stays with its call until the agent ends it.
+    pub(super) fn begin_note(&mut self) -> Option<Effect> {
+        let Some(call) = self.desk.call.clone() else {
+            self.text_over();
+            return None;
+        };
+        if call.id == self.note.call || self.mode == Mode::Note {
+            return None;
+        }
+        self.text_over();
+        let last = self.send_note();
+        self.note = Note {
+            call: call.id,
+            text: call.note.unwrap_or_default(),
+            due: None,
+        };
+        last
+    }
+
+    /// The agent leaves the note. It is sent, and the next one is about the call that is there now.
+    pub(super) fn end_note(&mut self, now: i64) -> Vec<Effect> {
+        self.end_text(now);
+        let last = self.send_note();
+        last.into_iter().chain(self.begin_note()).collect()
     }
 
     /// A key that does something by itself, unless it belongs to a text.
     pub(super) fn press_alone(&mut self, letter: char, now: i64) -> Vec<Effect> {
+        if letter == '?' {
+            let words = self.say(Text::KeysAbove).to_owned();
+            self.tell(words, false, now);
+        }
         if self.is_typed(letter, now) {
             return Vec::new();
         }

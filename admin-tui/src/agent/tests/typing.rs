@@ -4,8 +4,9 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::style::Modifier;
 use serde_json::{Value, json};
+use strowger_core::api::Action;
 
-use super::super::app::Mode;
+use super::super::app::{Mode, Msg};
 use super::super::draw::{self, Look};
 use super::{CAN, Station, at_rest, in_call, ringing, wrap_up};
 
@@ -96,6 +97,80 @@ fn text_keeps_its_place_when_the_call_is_over() {
     assert!(station.screen(80, 24).join("\n").contains("Enter goes on"));
     station.keys("\n");
     assert_eq!(station.app.mode, Mode::Keys);
+}
+
+/// The desk with the next call in this state.
+fn next_call(state: &str) -> Value {
+    let mut desk = in_call(state);
+    desk["call"]["id"] = json!("call_2");
+    desk
+}
+
+fn note(call: &str, text: &str) -> Action {
+    let (call, text) = (call.to_owned(), text.to_owned());
+    Action::Note { call, text }
+}
+
+#[test]
+fn note_stays_with_its_call_when_the_next_one_comes() {
+    // A phone may pick up by itself.
+    for state in ["offered", "talking"] {
+        let mut station = Station::at(wrap_up());
+        station.keys("ndo not give hi");
+        station.read("127.0.0.1", at_rest("ready"));
+        station.read("127.0.0.1", next_call(state));
+        assert!(station.keys("m any more credit").is_empty());
+        let screen = station.screen(80, 24).join("\n");
+        assert!(screen.contains("note on the call before"), "{screen}");
+        let whole = note("call_1", "do not give him any more credit");
+        assert_eq!(station.keys("\n"), [whole]);
+        assert_eq!(station.keys("nnew\n"), [note("call_2", "new")]);
+    }
+}
+
+#[test]
+fn pause_in_a_text_does_not_make_keys_of_its_letters() {
+    let mut talk = in_call("talking");
+    talk["can"] = json!(["note", "end_talk", "lead", "call_transfer"]);
+    talk["case_kinds"] = json!([{"name": "complaint", "title": "Complaint", "fields": []}]);
+    for begun in ["nwants a", "k1It is a", "iWasher", "fhow", "t10"] {
+        let mut station = Station::at(talk.clone());
+        station.keys(begun);
+        station.read("127.0.0.1", next_call("offered"));
+        let last = station.screen(80, 24).pop().expect("a line");
+        assert!(last.contains("then Space answers"), "{begun}: {last}");
+        for letter in [" ", "d", "r"] {
+            station.now += 4_000;
+            let given = station.keys(letter);
+            let is_note =
+                |one: &Action| matches!(one, Action::Note { call, .. } if call == "call_1");
+            assert!(given.iter().all(is_note), "{begun}: {given:?}");
+        }
+        station.keys("\n");
+        let call = "call_2".to_owned();
+        assert_eq!(station.keys(" "), [Action::Answer { call }], "{begun}");
+    }
+}
+
+#[test]
+fn click_ends_the_note_and_answers() {
+    let mut station = Station::at(wrap_up());
+    station.keys("ntea");
+    station.read("127.0.0.1", next_call("offered"));
+    let lines = station.screen(80, 24);
+    let row = lines.iter().position(|line| line.contains("ANSWER"));
+    let row = u16::try_from(row.expect("the key is there")).expect("a small screen");
+    let call = "call_2".to_owned();
+    let wanted = [note("call_1", "tea"), Action::Answer { call }];
+    assert_eq!(station.commands(Msg::Click(5, row)), wanted);
+}
+
+#[test]
+fn question_mark_says_where_the_keys_are() {
+    let mut station = Station::at(in_call("talking"));
+    assert!(station.keys("?").is_empty());
+    let last = station.screen(80, 24).pop().expect("a line");
+    assert!(last.contains("keys that work now"), "{last}");
 }
 
 #[test]

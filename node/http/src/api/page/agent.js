@@ -38,6 +38,8 @@ let noticeEnd = 0;
 let typedAt = 0;
 const NO_DOUBT = { name: '', at: 0 };
 let doubted = NO_DOUBT;
+/** A field has gone with its call in the middle of a text. Letters do nothing before Enter, Esc or a click. */
+let isCutShort = false;
 /** When somebody has not answered last, as the agent was told. */
 let vainAt = '';
 
@@ -143,7 +145,23 @@ function tellUnanswered({ unanswered }, before) {
   notice(who ? `${who}: ${why}` : why);
 }
 
+/** Notes that the field has gone in which the agent was typing. */
+function cutShort(field) {
+  if (document.activeElement === field && !field.closest('[hidden]')) return;
+  field.blur();
+  isCutShort = true;
+  notice(say('cut_short'), true);
+}
+
+/** Letters are keys again. */
+function goOn() {
+  if (isCutShort) notice('');
+  isCutShort = false;
+}
+
 function take(read) {
+  const field = document.activeElement;
+  const isAtRisk = read.call?.id !== desk?.call?.id && field?.matches('input') && field.value;
   tellUnanswered(read, desk);
   desk = read;
   useZone(desk.timezone);
@@ -157,6 +175,7 @@ function take(read) {
     if (stage === 'rings' && !document.activeElement?.value) document.activeElement?.blur();
   }
   draw();
+  if (isAtRisk) cutShort(field);
   if (!openCustomer(desk)) notice(say('window_blocked'), true);
 }
 
@@ -225,8 +244,9 @@ function tick() {
   const left = stage === 'wrap_up' && desk.wrap_up ? Date.parse(desk.wrap_up.ends_at) - now : null;
   byId('timer').textContent = left === null ? clock(now - since) : say('left', { time: clock(left) });
   const silence = Date.now() - heardAt;
-  byId('trouble').hidden = silence < STALE_MS + LOOK_MS;
-  byId('trouble').textContent = say('silent_for', { time: clock(silence) });
+  const isSilent = silence >= STALE_MS + LOOK_MS;
+  byId('trouble').hidden = !isSilent && !desk.no_new_calls;
+  byId('trouble').textContent = isSilent ? say('silent_for', { time: clock(silence) }) : say('no_new_calls');
 }
 
 /**
@@ -261,6 +281,12 @@ function keyDown(event) {
       target.blur();
       typedAt = 0;
     }
+    return;
+  }
+  if (isCutShort) {
+    if (['Enter', 'Escape'].includes(key)) goOn();
+    else if (key.length === 1) notice(say('cut_short'), true);
+    if (key.length === 1) event.preventDefault();
     return;
   }
   if (target.matches('button, a, summary') && [' ', 'Enter'].includes(key)) return;
@@ -326,6 +352,7 @@ async function start() {
   document.addEventListener('keydown', keyDown);
   // After a click the blank belongs to the call again, not to the button.
   document.addEventListener('click', (event) => event.detail && event.target.closest('button')?.blur());
+  document.addEventListener('click', goOn);
   takeFromTabs(call);
   await look();
   learn();

@@ -9,8 +9,10 @@ const AGAIN_MS = 3000; // One that was not taken is sent again after this time.
 const ANSWERS_MAX = 30; // The exchange keeps so many answers of a script.
 const READ_MS = 4000; // The first answer is open anyway. It counts as read after this time.
 
-/** The call whose note is in the field. It stays the same while the call is wrapped up. */
+/** The call whose note is in the field. It stays the same until the agent has left the field. */
 let noted = null;
+/** The desk as it was shown last. */
+let shown = null;
 let isChanged = false;
 let sending = 0;
 /** The names chosen so far in the tree of outcomes, and the answers chosen in the script of a call. */
@@ -37,6 +39,7 @@ export function startWork(give, read, count) {
     sendLater(give, PAUSE_MS);
     sessionStorage.setItem(unsent(noted), byId('note').value);
   });
+  byId('note').addEventListener('blur', () => shown?.call && drawNote(shown, give));
   let asking = 0;
   byId('question').addEventListener('input', () => {
     clearTimeout(asking);
@@ -73,13 +76,14 @@ function sendNote(give) {
 
 function drawNote(desk, give) {
   const call = desk.call?.id ?? null;
-  // A note can still be written about a call that is over: its field stays until the agent leaves it.
-  if (!call && document.activeElement === byId('note')) return;
+  shown = desk;
+  // A note stays with its call until the agent leaves the field, also when the call is over or the next one is there.
+  const isTyped = document.activeElement === byId('note');
+  byId('note-earlier').hidden = !(isTyped && call && call !== noted);
+  if (isTyped) return;
   byId('noting').hidden = !call;
   if (call === noted) return;
   sendNote(give);
-  // The rest of the sentence does not belong to the next customer.
-  if (noted && document.activeElement === byId('note')) byId('note').blur();
   noted = call;
   const kept = sessionStorage.getItem(unsent(call));
   isChanged = kept !== null;
