@@ -61,11 +61,15 @@ enum Miss {
 impl Miss {
     const ALL: [Self; 4] = [Self::Silent, Self::Declined, Self::Busy, Self::Strict];
 
-    /// The last reason that a phone of the agent has given, or a screen.
-    fn of(legs: &[LegRow], agent: &AgentId) -> Self {
+    /// The last reason that a phone of the agent has given, or a screen, for the offer that was missed at this time.
+    fn of(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
         let own = legs
             .iter()
             .filter(|leg| matches!(&leg.role, LegRole::Agent(own) if own == agent));
+        // The next offer may begin at the same moment.
+        let starts = own.clone().map(|leg| leg.started_at);
+        let began = starts.filter(|began| *began < at).max().unwrap_or(at);
+        let own = own.filter(|leg| leg.started_at == began);
         let causes = own.filter_map(|leg| match leg.want {
             Desired::End(cause) => Some(cause),
             Desired::Alert | Desired::Answer => leg.cause,
@@ -107,19 +111,26 @@ fn not_forwarded(forwards: &[Forwarded]) -> String {
 impl Names<'_> {
     /// Agents to whom the caller was offered in vain, and why; empty if there are none.
     fn missed(&self, counted: &[Counted], legs: &[LegRow]) -> String {
-        let mut missed: Vec<(Miss, String)> = Vec::new();
-        let agents = counted.iter().filter(|one| one.fact == Fact::Missed);
-        for agent in agents.filter_map(|one| one.agent.as_ref()) {
-            let one = (Miss::of(legs, agent), (self.agent)(agent));
-            if !missed.contains(&one) {
-                missed.push(one);
+        let mut missed: Vec<(&AgentId, Vec<Miss>)> = Vec::new();
+        let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
+        for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
+            let kind = Miss::of(legs, agent, at);
+            match missed.iter_mut().find(|(own, _)| *own == agent) {
+                Some((_, kinds)) if kinds.contains(&kind) => {}
+                Some((_, kinds)) => kinds.push(kind),
+                None => missed.push((agent, vec![kind])),
             }
         }
         let mut reasons: Vec<String> = Vec::new();
         for kind in Miss::ALL {
-            let names = missed.iter().filter(|(own, _)| *own == kind);
-            let names: Vec<String> = names.map(|(_, name)| name.clone()).collect();
+            let agents = missed.iter().filter(|(_, kinds)| *kinds == [kind]);
+            let names: Vec<String> = agents.map(|(agent, _)| (self.agent)(agent)).collect();
             reasons.extend((!names.is_empty()).then(|| kind.told(&names)));
+        }
+        for (agent, kinds) in missed.iter().filter(|(_, kinds)| kinds.len() > 1) {
+            let name = [(self.agent)(agent)];
+            let each: Vec<String> = kinds.iter().map(|kind| kind.told(&name)).collect();
+            reasons.push(each.join(", then "));
         }
         if reasons.is_empty() {
             return String::new();
@@ -144,12 +155,14 @@ impl Names<'_> {
             Some(Hindrance::Kept(agent)) => {
                 format!("the call was kept for {}", (self.agent)(agent))
             }
-            None => self.missed(counted, legs),
+            None => String::new(),
         };
-        if reason.is_empty() {
-            return reason;
+        // The hindrance is the one that the caller met on coming to the queue.
+        match (reason.as_str(), self.missed(counted, legs).as_str()) {
+            ("", "") => String::new(),
+            (only, "") | ("", only) => format!(" because {only}"),
+            (first, later) => format!(" because at first {first}, and later {later}"),
         }
-        format!(" because {reason}")
     }
 
     /// An attempt to call a customer back. The customer is not the one who calls.
@@ -351,6 +364,25 @@ mod tests {
             names.of_record(&row),
             "5550001 gave up after 1:44 in queue main because a1 did not answer, a2 and a4 declined \
              and the phone of a3 was busy."
+        );
+    }
+
+    #[test]
+    fn offers_in_vain_are_told_behind_the_first_hindrance() {
+        let names = Names {
+            caller: "5550001".to_owned(),
+            called: None,
+            agent: &|_| "Kim".to_owned(),
+        };
+        let missed =
+            [12_000, 27_000].map(|at| json!({ "at": at, "agent": "a1", "fact": "Missed" }));
+        let mut legs = [refused("a1", (603, 21)), refused("a1", (487, 16))];
+        (legs[0]["started_at"], legs[1]["started_at"]) = (json!(10_000), json!(12_000));
+        let more = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
+        assert_eq!(
+            names.of_record(&record("Abandoned", more)),
+            "5550001 gave up after 1:44 in queue main because at first everybody was busy, and later Kim \
+             declined, then Kim did not answer."
         );
     }
 
