@@ -70,6 +70,7 @@ struct Line {
 
 #[derive(Clone, Copy)]
 struct Seen {
+    /// The most callers who waited from this moment to the next.
     waiting: u64,
     free: u64,
     sl_permille: Option<u64>,
@@ -93,6 +94,18 @@ impl Past {
 }
 
 impl Kept {
+    /// Raises the peaks of the present minute to the callers who wait now.
+    fn raise_peaks(&mut self, waiting: impl Fn(&Queue) -> u64) {
+        let Some(last) = self.moments.back_mut() else {
+            return;
+        };
+        for (queue, line) in &mut last.queues {
+            if let Some(seen) = &mut line.seen {
+                seen.waiting = seen.waiting.max(waiting(queue));
+            }
+        }
+    }
+
     /// When a figure of this span begins, and the counts of the queue at that time.
     fn beginning(&self, queue: &Queue, span: Span, now: TimeMs) -> Option<(TimeMs, Tally)> {
         match span {
@@ -124,6 +137,9 @@ impl Recent {
                 *self.0.lock() = Kept::default();
                 return;
             }
+            self.0
+                .lock()
+                .raise_peaks(|queue| state.waiting_count(queue));
             self.unknown(&state, now)
         };
         if !unknown.is_empty() {
@@ -460,6 +476,24 @@ mod tests {
             let found = service.and_then(|service| service.aht_ms);
             assert_eq!(found, Some(mean_ms), "{began:?}");
         }
+    }
+
+    #[test]
+    fn trend_has_the_peak_within_each_minute() {
+        let mut kept = Kept::default();
+        for (minute, looks) in [(0, [1, 27, 2]), (1, [2, 0, 0])] {
+            let mut moment = moment(minute);
+            moment.queues.entry(queue()).or_default().seen = Some(Seen {
+                waiting: 0,
+                free: 0,
+                sl_permille: None,
+            });
+            kept.moments.push_back(moment);
+            for waiting in looks {
+                kept.raise_peaks(|_| waiting);
+            }
+        }
+        assert_eq!(Recent(Mutex::new(kept)).trend(&queue()).waiting, [27, 2]);
     }
 
     #[test]

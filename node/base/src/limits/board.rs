@@ -11,7 +11,7 @@ pub const TREND_MINUTES: usize = 30;
 
 /// How often it is looked whether there is something to note for the service of today and the last
 /// half hour.
-pub const RECENT_LOOK: Duration = Duration::from_secs(5);
+pub const RECENT_LOOK: Duration = Duration::from_secs(1);
 
 /// If the time of the log is so far behind, this node still catches up, ms. In a quiet exchange the log
 /// grows every minute.
