@@ -141,7 +141,7 @@ pub enum Failure {
         /// Number of its calls.
         calls: u64,
     },
-    /// The console needs a terminal.
+    /// A command needs a terminal.
     #[error("terminal: {why}")]
     Terminal {
         /// The reason.
@@ -231,7 +231,7 @@ impl Failure {
             ),
             Self::Terminal { why } => problem(
                 "SW0909",
-                "the console needs a terminal",
+                "this command needs a terminal",
                 Some(why),
                 "run it in a terminal, or use the list commands",
             ),

@@ -64,11 +64,39 @@ fn by_name(
             let agents: Vec<Value> = session.client.get("/v1/agents").unwrap_or_default();
             match named(&agents, wanted, fits)? {
                 Some(id) => run(&id),
-                None => Err(failure),
+                None => Err(with_fitting(failure, &agents, wanted)),
             }
         }
         other => other,
     }
+}
+
+fn known(agents: &[Value]) -> impl Iterator<Item = Known<'_>> {
+    agents.iter().map(|agent| Known {
+        id: agent["id"].as_str().unwrap_or_default(),
+        name: agent["name"].as_str().filter(|name| !name.is_empty()),
+    })
+}
+
+/// Adds the agents whom a part of a name fits to the answer that there is no such agent.
+fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure {
+    let fitting = match Meant::by(wanted, known(agents)) {
+        Meant::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
+        Meant::Several(fitting) => fitting,
+        Meant::One(_) | Meant::Nothing => return failure,
+    };
+    if let Failure::Answered {
+        exit: Exit::NotFound,
+        problem,
+        ..
+    } = &mut failure
+    {
+        problem.next = Some(format!(
+            "write the whole name or the id: {}",
+            clean(&choices(&fitting))
+        ));
+    }
+    failure
 }
 
 /// The id of the only agent whom a word means; `None` if it is an id, or means nobody.
@@ -76,10 +104,7 @@ fn by_name(
 /// # Errors
 /// Several agents fit.
 fn named(agents: &[Value], wanted: &str, fits: Fits) -> Result<Option<String>, Failure> {
-    let known = agents.iter().map(|agent| Known {
-        id: agent["id"].as_str().unwrap_or_default(),
-        name: agent["name"].as_str().filter(|name| !name.is_empty()),
-    });
+    let known = known(agents);
     let found = match fits {
         Fits::Beginning => Meant::by(wanted, known),
         Fits::Name => Meant::by_whole(wanted, known),

@@ -745,6 +745,9 @@ pub enum TokenVerb {
 /// Selects commands of the audit trail.
 #[derive(Debug, clap::Args)]
 pub struct AuditArgs {
+    /// Other lists have this word, so it may be written here too
+    #[arg(value_name = "list", value_parser = ["list"], hide = true)]
+    _list: Option<String>,
     /// The newest N (100 by default)
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,

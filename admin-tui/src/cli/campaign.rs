@@ -28,7 +28,7 @@ pub enum CampaignVerb {
     Try {
         /// Its name
         name: String,
-        /// Name so many people
+        /// Name so many people (20 by default)
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },

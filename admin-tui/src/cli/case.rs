@@ -7,7 +7,7 @@ use super::case_import::{self, CaseTable};
 use super::cdr::moment;
 use super::customer::with_query;
 use super::export::{self, ExportArgs};
-use super::listing::{Order, shown};
+use super::listing::{Order, shown, tell_of_cut};
 use super::record::history;
 use super::{Session, command_id};
 use crate::client::{Verb, segment};
@@ -412,6 +412,8 @@ fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Fail
         let mut text = render::list(session.output, &shape::CASE, &cases);
         if after.is_some() && session.output == Output::Table {
             text.push_str("there are more: see --limit\n");
+        } else if after.is_some() {
+            tell_of_cut(session.output, asked.limit, "more at once: --limit N");
         }
         Ok(text)
     })

@@ -9,6 +9,7 @@ use strowger_core::api::{CustomerPatch, CustomerProfile, DeskRecord};
 
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};
+use super::listing::{Paged, paged};
 use super::merge::{self, MergeArgs};
 use super::record::{history, kind_named};
 use super::segments::{standing, steps};
@@ -74,9 +75,9 @@ pub enum CustomerVerb {
         /// Id of the last customer already read
         #[arg(long, value_name = "ID")]
         after: Option<String>,
-        /// At most this many
+        /// At most this many (100 by default)
         #[arg(long, value_name = "N")]
-        limit: Option<u64>,
+        limit: Option<usize>,
     },
     /// Show one with the latest contacts
     Show {
@@ -143,7 +144,8 @@ pub enum CustomerVerb {
         #[arg(long)]
         yes: bool,
     },
-    /// Show how far erasures have come: nodes that have confirmed them, and backups that still have the person
+    /// Show how far erasures have come: nodes that have confirmed them, and backups that still have the person; of
+    /// those that all nodes have confirmed, the newest 100
     Erasures,
 }
 
@@ -157,14 +159,14 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             after,
             limit,
         } => {
-            let query = [
-                ("number", number),
-                ("name", name),
-                ("segment", segment),
-                ("after", after),
-                ("limit", limit.map(|limit| limit.to_string())),
-            ];
-            session.list(&with_query("/v1/customers", &query), &shape::CUSTOMER)
+            let list = Paged {
+                path: "/v1/customers",
+                query: &[("number", number), ("name", name), ("segment", segment)],
+                cursor: "id",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::CUSTOMER)
         }
         CustomerVerb::Steps { client } => steps(session, client),
         CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
@@ -214,11 +216,14 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Refused { name, after } => {
             let import = format!("copy:{name}");
             let path = format!("/v1/imports/{}/rejects", segment(&import));
-            let query = [
-                ("after", after.map(|row| row.to_string())),
-                ("limit", Some("1000".to_owned())),
-            ];
-            session.list(&with_query(&path, &query), &shape::REFUSED)
+            let list = Paged {
+                path: &path,
+                query: &[],
+                cursor: "line",
+                after: after.map(|row| row.to_string()),
+                limit: Some(usize::MAX),
+            };
+            paged(session, list, &shape::REFUSED)
         }
     }
 }

@@ -145,7 +145,7 @@ fn check(name: &'static str, wrong: &[String], fine: String) -> Check {
 
 fn urls_answer(session: &Session) -> Check {
     let endpoints = &session.client.access().endpoints;
-    let silent: Vec<String> = endpoints
+    let silent: Vec<Failure> = endpoints
         .iter()
         .enumerate()
         .filter_map(|(index, _)| {
@@ -154,13 +154,20 @@ fn urls_answer(session: &Session) -> Check {
                 .get_from::<Cluster>(index, "/v1/cluster")
                 .err()
         })
-        .map(|failure| failure.to_string())
         .collect();
-    check(
-        "URLs given answer",
-        &silent,
-        format!("{} of {0}", endpoints.len()),
-    )
+    some_urls_answer(endpoints.len(), &silent)
+}
+
+/// Says how many of all URLs answer, and why the others do not.
+fn some_urls_answer(all: usize, silent: &[Failure]) -> Check {
+    let whys = silent.iter().map(|failure| match failure {
+        Failure::NoNode { tried } => tried.clone(),
+        other => other.to_string(),
+    });
+    let whys: Vec<String> = whys.collect();
+    let count = format!("{} of {all}", all.saturating_sub(silent.len()));
+    let wrong = (!whys.is_empty()).then(|| format!("{count}; {}", whys.join(", ")));
+    check("URLs given answer", wrong.as_slice(), count)
 }
 
 fn nodes_answer(nodes: &[Node]) -> Check {
@@ -511,6 +518,15 @@ mod tests {
         let found = states_are_equal(&split);
         assert_eq!(found.outcome, Outcome::Wrong);
         assert_eq!(found.detail, "at entry 7: node_1 differs from node_2");
+    }
+
+    #[test]
+    fn one_silent_url_is_not_told_as_all() {
+        let tried = "http://127.0.0.1:8080 refused".to_owned();
+        let found = some_urls_answer(3, &[Failure::NoNode { tried }]);
+        assert_eq!(found.outcome, Outcome::Wrong);
+        assert_eq!(found.detail, "2 of 3; http://127.0.0.1:8080 refused");
+        assert_eq!(some_urls_answer(3, &[]).detail, "3 of 3");
     }
 
     #[test]

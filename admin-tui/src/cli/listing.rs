@@ -5,13 +5,14 @@ use std::cmp::Ordering;
 use std::io::{self, IsTerminal};
 use std::thread::sleep;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Session;
 use super::customer::with_query;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Shape, shape};
+use crate::text::clean;
 
 /// The order of a list, and how long it is shown.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -204,16 +205,80 @@ pub fn calls(session: &Session, asked: &CallList) -> Result<Exit, Failure> {
     )
 }
 
-/// Lists everything that is at a path.
-pub fn all(session: &Session, list_at: (&str, &Shape), order: &Order) -> Result<Exit, Failure> {
-    list(session, list_at, order, |_| true)
-}
-
 /// Lists what is at a path.
 pub fn any(session: &Session, list_at: (&str, &Shape), asked: &AnyList) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
     let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
     list(session, list_at, &asked.order, is_meant)
+}
+
+/// A list that the exchange gives in pages.
+pub struct Paged<'a> {
+    /// Its path.
+    pub path: &'a str,
+    /// The conditions.
+    pub query: &'a [(&'a str, Option<String>)],
+    /// The field of a row that `after` names.
+    pub cursor: &'a str,
+    /// The last row that was read before.
+    pub after: Option<String>,
+    /// The most rows wanted.
+    pub limit: Option<usize>,
+}
+
+/// Prints a list that comes in pages, and says if it has more rows than were wanted.
+pub fn paged(session: &Session, list: Paged<'_>, shape: &Shape) -> Result<Exit, Failure> {
+    let most = list.limit.unwrap_or(limits::RECORDS_USUAL);
+    let cursor = |rows: &[Value]| {
+        let field = &rows.last()?[list.cursor];
+        Some(
+            field
+                .as_str()
+                .map_or_else(|| field.to_string(), str::to_owned),
+        )
+    };
+    let mut rows: Vec<Value> = Vec::new();
+    let has_more = loop {
+        // One more than is wanted shows whether there are more.
+        let part = (most - rows.len()).min(limits::RECORDS_PAGE - 1) + 1;
+        let mut query = list.query.to_vec();
+        query.push(("after", cursor(&rows).or_else(|| list.after.clone())));
+        query.push(("limit", Some(part.to_string())));
+        let page: Vec<Value> = session.client.get(&with_query(list.path, &query))?;
+        let is_last = page.len() < part;
+        rows.extend(page);
+        if is_last || rows.len() > most {
+            break rows.len() > most;
+        }
+    };
+    rows.truncate(most);
+    let next = cursor(&rows).filter(|_| has_more);
+    session.localise(shape, &mut rows);
+    let exit = session.print(&render::list(session.output, shape, &rows));
+    if let Some(next) = next {
+        let next = format!(
+            "the next ones: --after {}; more at once: --limit N",
+            clean(&next)
+        );
+        tell_of_cut(session.output, list.limit, &next);
+    }
+    exit
+}
+
+/// Says on stderr that a list has more rows than were printed, and how to get them. Programs that asked for a number
+/// of rows know that there may be more.
+pub fn tell_of_cut(output: render::Output, limit: Option<usize>, next: &str) {
+    let most = limit.unwrap_or(limits::RECORDS_USUAL);
+    match (output, limit) {
+        (render::Output::Table, _) | (render::Output::Csv, None) => {
+            eprintln!("only the first {most}; {next}");
+        }
+        (render::Output::Json, None) => {
+            let more = json!({ "more": { "listed": most, "next": next } });
+            eprint!("{}", render::json_line(&more));
+        }
+        (render::Output::Csv | render::Output::Json, Some(_)) => {}
+    }
 }
 
 /// True if a value has this text, which is in small letters.

@@ -10,6 +10,7 @@ use super::cdr::moment;
 use super::customer::{CUSTOMER, with_query};
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};
+use super::listing::{Paged, paged};
 use super::{Session, command_id};
 use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
@@ -31,9 +32,9 @@ pub enum RecordVerb {
         /// Id of the last record already read
         #[arg(long, value_name = "ID")]
         after: Option<String>,
-        /// At most this many
+        /// At most this many (100 by default)
         #[arg(long, value_name = "N")]
-        limit: Option<u64>,
+        limit: Option<usize>,
     },
     /// Show one
     Show {
@@ -101,13 +102,14 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
             after,
             limit,
         } => {
-            let query = [
-                ("customer", customer),
-                ("after", after),
-                ("limit", limit.map(|limit| limit.to_string())),
-            ];
-            let path = format!("/v1/records/{}", segment(&kind));
-            session.list(&with_query(&path, &query), &shape::RECORD)
+            let list = Paged {
+                path: &format!("/v1/records/{}", segment(&kind)),
+                query: &[("customer", customer)],
+                cursor: "id",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::RECORD)
         }
         RecordVerb::Show { kind, id } => {
             let record: Value = session.client.get(&path_to(&kind, &id))?;

@@ -13,14 +13,16 @@ use super::listing::{self, Order};
 use crate::client::{Client, Verb, segment};
 use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
-use crate::render::{Output, shape};
+use crate::limits;
+use crate::render::{self, Output, shape};
+use crate::text::clean;
 
 /// Verbs of recordings.
 #[derive(Debug, Subcommand)]
 pub enum RecordingVerb {
     /// List them, newest first
     List {
-        /// At most this many (100 by default)
+        /// At most this many (100 by default, 1,000 at most)
         #[arg(long, value_name = "N")]
         last: Option<usize>,
         /// Go on with older ones: cursor of the last one read
@@ -112,7 +114,21 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                 ("agent", agent),
             ];
             let path = with_query("/v1/recordings", &query);
-            listing::all(session, (&path, &shape::RECORDING), &order)
+            order.check(&shape::RECORDING)?;
+            listing::shown(&order, || {
+                let mut rows: Vec<Value> = client.get(&path)?;
+                let most = last
+                    .unwrap_or(limits::RECORDS_USUAL)
+                    .min(limits::RECORDS_PAGE);
+                let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
+                if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
+                    let next = format!("older ones, if there are any: --before {}", clean(cursor));
+                    listing::tell_of_cut(session.output, last.map(|_| most), &next);
+                }
+                order.apply(&shape::RECORDING, &mut rows);
+                session.localise(&shape::RECORDING, &mut rows);
+                Ok(render::list(session.output, &shape::RECORDING, &rows))
+            })
         }
         RecordingVerb::Show { id } => session.show("/v1/recordings", &id, &shape::RECORDING),
         RecordingVerb::Export { id, file } => {

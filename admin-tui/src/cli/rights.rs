@@ -6,10 +6,12 @@ use serde_json::Value;
 use strowger_core::api::{Erasure, ErasureWish};
 
 use super::customer::with_query;
+use super::listing::tell_of_cut;
 use super::sure::{agreed, is_somebody_there, people};
 use super::{Session, recording};
 use crate::error::{Exit, Failure};
-use crate::render::{Output, shape};
+use crate::limits;
+use crate::render::{self, Output, shape};
 use crate::text::clean;
 
 /// Writes all data of a person into a file.
@@ -55,10 +57,15 @@ pub fn erase(
 
 /// Lists erasures.
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
-    if session.output == Output::Table {
-        return show(session, session.client.get("/v1/erasures")?);
+    let rows: Vec<Value> = session.client.get("/v1/erasures")?;
+    if rows.len() >= limits::RECORDS_USUAL {
+        let next = "older ones that all nodes have confirmed are not listed";
+        tell_of_cut(session.output, None, next);
     }
-    session.list("/v1/erasures", &shape::ERASURE)
+    if session.output == Output::Table {
+        return show(session, rows);
+    }
+    session.print(&render::list(session.output, &shape::ERASURE, &rows))
 }
 
 fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {

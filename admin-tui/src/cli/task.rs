@@ -12,6 +12,7 @@ use strowger_core::api::{
 };
 
 use super::customer::with_query;
+use super::listing::{Paged, paged, tell_of_cut};
 use super::{Session, rejected};
 use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
@@ -86,7 +87,7 @@ pub struct Selection {
     /// Tasks with this telephone number
     #[arg(long, value_name = "NUMBER")]
     pub number: Option<String>,
-    /// At most this many
+    /// At most this many; 100 by default, and all in a file
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
 }
@@ -124,9 +125,9 @@ pub enum OptOutVerb {
         /// The last number already read
         #[arg(long, value_name = "NUMBER")]
         after: Option<String>,
-        /// At most this many
+        /// At most this many (100 by default)
         #[arg(long, value_name = "N")]
-        limit: Option<u64>,
+        limit: Option<usize>,
     },
     /// Add numbers; from now on nobody dials them for campaigns
     Add {
@@ -158,7 +159,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
         TaskVerb::List(wanted) => {
             let most = wanted.limit.unwrap_or(limits::RECORDS_USUAL);
             let mut tasks: Vec<Value> = Vec::new();
-            each(session, &wanted, most, |task| {
+            let has_more = each(session, &wanted, most, |task| {
                 let calls = task.attempts.len();
                 let mut task = serde_json::to_value(task).unwrap_or(Value::Null);
                 if session.output == Output::Table {
@@ -168,7 +169,11 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 Ok(())
             })?;
             session.localise(&shape::TASK, &mut tasks);
-            session.print(&render::list(session.output, &shape::TASK, &tasks))
+            let exit = session.print(&render::list(session.output, &shape::TASK, &tasks));
+            if has_more {
+                tell_of_cut(session.output, wanted.limit, "more at once: --limit N");
+            }
+            exit
         }
         TaskVerb::Next { agent, campaign } => session.act(Action::TaskNext { agent, campaign }),
         TaskVerb::Show { id } => session.show("/v1/tasks", &id, &shape::TASK),
@@ -207,12 +212,14 @@ pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
             after,
             limit,
         } => {
-            let query = [
-                ("number", number),
-                ("after", after),
-                ("limit", limit.map(|limit| limit.to_string())),
-            ];
-            session.list(&with_query("/v1/optouts", &query), &shape::OPT_OUT)
+            let list = Paged {
+                path: "/v1/optouts",
+                query: &[("number", number)],
+                cursor: "number",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::OPT_OUT)
         }
         OptOutVerb::Add { numbers, why } => {
             session
@@ -249,13 +256,13 @@ pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Reads the selected tasks, a page at a time.
+/// Reads the selected tasks, a page at a time. True if there may be more.
 fn each(
     session: &Session,
     wanted: &Selection,
     most: usize,
     mut take: impl FnMut(Task) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let (mut after, mut left) = (None, most);
     while left > 0 {
         let query = [
@@ -274,7 +281,7 @@ fn each(
             break;
         }
     }
-    Ok(())
+    Ok(after.is_some())
 }
 
 /// A file of people who are to be called.

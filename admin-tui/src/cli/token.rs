@@ -127,8 +127,15 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     }
     session.localise(&shape::AUDIT, &mut entries);
     // Programs that asked for a number know that there may be more.
-    if more && asked.last.is_none() && session.output != Output::Json {
-        eprintln!("only the newest {wanted}; more at once: --last N");
+    if more && asked.last.is_none() {
+        match session.output {
+            Output::Json => {
+                super::listing::tell_of_cut(Output::Json, None, "more at once: --last N")
+            }
+            Output::Table | Output::Csv => {
+                eprintln!("only the newest {wanted}; more at once: --last N")
+            }
+        }
     }
     session.print(&render::list(session.output, &shape::AUDIT, &entries))
 }

@@ -45,6 +45,86 @@ fn an_audit_trail_that_is_cut_says_so() {
     assert_eq!(stderr(&cut), told);
     let asked_for = node.run(&["audit", "--last", "100"]);
     assert_eq!(stderr(&asked_for), "");
+    assert_eq!(stderr(&node.run(&["audit", "list"])), told);
+}
+
+/// A list of rows in which each cursor is the row's number.
+fn rows(numbers: std::ops::RangeInclusive<u32>) -> &'static str {
+    let row = |n| format!(r#"{{"id":"{n}","number":"{n}","cursor":"{n}"}}"#);
+    format!("[{}]", numbers.map(row).collect::<Vec<_>>().join(",")).leak()
+}
+
+#[test]
+fn lists_that_are_cut_say_so_in_each_format() {
+    let tasks = vec![strowger_core::api::Task::default(); 100];
+    let node = TinyNode::start(&[
+        ("GET /v1/customers?limit=101", 200, rows(1..=101)),
+        ("GET /v1/records/purchase?limit=101", 200, rows(1..=101)),
+        ("GET /v1/optouts?limit=101", 200, rows(1..=101)),
+        ("GET /v1/recordings", 200, rows(1..=100)),
+        (
+            "GET /v1/tasks?campaign=check&limit=100",
+            200,
+            serde_json::json!({"tasks": tasks, "next": "00"})
+                .to_string()
+                .leak(),
+        ),
+    ]);
+    for (words, next) in [
+        (&["customer", "list"][..], "--after 100"),
+        (&["record", "list", "purchase"], "--after 100"),
+        (&["optout", "list"], "--after 100"),
+        (&["recording", "list"], "--before 100"),
+        (&["task", "list", "check"], "--limit N"),
+    ] {
+        for format in ["table", "csv", "json"] {
+            let cut = node.run(&[words, &["--output", format]].concat());
+            let told = stderr(&cut);
+            assert_eq!(code(&cut), 0, "{told}");
+            assert!(told.contains(next), "{words:?} {format}: {told}");
+            assert!(!stdout(&cut).contains("101"), "{words:?} {format}");
+        }
+        let help = stdout(&node.run(&[words, &["--help"]].concat()));
+        assert!(help.contains("100 by default"), "{help}");
+    }
+}
+
+#[test]
+fn long_list_is_read_in_pages_and_a_whole_one_is_silent() {
+    let node = TinyNode::start(&[
+        ("GET /v1/customers?limit=101", 200, rows(1..=100)),
+        ("GET /v1/customers?limit=1000", 200, rows(1..=1000)),
+        (
+            "GET /v1/customers?after=1000&limit=501",
+            200,
+            rows(1001..=1200),
+        ),
+    ]);
+    assert_eq!(stderr(&node.run(&["customer", "list"])), "");
+    let long = node.run(&["customer", "list", "--limit", "1500", "--output", "csv"]);
+    assert_eq!(stdout(&long).lines().count(), 1_201, "{}", stderr(&long));
+}
+
+#[test]
+fn part_of_a_name_changes_nothing_and_names_who_fits() {
+    let missing = r#"{"error":{"code":"SW0301","what":"no such agent An"}}"#;
+    let node = TinyNode::start(&[
+        ("POST /v1/commands", 404, missing),
+        ("GET /v1/agents", 200, AGENTS),
+    ]);
+    let told = stderr(&node.run(&["agent", "pause", "An"]));
+    assert!(told.contains("Anna (a1)"), "{told}");
+    let given = node
+        .asked()
+        .into_iter()
+        .filter(|one| one.starts_with("POST"));
+    assert_eq!(given.count(), 1);
+}
+
+#[test]
+fn agent_without_a_terminal_is_not_called_the_console() {
+    let told = stderr(&TinyNode::start(&[]).run(&["agent"]));
+    assert!(told.contains("this command needs a terminal"), "{told}");
 }
 
 #[test]
