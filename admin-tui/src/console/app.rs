@@ -477,7 +477,7 @@ impl App {
             }
             return Vec::new();
         }
-        if key.modifiers.contains(KeyModifiers::ALT) {
+        if key.modifiers.contains(KeyModifiers::ALT) || self.is_stray(key.code, now) {
             return Vec::new();
         }
         let effects = self.press(key.code, now);

@@ -1,16 +1,25 @@
-//! Rows that move under the hand: a key never means a row that the user has not seen.
+//! Rows that move under the hand: a key never means a row that the user has not seen. And letters of a text
+//! that was meant for another window are no keys.
 
 use std::time::{Duration, Instant};
 
+use crossterm::event::KeyCode;
+
+use super::app::{App, Mode, Notice};
+use super::keys::command;
 use super::target::Target;
 
 /// People need so long to see that another row is selected than before.
 const REACTION: Duration = Duration::from_secs(1);
 
-/// The row that was selected before the list changed.
+/// A letter that follows a letter of a text so soon belongs to the text.
+const TYPING: Duration = Duration::from_secs(1);
+
+/// The row that was selected before the list changed, and when a letter of a text was typed last.
 #[derive(Clone, Debug, Default)]
 pub struct Haste {
     before: Option<(Target, Instant)>,
+    typed_at: Option<Instant>,
 }
 
 impl Haste {
@@ -30,5 +39,38 @@ impl Haste {
     /// The user has pressed a key, and sees what is selected now.
     pub fn settle(&mut self) {
         self.before = None;
+    }
+}
+
+impl App {
+    /// True for a letter that is no key, or that follows such a letter within a second. It must do nothing.
+    pub(super) fn is_stray(&mut self, code: KeyCode, now: Instant) -> bool {
+        let KeyCode::Char(letter) = code else {
+            self.haste.typed_at = None;
+            return false;
+        };
+        let is_key = match self.mode {
+            Mode::Browse => command(code, self.meant(now).map(|target| target.kind)).is_some(),
+            // A no does no harm.
+            Mode::Confirm(_) if "nN".contains(letter) => return false,
+            Mode::Confirm(_) => "yY".contains(letter),
+            Mode::Filter | Mode::Help | Mode::Ask(_) | Mode::Link(_) => return false,
+        };
+        let is_soon = |at: Instant| now.saturating_duration_since(at) < TYPING;
+        let is_text = letter.is_alphabetic() && self.haste.typed_at.is_some_and(is_soon);
+        if is_key && !is_text {
+            return false;
+        }
+        self.haste.typed_at = Some(now);
+        if is_text {
+            let text = self
+                .words()
+                .say("this looks like typing: wait a second, then press the key");
+            self.notice = Some(Notice {
+                text: text.to_owned(),
+                is_bad: true,
+            });
+        }
+        true
     }
 }

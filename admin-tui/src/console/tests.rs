@@ -118,7 +118,7 @@ fn call(n: u64, from: &str, state: &str) -> Call {
     let leg = |n: u64, party: &str, way: &str| {
         json!({ "id": format!("leg_{n}"), "sip_call_id": format!("c0ffee{n}@127.0.0.1"),
             "direction": way, "party": party, "remote": "sip:x@127.0.0.9:5062", "codec": "PCMA",
-            "state": "answered", "started_at": ago(60), "answered_at": ago(57) })
+            "media": "rtp", "state": "answered", "started_at": ago(60), "answered_at": ago(57) })
     };
     made(
         json!({ "id": format!("call_{n}"), "state": state, "from": from, "to": "4008",
@@ -307,7 +307,7 @@ fn assert_look(desk: &mut Desk, name: &str, size: (u16, u16), words: &[&str]) {
 fn first_screen_says_who_waits_and_what_is_wrong() {
     let mut desk = Desk::new();
     let always = [
-        " 2 PROBLEMS ",
+        " 4 PROBLEMS ",
         "node 2/3 up",
         "14:32:07 CST live",
         "WAITING 18",
@@ -350,7 +350,7 @@ fn chinese_screen_uses_the_words_of_the_trade() {
     let mut desk = Desk::new();
     desk.keys("L");
     let words = [
-        " 2 个问题 ",
+        " 4 个问题 ",
         "排队 18",
         "20秒应答率 71% 目标 80%",
         "客户服务：18 人排队，无人示闲；2 人示忙",
@@ -454,7 +454,7 @@ fn what_technicians_need_stands_below_the_people_of_a_call() {
     let mut desk = Desk::new();
     desk.keys("4\nG");
     let screen = desk.screen((80, 24));
-    for text in ["PCMA", "c0ffee2@127.0.0.1"] {
+    for text in ["PCMA, in the clear", "c0ffee2@127.0.0.1"] {
         assert!(screen.contains(text), "{text} in {screen}");
     }
 }
@@ -503,6 +503,14 @@ fn problems_name_people_and_leave_no_line_empty() {
     assert!(screen.contains("示忙超时：赵强"), "{screen}");
 }
 
+/// The same board, on which no queue has missed its goal.
+fn within_goal(mut board: Board) -> Board {
+    for queue in &mut board.queues {
+        queue.sl_goal_permille = Some(500);
+    }
+    board
+}
+
 #[test]
 fn every_problem_can_be_read_to_its_end() {
     let mut desk = Desk::new();
@@ -515,7 +523,7 @@ fn every_problem_can_be_read_to_its_end() {
     let board = Board {
         alarms: made(json!(alarms)),
         unreached: 0,
-        ..board(18)
+        ..within_goal(board(18))
     };
     desk.answer(Answer::Board(Box::new(board)));
     let screen = desk.screen((80, 24));
@@ -538,7 +546,7 @@ fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
         let board = Board {
             alarms: Vec::new(),
             unreached: 0,
-            ..board(waiting)
+            ..within_goal(board(waiting))
         };
         desk.answer(Answer::Board(Box::new(board)));
         let screen = desk.screen(SIZES[0]);

@@ -153,14 +153,15 @@ impl App {
         format!("/v1/cases?limit={limit}")
     }
 
-    /// The path of the customers with a name in which a word begins with what is typed, or with that number. Without
-    /// a word nobody is looked for, nor with a part of a number.
+    /// The path of the customers with a name in which a word begins with what is typed, or with that number or id.
+    /// Without a word nobody is looked for.
     fn customers_path(&self) -> Option<String> {
         let wanted = self.filter().trim();
         let is_number = wanted.starts_with(|first: char| first == '+' || first.is_ascii_digit());
-        let is_enough = wanted.chars().count() >= if is_number { NUMBER_DIGITS } else { 1 };
+        let is_number = is_number && wanted.chars().count() >= NUMBER_DIGITS;
         let by = if is_number { "number" } else { "name" };
-        is_enough.then(|| format!("/v1/customers?{by}={}&limit=50", segment(wanted)))
+        let path = format!("/v1/customers?{by}={}&loose=true&limit=50", segment(wanted));
+        (!wanted.is_empty()).then_some(path)
     }
 
     /// The queue whose callers the screen shows.

@@ -347,3 +347,38 @@ fn a_million_customers_in_five_minutes() {
     alike(&cluster);
     assert!(elapsed < Duration::from_secs(300), "too slow: {elapsed:?}");
 }
+
+#[test]
+fn customers_are_found_as_people_type_them() {
+    let cluster = Cluster::start("customers.toml");
+    let path = cluster.site_folder().join("few.csv");
+    let rows = "id,name\n1234,Anna Meyer\n2,Bernd Meyer\n3,Jürgen Müller\n4,Ute Mueller\n5,Ali Özdemir\n\
+                12345678,Eva Groß\n";
+    std::fs::write(&path, rows).expect("a file");
+    let (code, _, err) = cluster.command(&["customer", "import", &path.display().to_string()]);
+    assert_eq!(code, 0, "{err}");
+    for (query, wanted) in [
+        ("name=1234", "1234"),
+        ("number=12345678", "12345678"),
+        ("name=meyer%20anna", "1234"),
+        ("name=meyer,%20an", "1234"),
+        ("name=meyer", "1234 2"),
+        ("name=muller", "3"),
+        ("name=mueller", "4 3"),
+        ("name=m%C3%BCller", "3 4"),
+        ("name=muller%20jurgen", "3"),
+        ("name=oezdemir", "5"),
+        ("name=gross", "12345678"),
+        ("name=meyer%20ute", ""),
+    ] {
+        eventually(SOON, query, || {
+            let found = cluster
+                .api(1)
+                .list(&format!("/v1/customers?loose=true&{query}"))?;
+            let ids: Vec<&str> = found.iter().filter_map(|one| one["id"].as_str()).collect();
+            (ids.join(" ") == wanted).then_some(())
+        });
+    }
+    let (_, _, err) = cluster.command(&["customer", "list", "--limit", "2"]);
+    assert!(err.contains("--after 12345678"), "{err}");
+}

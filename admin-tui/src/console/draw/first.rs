@@ -448,7 +448,7 @@ fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
             ("used", used.as_str()),
             ("all", all.as_str()),
         ];
-        let text = look.words.fill("{trunk} {used} of {all}", &values);
+        let text = look.words.fill("trunk {trunk} {used} of {all}", &values);
         let text = text::clean(&text).into_owned();
         let is_bad = trunk.state == "down" || trunk.off || trunk.in_use >= trunk.channels;
         let tone = if is_bad { Tone::Warn } else { Tone::Plain };

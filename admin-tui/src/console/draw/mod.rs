@@ -31,7 +31,7 @@ use super::model::Topic;
 use super::mouse::Hit;
 use super::need;
 use super::view::{Part, View};
-use super::views::percent;
+use super::views::{percent, problem_count};
 use crate::limits;
 use crate::text;
 
@@ -109,8 +109,9 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let mut x = canvas.put(area, (0, 0), &name, theme.title()) + 1;
     let alarms = &app.model.board.alarms;
     let is_critical = alarms.iter().any(|alarm| alarm.severity != "warning");
-    let all = alarms.len().to_string();
-    let text = match alarms.len() {
+    let problems = problem_count(&app.model);
+    let all = problems.to_string();
+    let text = match problems {
         0 => String::new(),
         1 => words.say(" 1 PROBLEM ").to_owned(),
         _ => words.fill(" {n} PROBLEMS ", &[("n", all.as_str())]),
@@ -120,7 +121,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     } else {
         theme.tone(Tone::Warn).add_modifier(Modifier::REVERSED)
     };
-    if !alarms.is_empty() {
+    if problems > 0 {
         x = canvas.put_spot(
             area,
             (x, 0),
@@ -134,7 +135,10 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let up = nodes.iter().filter(|node| node.state == "up").count();
         let (up, all) = (up.to_string(), nodes.len().to_string());
         let values = [("up", up.as_str()), ("all", all.as_str())];
-        let text = words.fill("node {up}/{all} up", &values);
+        let text = match is_stale(app, now) {
+            true => words.say("nodes: unknown").to_owned(),
+            false => words.fill("node {up}/{all} up", &values),
+        };
         let style = if up == all {
             theme.title()
         } else {

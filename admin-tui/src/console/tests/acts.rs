@@ -482,8 +482,15 @@ fn callers_of_the_selected_queue_are_asked_for() {
     desk.keys("/");
     let letter = KeyEvent::new(KeyCode::Char('王'), KeyModifiers::NONE);
     let effects = desk.send(Msg::Key(letter));
-    let wanted = "/v1/customers?name=%E7%8E%8B&limit=50";
+    let wanted = "/v1/customers?name=%E7%8E%8B&loose=true&limit=50";
     assert_eq!(path(&effects).as_deref(), Some(wanted));
+
+    let mut desk = Desk::new();
+    desk.keys("/");
+    let digit = KeyEvent::new(KeyCode::Char('7'), KeyModifiers::NONE);
+    let effects = desk.send(Msg::Key(digit));
+    let wanted = "/v1/customers?name=7&loose=true&limit=50";
+    assert_eq!(path(&effects).as_deref(), Some(wanted), "it may be an id");
 }
 
 #[test]
@@ -600,4 +607,58 @@ fn wheel_moves_in_the_list_below_it() {
     desk.mouse(MouseEventKind::ScrollDown, 5, 6);
     let selected = desk.app.selected(desk.now).map(|target| target.id);
     assert_eq!(selected.as_deref(), Some("agent004"));
+}
+
+#[test]
+fn stray_typing_changes_nothing() {
+    let mut desk = Desk::new();
+    desk.keys("3↓");
+    assert!(desk.keys("hello you").is_empty());
+    assert_eq!(desk.app.mode, Mode::Browse);
+    assert!(desk.screen(SIZE).contains("looks like typing"));
+    desk.now += Duration::from_secs(1);
+    assert!(
+        desk.keys("okay").is_empty(),
+        "a text that begins with a key"
+    );
+    desk.now += Duration::from_secs(1);
+    assert_eq!(desk.keys("y").len(), 1, "after a second it is no text");
+}
+
+#[test]
+fn top_line_counts_no_nodes_while_nothing_is_known() {
+    let mut desk = Desk::new();
+    desk.now += Duration::from_secs(60);
+    let screen = desk.screen(SIZE);
+    let first = screen.lines().next().expect("a line");
+    assert!(
+        first.contains("STALE") && first.contains("nodes: unknown"),
+        "{first}"
+    );
+    assert!(!first.contains("2/3"), "{first}");
+}
+
+#[test]
+fn queue_that_misses_its_goal_needs_somebody() {
+    let mut desk = Desk::new();
+    let mut board = board(18);
+    board.alarms.clear();
+    desk.answer(Answer::Board(Box::new(board)));
+    let screen = desk.screen(SIZE);
+    let wanted = "客户服务: 58% answered in time in the last 30 minutes, goal 80%";
+    assert!(screen.contains(wanted), "{screen}");
+    assert!(screen.contains(" 3 PROBLEMS "), "{screen}");
+}
+
+#[test]
+fn agents_who_are_signed_out_come_last() {
+    let mut desk = Desk::new();
+    desk.answer(Answer::Agents(vec![
+        agent("agent001", "Ann Away", "signed_out", None),
+        agent("agent002", "Lisa Berg", "ready", None),
+    ]));
+    desk.keys("3");
+    let screen = desk.screen(SIZE);
+    let place = |name: &str| screen.find(name).expect("the agent is there");
+    assert!(place("Lisa Berg") < place("Ann Away"), "{screen}");
 }

@@ -94,9 +94,11 @@ fn with_party(look: &Look<'_>, agent: &BoardAgent, reason: &str) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// All agents.
+/// All agents, those at work first.
 pub fn grid(look: &Look<'_>) -> Grid {
-    let rows = look.model.agents.iter().map(|agent| {
+    let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
+    agents.sort_by_key(|agent| agent.state == "signed_out");
+    let rows = agents.into_iter().map(|agent| {
         let queues = agent.queues.join(" ");
         let cells = vec![
             words(&agent_label(agent.name.as_deref(), &agent.id)),

@@ -1,11 +1,13 @@
 //! Problems: alarms, worst first, and people who wait for somebody to act. In other languages than English,
 //! alarms are said by their code.
 
-use strowger_core::api::Alarm;
+use strowger_core::api::{Alarm, BoardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
-use super::{Line, Look, field, heading, name_of, plain, short_label, thing_name, wrapped};
+use super::{
+    Line, Look, field, heading, name_of, percent, plain, short_label, thing_name, wrapped,
+};
 use crate::console::grid::{Column, Grid, Row, Tone, lasting, left, number, right, row, words};
 use crate::console::model::Model;
 use crate::console::target::{Kind, Target};
@@ -18,6 +20,8 @@ const HELP: &str = "SW0670";
 const PAUSES: usize = 3;
 /// The code of the alarm that cases are overdue.
 const CASES_OVERDUE: &str = "SW0690";
+/// With fewer callers in half an hour, a missed goal may be chance.
+const CALLERS_JUDGED_MIN: u64 = 10;
 
 /// Columns of the list. The first screen shows what is wrong and what to do.
 pub static COLUMNS: [Column; 5] = [
@@ -32,8 +36,57 @@ pub static COLUMNS: [Column; 5] = [
 pub fn grid(look: &Look<'_>) -> Grid {
     let alarms = look.model.board.alarms.iter();
     let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(look, alarm)).collect();
+    rows.extend(below_goal(look.model).map(|late| goal_row(look, &late)));
     rows.extend(tasks(look));
     Grid::new(&COLUMNS, rows, look.words)
+}
+
+/// The number of rows in the list.
+pub fn problem_count(model: &Model) -> usize {
+    let is_unheard = model.mailboxes.iter().any(|one| one.new > 0);
+    let tasks = usize::from(is_unheard) + usize::from(model.board.unreached > 0);
+    model.board.alarms.len() + below_goal(model).count() + tasks
+}
+
+/// A queue that has missed its goal in the last half hour. The figures are thousandths.
+struct BelowGoal<'m> {
+    queue: &'m BoardQueue,
+    level: u64,
+    goal: u64,
+}
+
+/// Such queues, unless an alarm is about them already.
+fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
+    model.board.queues.iter().filter_map(|queue| {
+        let recent = queue.half_hour.as_ref()?;
+        let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
+        let is_told = model.board.alarms.iter().any(|alarm| {
+            kind(&alarm.code) == Some(Kind::Queue) && alarm.about.contains(&queue.name)
+        });
+        let is_late = recent.offered >= CALLERS_JUDGED_MIN && level < goal;
+        (is_late && !is_told).then_some(BelowGoal { queue, level, goal })
+    })
+}
+
+fn goal_row(look: &Look<'_>, late: &BelowGoal<'_>) -> Row {
+    let (level, goal) = (percent(late.level), percent(late.goal));
+    let values = [
+        ("queue", late.queue.name.as_str()),
+        ("level", level.as_str()),
+        ("goal", goal.as_str()),
+    ];
+    let what = look.words.fill(
+        "{queue}: {level} answered in time in the last 30 minutes, goal {goal}",
+        &values,
+    );
+    let cells = vec![
+        words(&what).tone(Tone::Warn),
+        words(look.say("Enter shows its agents")),
+        words(""),
+        words(""),
+        words(""),
+    ];
+    row(Kind::Queue, &late.queue.name, cells)
 }
 
 fn alarm_row(look: &Look<'_>, alarm: &Alarm) -> Row {
@@ -101,7 +154,12 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
     let values = [("n", count.as_str()), ("names", names.as_str())];
     let messages = (messages > 0).then(|| {
         let what = look.words.fill("unheard messages: {n} ({names})", &values);
-        (View::Mailboxes, what, look.say("0 lists them"), messages)
+        (
+            View::Mailboxes,
+            what,
+            look.say("key 0 lists them"),
+            messages,
+        )
     });
     let number_of = unreached.to_string();
     let callers = (unreached > 0).then(|| {
@@ -109,7 +167,12 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
         let what = look
             .words
             .fill("gave up and not reached since: {n}", &values);
-        (View::Unreached, what, look.say("9 lists them"), unreached)
+        (
+            View::Unreached,
+            what,
+            look.say("key 9 lists them"),
+            unreached,
+        )
     });
     let tasks = callers.into_iter().chain(messages);
     let rows = tasks.map(|(view, what, next, count)| {

@@ -150,7 +150,7 @@ pub fn name(model: &Model, target: &Target) -> Option<String> {
 }
 
 /// Agents, queues, live calls and customers that fit what is typed. Customers are looked for by the exchange:
-/// by the beginning of a word of their name, or by number.
+/// by the beginnings of words of their name, by number or by id.
 pub fn anyone(look: &Look<'_>, filter: &str) -> Grid {
     if filter.trim().is_empty() {
         return Grid::new(&ANYONE, Vec::new(), look.words);

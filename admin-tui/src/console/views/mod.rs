@@ -21,6 +21,7 @@ mod trunks;
 use std::collections::HashMap;
 use std::time::Instant;
 
+pub use self::alarms::problem_count;
 pub use self::cases::owner_label;
 use super::grid::{Cell, Grid, Tone, words as cell};
 use super::model::{Model, Topic};

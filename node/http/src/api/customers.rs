@@ -27,7 +27,7 @@ use super::answer::{Body, Refused};
 use super::bearer::Bearer;
 use super::changes::stored;
 use super::uploads::{self, Portion, Row};
-use super::{NodeContext, merging};
+use super::{NodeContext, finding, merging};
 use crate::fault::{Fault, code};
 use crate::privacy::Mask;
 use crate::{limits, view};
@@ -41,6 +41,9 @@ pub struct Wanted {
     number: Option<String>,
     /// The beginning of the name, or of one of its words; of Chinese names any part.
     name: Option<String>,
+    /// Also the customer whose id is `name` or `number`, and names with their words in another order or with umlauts
+    /// written otherwise. Such a list has no further pages.
+    loose: Option<bool>,
     /// A segment of the site.
     segment: Option<String>,
     /// Id of the last customer already seen.
@@ -74,14 +77,18 @@ pub async fn list(
     let (tenant, site) = desk(&context)?;
     let limit = page_limit(wanted.limit);
     let number = wanted.number.as_deref().filter(|text| !text.is_empty());
-    let number = number
-        .map(|text| number_of(&site.numbering, text))
-        .transpose()
-        .map_err(bad)?;
+    let name = wanted.name.filter(|name| !name.is_empty());
+    let is_loose = wanted.loose == Some(true);
+    let id = number.or(name.as_deref()).filter(|_| is_loose);
+    let id = id.map(CustomerId::from);
+    let number = match number.map(|text| number_of(&site.numbering, text)) {
+        Some(Err(_)) if is_loose => None,
+        number => number.transpose().map_err(bad)?,
+    };
     if number.is_some() {
         context.permit_numbers()?;
     }
-    if wanted.name.as_ref().is_some_and(|name| !name.is_empty()) {
+    if name.is_some() {
         context.permit_names()?;
     }
     let segment = wanted.segment.filter(|name| !name.is_empty());
@@ -97,7 +104,19 @@ pub async fn list(
         if let Some(name) = &segment {
             return customers_in(rows, &tenant, name, after.as_ref(), limit);
         }
-        match (number, wanted.name.filter(|name| !name.is_empty())) {
+        if let Some(id) = id {
+            let own = read_customer(rows, &tenant, &present_id(rows, &tenant, id));
+            let mut found = Vec::from_iter(own);
+            if let Some(number) = number {
+                found.extend(customers_with(rows, &tenant, number));
+            } else if let Some(name) = &name {
+                found.extend(finding::by_words(rows, &tenant, name, limit));
+            }
+            let mut seen = BTreeSet::new();
+            found.retain(|one| seen.insert(one.profile.id.clone()));
+            return found;
+        }
+        match (number, name) {
             (Some(number), _) => customers_with(rows, &tenant, number),
             (None, Some(name)) => by_name(rows, &tenant, &name, after.as_ref(), limit),
             (None, None) => by_id(rows, &tenant, after.as_ref(), limit),

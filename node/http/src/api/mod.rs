@@ -20,6 +20,7 @@ mod customers;
 mod dial;
 mod events;
 mod faq;
+mod finding;
 mod forwarding;
 mod health;
 mod imports;
