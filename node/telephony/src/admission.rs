@@ -21,10 +21,10 @@ use strowger_core::state::Of;
 use strowger_core::state::command::{CallArrived, Command, Refusal, Reply};
 use strowger_core::state::rules::join::OtherLeg;
 use strowger_sip::endpoint::{IncomingInvite, retry_after};
-use strowger_sip::message::{HeaderName, ReasonValue, Request, Response};
+use strowger_sip::message::{HeaderName, ReasonValue, Request, Response, Uri};
 use strowger_sip::sdp::{self, NegotiateError};
 use strowger_sip::token::LegToken;
-use strowger_sip::transport::Protocol;
+use strowger_sip::transport::{Protocol, Room};
 use tracing::{debug, warn};
 
 use super::auth::{self, Sender};
@@ -66,18 +66,19 @@ const MESSAGE_TOO_LONG: Cause = Cause {
 /// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
 /// gets the caller.
 pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
-    shared.arriving.is_full(claim_of(request)) && put_off(shared, request)
+    shared.arriving.is_full(claim_of(request))
+        && !replaces::names_ours(shared, request)
+        && put_off(shared, &request.uri)
 }
 
-/// The same while more datagrams come than this node can handle. A phone that answers our challenge is not refused
-/// for that: half of the work for it is done.
-pub fn is_refused_in_flood(shared: &Shared, request: &Request) -> bool {
-    claim_of(request) == Claim::New && put_off(shared, request)
+/// The same for a call without a password, while more datagrams come than this node can handle.
+pub fn is_refused_in_flood(shared: &Shared, to: &Uri, room: Room) -> bool {
+    (room == Room::UsedUp || shared.arriving.is_full(Claim::New)) && put_off(shared, to)
 }
 
-/// Counts a new call as refused, unless it must not be. True if it is.
-fn put_off(shared: &Shared, request: &Request) -> bool {
-    let is_refused = !replaces::names_ours(shared, request) && !is_for_help(shared, request);
+/// Counts a new call as refused, unless it is an emergency call. True if it is refused.
+fn put_off(shared: &Shared, to: &Uri) -> bool {
+    let is_refused = !is_for_help(shared, to);
     if is_refused {
         shared.strangers.refuse(Refused::Busy);
     }
@@ -93,8 +94,8 @@ pub fn claim_of(request: &Request) -> Claim {
 }
 
 /// True if a call is for an emergency service, however its number is written.
-fn is_for_help(shared: &Shared, request: &Request) -> bool {
-    let Some(Subscriber { text, .. }) = Subscriber::of(&request.uri) else {
+fn is_for_help(shared: &Shared, to: &Uri) -> bool {
+    let Some(Subscriber { text, .. }) = Subscriber::of(to) else {
         return false;
     };
     let text = numbering::ended(&text);
@@ -214,7 +215,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
 /// The permit for a new call. Where this node has as many as it can, a few more are kept for emergency calls.
 fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
     shared.limiter.enter().or_else(|| {
-        let is_help = is_for_help(shared, invite.request());
+        let is_help = is_for_help(shared, &invite.request().uri);
         is_help.then(|| shared.limiter.enter_for_help()).flatten()
     })
 }

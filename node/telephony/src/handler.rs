@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::{Handler, IncomingInvite, IncomingRequest, Ways};
-use strowger_sip::message::{Method, Request};
+use strowger_sip::message::{Method, Request, Uri};
 use strowger_sip::token::LegToken;
-use strowger_sip::transport::{Flow, Server, TlsClient};
+use strowger_sip::transport::{Flow, Room, Server, TlsClient};
 
 use super::{
     Shared, admission, forward, orphaned_legs, registrar, secure, subscriptions, unacknowledged,
@@ -53,8 +53,8 @@ impl Handler for SipHandler {
         admission::is_too_busy(&self.shared, invite)
     }
 
-    fn is_refused_in_flood(&self, invite: &Request) -> bool {
-        admission::is_refused_in_flood(&self.shared, invite)
+    fn is_refused_in_flood(&self, to: &Uri, room: Room) -> bool {
+        admission::is_refused_in_flood(&self.shared, to, room)
     }
 
     fn on_refusal_lost(&self, source: IpAddr) {

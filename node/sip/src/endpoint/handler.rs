@@ -4,10 +4,10 @@ use super::{Core, StartError};
 use crate::credentials::Credentials;
 use crate::leg::{Leg, LegCell, LegSink, Machine};
 use crate::limits;
-use crate::message::{HeaderName, Request, Response, response_to};
+use crate::message::{HeaderName, Request, Response, Uri, response_to};
 use crate::token::LegToken;
 use crate::transaction::Key;
-use crate::transport::{Flow, Server, TlsClient};
+use crate::transport::{Flow, Room, Server, TlsClient};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::net::{IpAddr, SocketAddr};
@@ -40,10 +40,11 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// The same for a new call from a socket at which more comes than this node can handle.
-    fn is_refused_in_flood(&self, invite: &Request) -> bool {
-        let _ = invite;
-        true
+    /// The same for a new call to this Request-URI, without a password, at a socket where more comes than this node
+    /// can handle.
+    fn is_refused_in_flood(&self, to: &Uri, room: Room) -> bool {
+        let _ = to;
+        room == Room::UsedUp
     }
 
     /// Nobody at this address has acknowledged our refusal of an INVITE over UDP, which was repeated for 64 · T1.

@@ -6,9 +6,11 @@
 //! messages, unknown methods or extensions, loops, unknown dialogs).
 
 mod config;
+mod flood;
 mod handler;
 mod orphaned;
 mod receive;
+mod wire;
 
 pub use config::EndpointConfig;
 pub use handler::{Handler, IncomingInvite, IncomingRequest, Ways, retry_after};
@@ -367,7 +369,7 @@ impl Endpoint {
 
     /// Reads a message that another node received for a leg on this node.
     pub fn inject(&self, raw: &[u8], flow: Flow) {
-        self.core.take_in(raw, flow, receive::Came::PassedOn);
+        self.core.take_in(raw, flow, true);
     }
 
     /// Sends bytes that another node wrote, from an address bound here. False when it is not
@@ -513,38 +515,6 @@ async fn keep_flows(core: Arc<Core>) {
         core.transport.sweep();
         let has_to_prove = |peer| !core.handler.clients_at(peer).is_empty();
         core.transport.ask_anew(has_to_prove);
-    }
-}
-
-impl Wire for Core {
-    fn send(&self, flow: &Flow, bytes: &Bytes, class: Class) {
-        if self.transport.is_quiet() && class == Class::Ordinary {
-            return self.stats.dropped(Drop::Quiet);
-        }
-        let Some(me) = self.me.upgrade() else {
-            return;
-        };
-        let receiver: Arc<dyn Receiver> = me;
-        // Before it leaves: its answer has a later time then.
-        self.ladder.sent(flow, bytes);
-        let elsewhere = self.transport.send(&receiver, flow, bytes) == Sent::Elsewhere;
-        if elsewhere && !self.handler.send_via(*flow, bytes.clone()) {
-            self.stats.dropped(Drop::NotBound);
-        }
-    }
-
-    fn is_reliable(&self, flow: &Flow) -> bool {
-        // If another node holds the address, we forward without confirmation. Treat it as
-        // unreliable even over TCP.
-        flow.protocol.is_reliable() && self.transport.bound_for(flow.local.ip()).is_some()
-    }
-
-    fn trusts(&self, source: IpAddr) -> bool {
-        self.transport.trusts(source)
-    }
-
-    fn arm(&self, after: Duration, due: Due) {
-        self.timers.arm(after, due);
     }
 }
 

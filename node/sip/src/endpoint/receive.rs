@@ -10,17 +10,17 @@ use crate::stats::Drop;
 use crate::timer::Kind;
 use crate::token::LegToken;
 use crate::transaction::{Acked, Arrival, Cancelled, Class, ClientOwner, Key, Wire, response_flow};
-use crate::transport::{Flow, Receiver, Server, TlsClient};
+use crate::transport::{Flow, Receiver, Room, Server, TlsClient};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 impl Receiver for Core {
     fn received(&self, bytes: &[u8], flow: Flow) {
-        self.take_in(bytes, flow, Came::Directly);
+        self.take_in(bytes, flow, false);
     }
 
-    fn received_in_flood(&self, bytes: &[u8], flow: Flow) {
-        self.take_in(bytes, flow, Came::InFlood);
+    fn shed(&self, bytes: &[u8], flow: Flow, room: Room) -> bool {
+        self.shed_datagram(bytes, flow, room)
     }
 
     fn server_at(&self, remote: SocketAddr) -> Option<Server> {
@@ -40,32 +40,19 @@ impl Receiver for Core {
     }
 }
 
-/// How a message has come to this node.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Came {
-    Directly,
-    /// Directly, behind as many new calls as are taken from a flooded socket.
-    InFlood,
-    /// From another node.
-    PassedOn,
-}
-
 /// A received message; `injected` says that another node passed it on.
 struct Arrived<'a> {
     raw: &'a [u8],
     flow: Flow,
     injected: bool,
-    is_in_flood: bool,
 }
 
 impl Core {
-    pub(super) fn take_in(&self, raw: &[u8], flow: Flow, came: Came) {
-        let injected = came == Came::PassedOn;
+    pub(super) fn take_in(&self, raw: &[u8], flow: Flow, injected: bool) {
         let arrived = Arrived {
             raw,
             flow,
             injected,
-            is_in_flood: came == Came::InFlood,
         };
         let parsed = message::parse(raw);
         // The node that has passed it on keeps it.
@@ -192,7 +179,7 @@ impl Core {
         if token.is_none()
             && request.method == Method::Invite
             && !self.table.is_known(&key)
-            && self.is_too_busy(&request, arrived)
+            && self.handler.is_too_busy(&request)
         {
             return self.put_off(&request, &reply, Drop::Overload);
         }
@@ -209,11 +196,6 @@ impl Core {
             Some(token) => self.on_dialog_request(token, &key, &request, arrived),
             None => self.on_new_request(key, request, arrived),
         }
-    }
-
-    fn is_too_busy(&self, invite: &Request, arrived: &Arrived<'_>) -> bool {
-        (arrived.is_in_flood && self.handler.is_refused_in_flood(invite))
-            || self.handler.is_too_busy(invite)
     }
 
     /// A timer of a request that we have received has fired.

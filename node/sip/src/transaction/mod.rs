@@ -61,6 +61,15 @@ impl Key {
         Self::server(request, &Method::Invite)
     }
 
+    /// The server transaction of an INVITE with these parts in its top Via. `None` for a branch of RFC 2543.
+    pub(crate) fn of_invite(branch: &str, sent_by: &str) -> Option<Self> {
+        let has_port = !sent_by.ends_with(']') && sent_by.contains(':');
+        let no_port = if has_port { "" } else { ":0" };
+        let text = || [branch, "|", sent_by, no_port, "|INVITE"].concat();
+        let is_unique = branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE);
+        is_unique.then(|| Self(text().into()))
+    }
+
     fn server(request: &Request, method: &Method) -> Self {
         let method = match method {
             Method::Ack => "INVITE",

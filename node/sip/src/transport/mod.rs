@@ -23,6 +23,7 @@ pub use guard::{Held, Network, Peers, RateLimits};
 pub use protocol::{Ports, Protocol};
 pub use public::PublicAddress;
 pub use secure::{OwnCertificate, Server, TlsClient};
+pub use udp::Room;
 pub use vacated::Vacated;
 
 use crate::limits;
@@ -153,8 +154,8 @@ pub(crate) trait Receiver: Send + Sync + 'static {
     /// One datagram, one stream frame or one WebSocket message.
     fn received(&self, bytes: &[u8], flow: Flow);
 
-    /// A datagram from a flooded socket, which has brought enough new calls for now.
-    fn received_in_flood(&self, bytes: &[u8], flow: Flow);
+    /// A datagram from a flooded socket. True if it is dealt with: it was of a new call that is refused.
+    fn shed(&self, bytes: &[u8], flow: Flow, room: Room) -> bool;
 
     /// The server to which we may connect over TLS at this address.
     fn server_at(&self, remote: SocketAddr) -> Option<Server>;

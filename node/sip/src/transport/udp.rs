@@ -78,15 +78,34 @@ pub(super) async fn run(
                 continue;
             }
             transport.stats.received();
-            invites += usize::from(bytes.starts_with(b"INVITE "));
-            if is_flooded && invites > limits::FLOOD_INVITES_MAX {
-                receiver.received_in_flood(bytes, Flow::udp(local, remote));
-            } else {
-                receiver.received(bytes, Flow::udp(local, remote));
+            let flow = Flow::udp(local, remote);
+            if is_flooded && receiver.shed(bytes, flow, Room::after(invites)) {
+                continue;
             }
+            invites += usize::from(bytes.starts_with(b"INVITE "));
+            receiver.received(bytes, flow);
         }
         backlog.note(read, most, now);
         tokio::task::yield_now().await;
+    }
+}
+
+/// Whether the present batch of a flooded socket may bring a further new call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Room {
+    /// It may.
+    Left,
+    /// It has brought enough.
+    UsedUp,
+}
+
+impl Room {
+    fn after(invites: usize) -> Self {
+        if invites < limits::FLOOD_INVITES_MAX {
+            Self::Left
+        } else {
+            Self::UsedUp
+        }
     }
 }
 

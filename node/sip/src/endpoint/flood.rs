@@ -1,0 +1,233 @@
+//! Refuses new calls at a flooded socket, without parsing them whole.
+//!
+//! At ten times the load, nine of ten INVITEs are refused. To parse each and its ACK would take a third of the
+//! processor from the calls that are served. So only the few headers that a refusal repeats are looked at here. A
+//! message in any but the usual form is left to the parser.
+//!
+//! Nothing is kept of a refused INVITE, not even for ladders.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+
+use super::Core;
+use super::handler::retry_after;
+use crate::message::Uri;
+use crate::stats::Drop;
+use crate::transaction::Key;
+use crate::transport::{Flow, Receiver, Room};
+
+/// The To tag of these refusals. Their ACKs are known by it.
+const TAG: &str = ";tag=overload";
+
+/// Headers of a call that may have precedence, or goes on with an earlier request.
+const SPECIAL: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
+
+impl Core {
+    /// Refuses a new call that this node has no time for, or drops the ACK of such a refusal. False for any other
+    /// datagram, which is then handled as usual.
+    pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, room: Room) -> bool {
+        if raw.starts_with(b"ACK ") {
+            return Head::read(raw).is_some_and(|head| head.to.ends_with(TAG));
+        }
+        let invite = raw.starts_with(b"INVITE ").then(|| Head::read(raw));
+        let refusal = invite.flatten().and_then(|head| {
+            let via = TopVia::read(head.via, flow.remote).filter(|_| head.is_new())?;
+            let is_known = self
+                .table
+                .is_known(&Key::of_invite(via.branch, via.sent_by)?);
+            let is_refused = !is_known
+                && !self.handler.is_awaited(head.call_id)
+                && self
+                    .handler
+                    .is_refused_in_flood(&Uri::parse(head.uri)?, room);
+            is_refused.then(|| head.refusal(&via, flow.remote))
+        });
+        let (Some(refusal), Some(me)) = (refusal, self.me.upgrade()) else {
+            return false;
+        };
+        self.stats.dropped(Drop::Overload);
+        if !self.transport.is_quiet() {
+            let receiver: std::sync::Arc<dyn Receiver> = me;
+            self.transport.send(&receiver, &flow, &refusal);
+        }
+        true
+    }
+}
+
+/// The parts of a request that its refusal needs.
+#[derive(Default)]
+struct Head<'a> {
+    uri: &'a str,
+    via: &'a str,
+    further_vias: Vec<&'a str>,
+    from: &'a str,
+    to: &'a str,
+    call_id: &'a str,
+    cseq: &'a str,
+}
+
+impl<'a> Head<'a> {
+    /// `None` for a request with a special header or in an unusual form.
+    fn read(raw: &'a [u8]) -> Option<Self> {
+        let mut lines = std::str::from_utf8(raw).ok()?.split('\n');
+        let (_, uri) = lines.next()?.strip_suffix(" SIP/2.0\r")?.split_once(' ')?;
+        let mut head = Self {
+            uri,
+            ..Self::default()
+        };
+        loop {
+            let line = lines.next()?.strip_suffix('\r')?;
+            if line.is_empty() {
+                break;
+            }
+            let (name, value) = line.split_once(':')?;
+            let is = |known: &str| name.eq_ignore_ascii_case(known);
+            if name.contains([' ', '\t']) || SPECIAL.into_iter().any(is) {
+                return None;
+            }
+            let place = if is("Via") || is("v") {
+                if head.via.is_empty() {
+                    &mut head.via
+                } else {
+                    head.further_vias.push("");
+                    head.further_vias.last_mut()?
+                }
+            } else if is("From") || is("f") {
+                &mut head.from
+            } else if is("To") || is("t") {
+                &mut head.to
+            } else if is("Call-ID") || is("i") {
+                &mut head.call_id
+            } else if is("CSeq") {
+                &mut head.cseq
+            } else {
+                continue;
+            };
+            if !place.is_empty() || value.bytes().any(|byte| byte.is_ascii_control()) {
+                return None;
+            }
+            *place = value.trim_ascii();
+        }
+        let needed = [head.via, head.from, head.to, head.call_id, head.cseq];
+        needed.iter().all(|one| !one.is_empty()).then_some(head)
+    }
+
+    /// True if To has no parameters, and so no tag.
+    fn is_new(&self) -> bool {
+        self.to.ends_with('>') || !self.to.contains(';')
+    }
+
+    fn refusal(&self, via: &TopVia<'_>, source: SocketAddr) -> Bytes {
+        let mut text = String::with_capacity(512);
+        text.extend([
+            "SIP/2.0 503 Service Unavailable\r\nVia: SIP/2.0/UDP ",
+            via.sent_by,
+        ]);
+        for param in via.params.split(';') {
+            text.extend([";", param]);
+            // Writing to a string cannot fail.
+            if param == "rport" {
+                let _ = write!(text, "={};received={}", source.port(), source.ip());
+            }
+        }
+        for further in &self.further_vias {
+            text.extend(["\r\nVia: ", further]);
+        }
+        text.extend(["\r\nFrom: ", self.from, "\r\nTo: ", self.to, TAG]);
+        text.extend(["\r\nCall-ID: ", self.call_id, "\r\nCSeq: ", self.cseq]);
+        text.extend(["\r\nRetry-After: ", &retry_after()]);
+        text.push_str("\r\nContent-Length: 0\r\n\r\n");
+        text.into()
+    }
+}
+
+/// The top Via of a request whose responses go back to its source.
+struct TopVia<'a> {
+    sent_by: &'a str,
+    params: &'a str,
+    branch: &'a str,
+}
+
+impl<'a> TopVia<'a> {
+    fn read(value: &'a str, source: SocketAddr) -> Option<Self> {
+        let rest = value.strip_prefix("SIP/2.0/UDP ")?;
+        let (sent_by, params) = rest.split_once(';')?;
+        let is_plain = !rest.bytes().any(|byte| matches!(byte, b' ' | b',' | b'"'));
+        let mut all = params.split(';');
+        let branch = all.clone().find_map(|one| one.strip_prefix("branch="))?;
+        let goes_back = all.any(|one| one == "rport") || sent_by.parse() == Ok(source);
+        (is_plain && goes_back).then_some(Self {
+            sent_by,
+            params,
+            branch,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::{HeaderName, Message, parse};
+
+    const INVITE: &str = "INVITE sip:4008@h SIP/2.0\r\n\
+        Via: SIP/2.0/UDP 10.0.0.9:5070;rport;branch=z9hG4bKa\r\n\
+        v: SIP/2.0/TCP far;branch=z9hG4bKb\r\nf: <sip:a@h>;tag=1\r\nTO: <sip:4008@h;user=phone>\r\n\
+        Call-ID: one\r\nCSeq: 1 INVITE\r\nMax-Forwards: 70\r\nContent-Length: 0\r\n\r\n";
+
+    fn refusal(text: &str) -> Option<(Key, Bytes)> {
+        let source = "192.0.2.9:6000".parse().expect("an address");
+        let head = Head::read(text.as_bytes()).filter(Head::is_new)?;
+        let via = TopVia::read(head.via, source)?;
+        let key = Key::of_invite(via.branch, via.sent_by)?;
+        Some((key, head.refusal(&via, source)))
+    }
+
+    #[test]
+    fn refusal_is_a_response_to_the_transaction_of_the_invite() {
+        for (old, new) in [
+            ("", ""),
+            ("10.0.0.9:5070", "phone.example"),
+            ("10.0.0.9:5070", "[2001:db8::9]"),
+            ("10.0.0.9:5070", "[2001:DB8::9]:5070"),
+            ("10.0.0.9:5070;rport", "192.0.2.9:6000"),
+        ] {
+            let text = INVITE.replacen(old, new, 1);
+            let (key, bytes) = refusal(&text).expect(new);
+            let parsed = (parse(text.as_bytes()), parse(&bytes));
+            let (Ok(Message::Request(invite)), Ok(Message::Response(response))) = parsed else {
+                panic!("{new}: {bytes:?}");
+            };
+            assert_eq!(key, Key::of_request(&invite), "{new}");
+            let headers = &response.headers;
+            assert_eq!((response.status, headers.to_tag()), (503, Some("overload")));
+            assert_eq!(headers.list(&HeaderName::Via).len(), 2);
+            assert_eq!(headers.cseq(), invite.headers.cseq());
+            assert!(headers.get(&HeaderName::RetryAfter).is_some());
+            let via = headers.via().expect("it has one");
+            let port = text.contains("rport").then_some(Some("6000"));
+            assert_eq!((via.branch(), via.param("rport")), (Some("z9hG4bKa"), port));
+        }
+    }
+
+    #[test]
+    fn special_and_unusual_invites_are_left_to_the_parser() {
+        for (old, new) in [
+            ("phone>", "phone>;tag=2"),
+            ("<sip:4008@h;user=phone>", "sip:4008@h ; TAG = 2"),
+            ("phone>", "phone>\r\n ;tag=a:b"),
+            ("Max-Forwards", "authorization"),
+            ("Max-Forwards", "Replaces "),
+            ("Max-Forwards", "To"),
+            ("Call-ID: one", "Subject: one"),
+            ("one", "o\rne"),
+            (";rport", ""),
+            ("z9hG4bKa", "old"),
+            ("z9hG4bKa", "z9hG4bKa, SIP/2.0/UDP other"),
+            ("\r\n\r\n", "\r\n"),
+        ] {
+            assert_eq!(refusal(&INVITE.replacen(old, new, 1)), None, "{new:?}");
+        }
+    }
+}
