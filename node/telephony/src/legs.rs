@@ -5,6 +5,7 @@
 //! waits. An event for a call whose actor is just being started is stored until the actor runs.
 
 mod callers;
+mod card;
 mod change;
 mod coming_back;
 mod declined;
@@ -575,6 +576,8 @@ impl Legs for NodeLegs {
     fn invite(&self, call: &CallRow, leg: LegId) {
         if self.is_rung_still(call, leg) {
             self.invite_later(call, leg);
+        } else if self.shows_card(call, leg) {
+            self.invite_after_card(call, leg);
         } else {
             self.invite_connected(call, leg);
         }

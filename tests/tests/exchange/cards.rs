@@ -13,8 +13,6 @@ use strowger_tests::poll::eventually;
 
 const SOON: Duration = Duration::from_secs(15);
 const OFFERS: usize = 1_000;
-/// A telephone sounds its bell later than this after the INVITE; by then the card must be there.
-const CARD_MAX_MS: f64 = 100.0;
 /// A key reaches the phone within this time.
 const KEY_MAX_MS: f64 = 100.0;
 
@@ -133,7 +131,7 @@ fn card_is_there_when_the_phone_begins_to_ring() {
     let nodes = cluster.apis();
     let screen = Screen::open(nodes.iter().map(|api| api.with_token(token)).collect());
 
-    let (mut late, mut keys, mut before) = (Vec::new(), Vec::new(), 0);
+    let (mut ahead, mut keys, mut before) = (Vec::new(), Vec::new(), 0);
     for offer in 0..OFFERS {
         // A phone keeps the sound of its calls.
         agent.forget_ended(SOON);
@@ -150,7 +148,10 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         let (id, shown) = eventually(SOON, "the card is there", || screen.card(offer));
         let rang = rings.view().began;
         before += usize::from(shown <= rang);
-        late.push(ms(shown.saturating_duration_since(rang)));
+        ahead.push(ms(rang.saturating_duration_since(shown)));
+        if shown > rang {
+            println!("offer {offer}: the card is {:?} late", shown - rang);
+        }
         rings.answer();
         assert!(call.answered(SOON), "{:?}", call.view());
         // The queue has answered the caller long before. Until the agent's answer is committed, the key declines.
@@ -167,9 +168,9 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         format!("p50 {half:.1}, p99 {most:.1}, at most {longest:.1} ms")
     };
     println!("{before} of {OFFERS} cards were there before the INVITE came to the phone");
-    println!("the others came later by {}", line(&late));
+    println!("they were ahead by {}", line(&ahead));
     println!("from a key to the phone: {}", line(&keys));
-    assert!(quantile(&late, 0.99) <= CARD_MAX_MS);
+    assert_eq!(before, OFFERS, "the card is there first");
     assert!(quantile(&keys, 0.99) <= KEY_MAX_MS);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

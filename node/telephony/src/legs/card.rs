@@ -1,0 +1,46 @@
+//! The customer's card is on an agent's screen before the phone rings.
+//!
+//! The screen learns of the offer from the same commit as this node, but may be connected to another node, and has to
+//! fetch the card. So the INVITE waits a moment. It does not wait for a word from the screen: a screen that is closed or
+//! slow must not hold up a caller.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_core::call::{CallRow, LegRole};
+use strowger_core::ids::LegId;
+
+use super::{Entry, NodeLegs, Offer};
+
+/// How long the card is ahead of the INVITE. Another node learns of a commit within 50 ms.
+const CARD_AHEAD: Duration = Duration::from_millis(150);
+
+impl NodeLegs {
+    /// True if this leg rings an agent who may have a screen: one needs a token for it. An agent who has pressed the
+    /// key to answer has seen the card.
+    pub(super) fn shows_card(&self, call: &CallRow, leg: LegId) -> bool {
+        let row = call.leg(leg).filter(|row| !row.answers);
+        let Some(LegRole::Agent(agent)) = row.map(|row| &row.role) else {
+            return false;
+        };
+        let state = self.shared.state.read();
+        state.tokens.values().any(|token| {
+            token.spec.agent.as_ref() == Some(agent)
+                && token.spec.tenant == call.tenant
+                && token.is_valid(state.meta.now)
+        })
+    }
+
+    /// Sends the INVITE when the screen has had its time.
+    pub(super) fn invite_after_card(&self, call: &CallRow, leg: LegId) {
+        let entry = Entry::new(call.id, call.address, false, Offer::default());
+        self.shared.legs.legs.lock().insert(leg, entry);
+        let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
+        tokio::spawn(async move {
+            tokio::time::sleep(CARD_AHEAD).await;
+            if own.is_to_invite(&call, leg) {
+                own.invite_connected(&call, leg);
+            }
+        });
+    }
+}
