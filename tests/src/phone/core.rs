@@ -501,6 +501,12 @@ impl Core {
             }
             return;
         }
+        // A refusal that comes after the answer is dropped (RFC 6026 §7.2). A node that stood still may send one.
+        let before = &record.peer_message;
+        let is_taken = before.status().is_some_and(|status| status / 100 == 2);
+        if status >= 300 && is_taken && before.cseq() == response.cseq() {
+            return;
+        }
         self.acknowledge(record, &invite, response, status);
         if record.view.phase == Phase::Ended {
             // An end that has hung up ignores further messages of the dialog (§15.1.1).

@@ -202,14 +202,19 @@ impl Clients {
                 }
                 !unseen
             });
+            // A write whose outcome nobody was told may take effect between the readings of two nodes.
+            let is_settled = operations
+                .iter()
+                .chain(&late)
+                .all(|one| one.ended.is_some());
             operations.extend(late);
             if let Err(why) = history::check(&known[n], &operations) {
                 wrong.push(format!("register {key} is no register: {why}"));
             }
-            if seen.iter().any(|values| values[n] != seen[0][n]) {
+            if is_settled && seen.iter().any(|values| values[n] != seen[0][n]) {
                 wrong.push(format!("nodes differ about {key}: {seen:?}"));
             }
-            known[n].clone_from(&seen[0][n]);
+            known[n].clone_from(&seen[seen.len() - 1][n]);
             told.rounds += 1;
         }
         let duty = std::mem::take(&mut told.duty);
