@@ -258,7 +258,6 @@ pub fn present(desk: &Desk) -> impl Iterator<Item = &'static Key> {
             desk.tasks.task.is_some() || draft.is_some_and(|draft| draft.case.is_some())
         }
         Act::CloseToo => known_case(desk).is_some(),
-        Act::Never => desk.tasks.task.is_some(),
         Act::CallBack | Act::CloseCase | Act::CaseNote => !desk.cases.is_empty(),
         Act::Step => desk.cases.iter().any(|case| case.step.is_some()),
         _ => true,

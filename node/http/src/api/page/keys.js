@@ -178,7 +178,6 @@ export const KEYS = [
     name: 'never',
     letters: ['s'],
     stages: WITH_CUSTOMER,
-    when: (desk) => Boolean(desk.tasks?.task),
     type: 'opt_out',
     fields: neverAgain,
   },
