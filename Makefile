@@ -103,8 +103,8 @@ soak:
 	    $(RUN) cargo test --locked --workspace --test exchange -- chaos::soak:: --ignored --nocapture
 
 # Three nodes with the programs of commit FROM, upgraded to these one after the other under 200
-# calls, waiting callers and agents at work; counts what was lost. FROM reads the same data only
-# when the files of `tests/centre/frozen` were not recorded anew since.
+# calls, waiting callers and agents at work; counts what was lost. FROM is any commit since
+# feature level 1 was frozen.
 upgrade:
 ifndef FROM
 	@echo "make upgrade FROM=COMMIT: name the commit whose programs run before the upgrade" >&2

@@ -113,8 +113,7 @@ impl Listing {
             new.is_empty(),
             "{file} does not have these variants: {new:#?}\nPrograms of level {level} cannot read \
              them. Raise the feature level, let them be written from that level on only, and \
-             record its file with {RECORD}=1. (The level may stay while no program of it was \
-             given to anybody.)"
+             record its file with {RECORD}=1."
         );
         let added: Vec<String> = self.lines().difference(&kept).cloned().collect();
         assert!(
@@ -136,8 +135,7 @@ impl Listing {
             "{file} has what this program no longer knows: {gone:#?}\nNew are: {instead:#?}\n\
              Running clusters have records with it. A field or variant keeps its name and its \
              type for ever; if it is not needed any more, it stays and is not used. What is \
-             different gets a new name. (While no program was given to anybody, delete the file \
-             and record it anew with {RECORD}=1.)"
+             different gets a new name."
         );
         for line in kept.iter().filter_map(|line| line.strip_prefix(BYTES)) {
             let (name, bytes) = line.split_once(' ').expect("a name and bytes");
