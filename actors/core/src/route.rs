@@ -299,7 +299,8 @@ fn to_number(
     }
 }
 
-/// The rule that sends `to` out over trunks, and the number dialled beyond them.
+/// The rule that sends `to` out over trunks, and the number dialled beyond them. No rule takes a number that a
+/// carrier might read as another one.
 pub fn beyond<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
     let found = site
         .routes
@@ -307,7 +308,7 @@ pub fn beyond<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
         .find(|route| to.starts_with(&route.prefix));
     let rule = found?;
     let number: String = to.chars().skip(rule.strip).collect();
-    (!number.is_empty()).then_some((rule, number))
+    (!number.is_empty() && crate::site::is_unambiguous(&number)).then_some((rule, number))
 }
 
 /// Out to a number to which the dialled one leads, unless the only way is back.

@@ -40,6 +40,7 @@ pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit};
 pub use self::codes::Codes;
 pub use self::copy::{CopyFrom, CopySpec};
 pub use self::kinds::RecordsSpec;
+pub(crate) use self::limit::is_unambiguous;
 pub use self::limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
 pub use self::look_up::{AnswersFrom, LookUpSpec};
 pub use self::mailbox::{MailboxOwner, MailboxSpec, Mailboxes};

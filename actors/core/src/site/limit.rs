@@ -251,12 +251,36 @@ impl Site {
 /// The digits that a carrier dials, which reads over all other signs: those behind codes such as `*31#`, and
 /// before any other `#`.
 fn dialled_digits(text: &str) -> String {
-    let plain = |sign: char| match sign {
-        // Full-width digits and signs, as Chinese keyboards write them.
+    let rest = behind_codes(text);
+    let digits = rest.split(['*', '#']).next().unwrap_or_default();
+    let begin = digits.rfind('+').unwrap_or(0);
+    digits.get(begin..).unwrap_or_default().to_owned()
+}
+
+/// False for a number that a carrier might read in another way than [`Site::whole_number`] does. It could reach a
+/// number that is closed, at the price of another: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
+pub(crate) fn is_unambiguous(number: &str) -> bool {
+    let is_of_uri = number
+        .chars()
+        .filter_map(narrow)
+        .any(|sign| "%;".contains(sign));
+    let rest = behind_codes(number);
+    let digits = rest.strip_prefix('+').unwrap_or(&rest);
+    let digits = digits.trim_end_matches(['*', '#']);
+    !is_of_uri && !digits.contains(['+', '*', '#'])
+}
+
+/// The usual form of the full-width digits and signs that Chinese keyboards write.
+fn narrow(sign: char) -> Option<char> {
+    match sign {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(sign) - 0xfee0),
         _ => Some(sign),
-    };
-    let signs = text.chars().filter_map(plain);
+    }
+}
+
+/// The digits, `+`, `*` and `#` that follow the codes at the beginning.
+fn behind_codes(text: &str) -> String {
+    let signs = text.chars().filter_map(narrow);
     let signs = signs.filter(|sign| sign.is_ascii_digit() || "+*#".contains(*sign));
     let signs: String = signs.collect();
     let mut rest = signs.as_str();
@@ -269,9 +293,7 @@ fn dialled_digits(text: &str) -> String {
         };
         rest = behind.unwrap_or_default();
     }
-    let digits = rest.split(['*', '#']).next().unwrap_or_default();
-    let begin = digits.rfind('+').unwrap_or(0);
-    digits.get(begin..).unwrap_or_default().to_owned()
+    rest.to_owned()
 }
 
 #[cfg(test)]

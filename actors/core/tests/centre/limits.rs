@@ -293,6 +293,24 @@ fn arrives(world: &World, at: u8) -> Command {
 }
 
 #[test]
+fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
+    for (number, goes_out) in [
+        ("85550", true),
+        ("8*31#5550#", true),
+        ("800442071234567;x=+4930", false),
+        ("800442071234567+5550", false),
+        ("85%3550", false),
+        ("85\u{ff05}3550", false),
+        ("809*00123456", false),
+        ("80#0442071234567", false),
+    ] {
+        let site = two_trunks(60);
+        let way = strowger_core::route::beyond(&site, number);
+        assert_eq!(way.is_some(), goes_out, "{number}");
+    }
+}
+
+#[test]
 fn attempt_lost_with_its_node_counts_as_a_call() {
     let cases: [fn(&mut Site); 2] = [
         |site| own(site).calls_per_hour = Some(1),
