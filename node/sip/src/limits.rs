@@ -103,7 +103,8 @@ pub const RECEIVE_BATCH_MAX: usize = 64;
 pub const FLOOD_BEGINS_AFTER: usize = 1_024;
 /// Datagrams read from a flooded socket before other tasks get a turn.
 pub const FLOOD_BATCH_MAX: usize = 2_048;
-/// The INVITEs among them that are handled as usual. Further ones get 503 if they begin an ordinary call.
+/// The INVITEs among them that are handled as usual: so many of known senders, and so many of strangers. Further
+/// ones get 503 if they begin an ordinary call.
 pub const FLOOD_INVITES_MAX: usize = 32;
 /// A flood is over when batches of [`RECEIVE_BATCH_MAX`] have been enough for so long.
 pub const FLOOD_LASTS: Duration = Duration::from_secs(1);

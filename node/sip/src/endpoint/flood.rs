@@ -21,6 +21,11 @@ use crate::transport::{Flow, Receiver, Room};
 /// The To tag of these refusals. Their ACKs are known by it.
 const TAG: &str = ";tag=overload";
 
+/// A longer request is unusual,
+const BYTES_MAX: usize = 4_096;
+/// and so is one that has passed more proxies.
+const FURTHER_VIAS_MAX: usize = 8;
+
 /// Headers of a call that may have precedence, or goes on with an earlier request.
 const SPECIAL: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
 
@@ -71,6 +76,9 @@ struct Head<'a> {
 impl<'a> Head<'a> {
     /// `None` for a request with a special header or in an unusual form.
     fn read(raw: &'a [u8]) -> Option<Self> {
+        if raw.len() > BYTES_MAX {
+            return None;
+        }
         let mut lines = std::str::from_utf8(raw).ok()?.split('\n');
         let (_, uri) = lines.next()?.strip_suffix(" SIP/2.0\r")?.split_once(' ')?;
         let mut head = Self {
@@ -90,6 +98,8 @@ impl<'a> Head<'a> {
             let place = if is("Via") || is("v") {
                 if head.via.is_empty() {
                     &mut head.via
+                } else if head.further_vias.len() >= FURTHER_VIAS_MAX {
+                    return None;
                 } else {
                     head.further_vias.push("");
                     head.further_vias.last_mut()?
@@ -155,9 +165,13 @@ impl<'a> TopVia<'a> {
         let rest = value.strip_prefix("SIP/2.0/UDP ")?;
         let (sent_by, params) = rest.split_once(';')?;
         let is_plain = !rest.bytes().any(|byte| matches!(byte, b' ' | b',' | b'"'));
-        let mut all = params.split(';');
+        let all = params.split(';');
         let branch = all.clone().find_map(|one| one.strip_prefix("branch="))?;
-        let goes_back = all.any(|one| one == "rport") || sent_by.parse() == Ok(source);
+        // Each `rport` grows in the refusal, which goes to a third party if the source is forged.
+        let goes_back = match all.filter(|one| *one == "rport").count() {
+            0 => sent_by.parse() == Ok(source),
+            count => count == 1,
+        };
         (is_plain && goes_back).then_some(Self {
             sent_by,
             params,
@@ -223,6 +237,12 @@ mod tests {
             ("Call-ID: one", "Subject: one"),
             ("one", "o\rne"),
             (";rport", ""),
+            (";rport", ";rport;rport"),
+            ("one", &"long".repeat(BYTES_MAX)),
+            (
+                "f: ",
+                &format!("{}f: ", "v: a\r\n".repeat(FURTHER_VIAS_MAX)),
+            ),
             ("z9hG4bKa", "old"),
             ("z9hG4bKa", "z9hG4bKa, SIP/2.0/UDP other"),
             ("\r\n\r\n", "\r\n"),

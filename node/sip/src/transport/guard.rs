@@ -331,6 +331,15 @@ impl Guard {
         self.tables.lock().peers.contains(ip)
     }
 
+    /// True for a trusted network, a trunk, a fixed device or a phone that has logged in.
+    pub(super) fn knows(&self, remote: SocketAddr, now: Instant) -> bool {
+        self.trusts(remote.ip()) || {
+            let tables = self.tables.lock();
+            let flow = tables.flows.get(&remote);
+            tables.peers.contains(remote.ip()) || flow.is_some_and(|known| known.until > now)
+        }
+    }
+
     /// Remembers until `until` that a phone is known at this address and port.
     pub(super) fn know(&self, remote: SocketAddr, now: Instant, until: Instant) {
         let mut tables = self.tables.lock();

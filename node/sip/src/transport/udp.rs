@@ -60,7 +60,7 @@ pub(super) async fn run(
         } else {
             limits::RECEIVE_BATCH_MAX
         };
-        let (mut read, mut invites) = (0, 0);
+        let (mut read, mut of_known, mut of_strangers) = (0, 0, 0);
         while read < most {
             // An ICMP error for an earlier send appears here as an error. It only ends this
             // batch.
@@ -79,10 +79,18 @@ pub(super) async fn run(
             }
             transport.stats.received();
             let flow = Flow::udp(local, remote);
-            if is_flooded && receiver.shed(bytes, flow, Room::after(invites)) {
-                continue;
+            if is_flooded {
+                // Strangers have places of their own, so that they take none from trunks and phones.
+                let invites = if transport.guard.knows(remote, now) {
+                    &mut of_known
+                } else {
+                    &mut of_strangers
+                };
+                if receiver.shed(bytes, flow, Room::after(*invites)) {
+                    continue;
+                }
+                *invites += usize::from(bytes.starts_with(b"INVITE "));
             }
-            invites += usize::from(bytes.starts_with(b"INVITE "));
             receiver.received(bytes, flow);
         }
         backlog.note(read, most, now);
