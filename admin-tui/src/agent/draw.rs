@@ -598,7 +598,7 @@ fn news(app: &App, look: Look, now: i64) -> Row {
     }
     let is_text = !matches!(app.mode, Mode::Keys | Mode::Choice(_));
     if is_text && DeskStage::of(desk) == DeskStage::Rings {
-        return Row::Line(format!(" {}", Text::EndText.say(language)), look.loud());
+        return Row::Line(format!(" {}", Text::EnterFirst.say(language)), look.loud());
     }
     if let Some(notice) = app.notice(now) {
         let style = match notice.is_bad {

@@ -156,7 +156,7 @@ texts! {
     Attaching "no node answers, trying again" "没有节点应答 正在重试"
     CutOff "NO NEW CALLS: too few nodes run; nothing can be saved now" "正常节点过少 无法接新通话 暂时无法保存"
     EarlierNote "note on the call before" "上一通电话的备注"
-    EndText "it rings: Enter ends your text, then Space answers" "有来电：按回车结束输入 再按空格接听"
+    EnterFirst "it rings: Enter ends your text, then Space answers" "有来电：按回车结束输入 再按空格接听"
     KeysAbove "the keys that work now stand above: press one, or click it" "当前可用的按键见上方：按键或点击均可"
     Moved "answers now; your call was not touched" "现在应答 通话不受影响"
     TalkOver "a call has come or ended, letters do nothing: Enter goes on" "有来电或通话已结束 继续输入无效 按回车继续"
