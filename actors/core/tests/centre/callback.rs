@@ -398,6 +398,26 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
     }
 }
 
+#[test]
+fn a_customer_whom_we_had_called_is_called_back() {
+    let mut site = site_with(|rule| rule.prefix = String::new());
+    (site.routes[0].prefix, site.routes[0].strip) = ("0".to_owned(), 0);
+    let mut world = World::with_site(site);
+    let (origin, own, _) = crate::transfer::talk(&mut world, "1001", "0043199900");
+    crate::transfer::refer(&mut world, origin, own, "4008");
+    world.advance(6_000);
+    let leg = world.row(origin).caller().expect("the customer waits").id;
+    let key = Key::parse('1').expect("a key");
+    world.observe(origin, vec![Observation::KeyPressed { leg, key }]);
+    world.run();
+    bob_works(&mut world);
+    let call = attempt(&world, origin).expect("the customer is dialled");
+    let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
+    let dialled = LegRole::Trunk("out".into(), "0043199900".to_owned());
+    assert_eq!(leg.role, dialled);
+    assert_eq!(world.row(call).ends(), ("1001", "0043199900"));
+}
+
 fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let reply = world.propose(Command::CallArrived(CallArrived {

@@ -1,7 +1,7 @@
 //! Callbacks begin: a caller takes one instead of waiting, and the queue calls that customer back in turn. Their
 //! rows and their order are kept by [`callback`](super::callback).
 
-use crate::call::{Cause, Disposition};
+use crate::call::{Cause, Disposition, LegRole, LegRow};
 use crate::centre::callback::{CallbackRow, CallbackState};
 use crate::centre::dispatch::Search;
 use crate::ids::{AgentId, CallId, HoursName, QueueName};
@@ -24,12 +24,20 @@ impl State {
         if now.since(visit.entered_at) < rule.after_ms {
             return false;
         }
+        // A customer whom an extension has called and passed on knows the number of that extension.
+        let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
+        let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
+        let known = if was_called {
+            &call.from.number
+        } else {
+            &call.to
+        };
         let row = CallbackRow {
             id,
             tenant: call.tenant.clone(),
             queue: visit.queue.clone(),
             from: self.served(call),
-            to: call.to.clone(),
+            to: known.clone(),
             order: visit.order,
             since: visit.since,
             priority: visit.priority,

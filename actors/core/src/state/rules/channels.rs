@@ -281,7 +281,9 @@ impl State {
             return Err(NoWay::Tried);
         };
         let tenant = call.tenant.clone();
-        let back = back(&call.from, &call.to, &to).cloned();
+        // The customer of a callback has dialled nothing in this call, and is called over any trunk.
+        let back = back(&call.from, &call.to, &to).filter(|_| call.callback.is_none());
+        let back = back.cloned();
         let is_emergency = call.emergency.is_some();
         let task = call.task.as_ref().filter(|_| call.dials_for_task());
         let campaign = task.and_then(|task| site.campaign(&task.campaign));
