@@ -193,6 +193,10 @@ pub const ASKED_DIALLED_MS: u64 = 30_000;
 /// Each hears all the others, so the work grows with the square.
 pub const CONFERENCE_PARTIES: usize = 20;
 
+/// Places in one conference room that the phones of one extension can have, so that a stolen password does not fill
+/// it. A further phone is told that the room is full.
+pub const ROOM_PLACES_PER_EXTENSION: usize = 3;
+
 /// Supervisors who listen to one call; a further one is refused. One coaches an agent, and another may
 /// want to hear how.
 pub const LISTENERS_PER_CALL: usize = 4;
@@ -593,6 +597,10 @@ pub const MESSAGES_MS: u64 = 720_000_000;
 /// How full a mailbox, or all of them together, may be for callers who have proved nothing, in percent. So
 /// a stranger who calls again and again does not keep out customers and colleagues.
 pub const MESSAGES_OF_STRANGERS_PERCENT: u64 = 50;
+
+/// How much of a mailbox, or of all of them together, the messages from one extension may take, in percent. So a
+/// stolen password leaves room for all others.
+pub const MESSAGES_OF_EXTENSION_PERCENT: u64 = 25;
 
 /// Wrong PINs within [`USAGE_WINDOW_MS`] at the phones of one extension, or for its mailbox. Then no PIN is
 /// taken there until that time is over; the own phones of the extension need none.

@@ -486,6 +486,28 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
 }
 
 #[test]
+fn one_extension_fills_a_quarter_of_a_mailbox() {
+    let mut world = world();
+    for _ in 0..limits::MESSAGES_PER_MAILBOX / 4 {
+        leaves_message(&mut world, "1003", "5000", 2_500);
+    }
+    for (from, hears) in [("1003", MailWords::Full), ("1004", MailWords::Greeting)] {
+        let call = world.call(from, "5000");
+        assert_eq!(heard(&world, call), words([hears]));
+    }
+    // Neither do its messages get there by way of another mailbox.
+    leaves_message(&mut world, "1003", "1001", 2_500);
+    let own = mailbox("1001");
+    let left = world.state(|state| state.messages_in(&own).next().map(|row| row.id));
+    let pass_on = Command::Message {
+        tenant: tenant(),
+        message: left.expect("that mailbox has room"),
+        change: MessageChange::PassOn("support".into()),
+    };
+    assert!(matches!(world.propose(pass_on), Reply::Refused(_)));
+}
+
+#[test]
 fn a_message_is_mailed_once_if_the_site_names_an_address() {
     let mut site = house();
     let own = site.mailboxes.all.get_mut(&MailboxName::from("1002"));

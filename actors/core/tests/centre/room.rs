@@ -119,6 +119,26 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
 }
 
 #[test]
+fn one_extension_does_not_fill_a_room() {
+    for (people, places) in [(20, limits::ROOM_PLACES_PER_EXTENSION), (3, 2), (2, 1)] {
+        let mut site = site();
+        let spec = RoomSpec {
+            people,
+            ..RoomSpec::default()
+        };
+        site.rooms.insert("7000".to_string(), spec);
+        let mut world = World::with_site(site);
+        let (room, _) = dials_room(&mut world, 1, "1001");
+        for _ in 0..people {
+            dials_room(&mut world, 2, "1001");
+        }
+        assert_eq!(world.row(room).talking().count(), places);
+        let (call, _) = dials_room(&mut world, 3, "1002");
+        assert_eq!(world.cdr(call).joined, Some(room), "room for {people}");
+    }
+}
+
+#[test]
 fn caller_is_not_lost_in_a_full_room() {
     let mut world = house(None);
     let (room, _) = dials_room(&mut world, 1, "1003");

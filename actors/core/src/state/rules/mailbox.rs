@@ -4,6 +4,7 @@
 //! can fill the disks; a caller finds the mailbox of an extension where the extension itself leads nowhere,
 //! unless somebody has passed the caller on and gets the call back.
 
+use crate::call::Caller;
 use crate::cdr::CdrRow;
 use crate::centre::callback::{CallbackRow, CallbackState};
 use crate::ids::{CallId, Extension, MailboxName, QueueName, RecordingId, TenantId};
@@ -99,38 +100,43 @@ impl State {
         })
     }
 
-    /// How full a mailbox is, or all of them together if these are fuller, in percent. A caller who still
-    /// speaks may take all the time there is.
-    fn fullness(&self, key: &Of<MailboxName>) -> u64 {
+    /// How much of a mailbox the rows that count take, or of all mailboxes together if that is more, in percent. A
+    /// caller who still speaks may take all the time there is.
+    fn fullness(&self, key: &Of<MailboxName>, counts: impl Fn(&MessageRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
-        let room_ms = self.messages.values().map(MessageRow::room_ms);
+        let all = || self.messages.values().filter(|row| counts(row));
         let parts = [
             (
-                count(self.rows_in(key).count()),
+                count(self.rows_in(key).filter(|row| counts(row)).count()),
                 count(limits::MESSAGES_PER_MAILBOX),
             ),
-            (count(self.messages.len()), count(limits::MESSAGES)),
-            (room_ms.sum(), limits::MESSAGES_MS),
+            (count(all().count()), count(limits::MESSAGES)),
+            (all().map(MessageRow::room_ms).sum(), limits::MESSAGES_MS),
         ];
         let percent = parts.map(|(is, most)| is.saturating_mul(100) / most);
         percent.into_iter().max().unwrap_or(0)
     }
 
-    /// True while there is room for another message in a mailbox.
-    pub(in crate::state) fn takes_messages(&self, key: &Of<MailboxName>) -> bool {
-        self.fullness(key) < 100
+    /// True while there is room in a mailbox for another message of this caller. One extension gets a part of
+    /// the room, so that it cannot keep out all others.
+    fn takes_messages(&self, key: &Of<MailboxName>, from: &Caller) -> bool {
+        let own = self.own_extension(&key.0, from);
+        let is_own = |row: &MessageRow| row.tenant == key.0 && row.from.extension == own;
+        let has_part =
+            own.is_none() || self.fullness(key, is_own) < limits::MESSAGES_OF_EXTENSION_PERCENT;
+        has_part && self.fullness(key, |_| true) < 100
     }
 
     /// The same for a message that the caller of this call is about to leave. Callers who have proved nothing
-    /// get a part of the room, so that they cannot keep out all others.
+    /// get a part of the room, too.
     pub(in crate::state) fn takes_message_of(&self, id: CallId, mailbox: &MailboxName) -> bool {
         self.calls.get(&id).is_some_and(|call| {
-            let percent = if self.served(call).is_proven() {
-                100
+            let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served(call));
+            if from.is_proven() {
+                self.takes_messages(&key, &from)
             } else {
-                limits::MESSAGES_OF_STRANGERS_PERCENT
-            };
-            self.fullness(&(call.tenant.clone(), mailbox.clone())) < percent
+                self.fullness(&key, |_| true) < limits::MESSAGES_OF_STRANGERS_PERCENT
+            }
         })
     }
 
@@ -175,7 +181,7 @@ impl State {
     /// Puts into a mailbox what a caller has said in a flow. False if it takes no messages.
     pub(in crate::state) fn put_message(&mut self, row: MessageRow) -> bool {
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
-        if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox) {
+        if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox, &row.from) {
             return false;
         }
         let row = MessageRow {
@@ -378,7 +384,9 @@ impl State {
                 if self.mailbox_spec(&mailbox).is_none() {
                     return Err(Refusal::NotFound(format!("mailbox {}", mailbox.1)));
                 }
-                if mailbox.1 == key.1 || !self.takes_messages(&mailbox) {
+                let row = self.messages.get(key);
+                let has_room = row.is_none_or(|row| self.takes_messages(&mailbox, &row.from));
+                if mailbox.1 == key.1 || !has_room {
                     let what = format!("the mailbox {} does not take it", mailbox.1);
                     return Err(Refusal::Conflict(what));
                 }

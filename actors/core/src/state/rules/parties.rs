@@ -1,7 +1,7 @@
 //! The parties of a call: the one that is served, and the one at the far end of each leg.
 
 use crate::call::{CallRow, Caller, LegRole, LegRow};
-use crate::ids::{CallId, Extension, TrunkName};
+use crate::ids::{CallId, Extension, TenantId, TrunkName};
 use crate::state::{Of, State};
 
 impl State {
@@ -44,6 +44,16 @@ impl State {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.extensions.get(&key.1));
         spec.is_some_and(|spec| spec.contact.is_some())
+    }
+
+    /// The extension of a party, if it stands for one person. A fixed device may be another exchange with many.
+    pub(in crate::state) fn own_extension(
+        &self,
+        tenant: &TenantId,
+        party: &Caller,
+    ) -> Option<Extension> {
+        let key = (tenant.clone(), party.extension.clone()?);
+        (!self.is_fixed_device(&key)).then_some(key.1)
     }
 
     /// True if the first party of a call can be sent to a menu, flow or mailbox. An agent cannot: it may

@@ -154,10 +154,22 @@ impl State {
         }
         let room = spec.entered(number.to_owned(), by);
         let inside = self.call_in_room(&call.tenant, &room);
-        match inside.map_or(0, |inside| inside.talking().count()) {
-            0 if spec.personal => Some(Cause::EMPTY_ROOM),
-            people => (people >= spec.people).then_some(Cause::BUSY),
+        if spec.personal && inside.is_none_or(|inside| inside.talking().next().is_none()) {
+            return Some(Cause::EMPTY_ROOM);
         }
+        let is_full = inside.is_some_and(|inside| self.is_full_for(call, inside, spec.people));
+        is_full.then_some(Cause::BUSY)
+    }
+
+    /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
+    /// places, and never all.
+    fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
+        let comes = call.caller().map(|first| self.party(call, first));
+        let own = comes.and_then(|party| self.own_extension(&call.tenant, &party));
+        let is_own = |leg: &&LegRow| own.is_some() && self.party(inside, leg).extension == own;
+        let places = inside.talking().filter(is_own).count();
+        let own_most = limits::ROOM_PLACES_PER_EXTENSION.min(most.saturating_sub(1));
+        inside.talking().count() >= most || places >= own_most
     }
 
     /// True if the first party of a call can go on in the call of a room, whatever that is.
@@ -257,12 +269,10 @@ impl State {
         let language = entering.language;
         let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
         let inside = self.call_in_room(&tenant, &room);
-        let inside = inside.map(|other| (other.id, other.talking().count()));
+        let inside = inside.map(|other| (other.id, self.is_full_for(call, other, most)));
         match inside {
             None => self.open_room(id, leg, room),
-            Some((_, people)) if people >= most => {
-                self.tell(id, (language, Announcement::RoomFull), FULL);
-            }
+            Some((_, true)) => self.tell(id, (language, Announcement::RoomFull), FULL),
             Some((other, _)) if self.may_enter_rooms(id) => self.join_room((id, leg), other),
             Some(_) => self.refuse_by_tone(id),
         }
