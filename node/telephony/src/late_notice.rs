@@ -71,7 +71,8 @@ pub fn comes_first(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
     !heard || tell(shared, leg, sip)
 }
 
-/// The far end answered a leg that we have ended already.
+/// The far end answered a leg that we have ended already. The answer of a carrier is reported although nobody hears
+/// a notice there: it costs a minute.
 pub fn crossed(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     let known = shared.legs.with(leg, |entry| {
         let ending = entry.late_notice.ending.unwrap_or(Cause::NORMAL);
@@ -84,11 +85,16 @@ pub fn crossed(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     };
     let taken = sdp.is_some_and(|sdp| accept(shared, leg, sdp).is_ok());
     let told = told || taken && may_be_told(shared, leg, ending) && tell(shared, leg, sip.clone());
-    if !told {
-        return end(leg, &sip, ending);
-    }
-    if let Some(facts) = shared.legs.with(leg, |entry| entry.facts(&shared.vault)) {
+    let facts = shared.legs.with(leg, |entry| {
+        let notice = &entry.late_notice;
+        let is_billed = notice.language.is_none() && notice.ending.is_some();
+        (told || is_billed).then(|| entry.facts(&shared.vault))
+    });
+    if let Some(facts) = facts.flatten() {
         report(shared, leg, LegEvent::Answered(facts));
+    }
+    if !told {
+        end(leg, &sip, ending);
     }
 }
 

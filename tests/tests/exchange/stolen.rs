@@ -5,8 +5,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
+
+use super::apart::SOON;
 
 /// Calls outside that the extension may have at once, and begin within an hour.
 const AT_ONCE: usize = 2;
@@ -77,17 +80,44 @@ fn calls(log: &str) -> Vec<Seen> {
     calls.into_values().collect()
 }
 
-#[test]
-#[ignore = "a minute of calls; make test-long runs it"]
-fn stolen_password_gets_no_call_beyond_the_limits() {
-    let mut cluster = Cluster::start_with("trunk.toml", |folder| {
+/// An exchange whose extensions have these limits.
+fn start(limits: &str) -> Cluster {
+    Cluster::start_with("trunk.toml", |folder| {
         let file = folder.join("trunk.toml");
         let site = std::fs::read_to_string(&file).expect("the site is there");
         let range = "range = \"1001-1020\"\n";
-        let limits = format!("{range}calls_out = {AT_ONCE}\ncalls_per_hour = {PER_HOUR}\n");
         assert!(site.contains(range));
-        std::fs::write(file, site.replace(range, &limits)).expect("a temporary folder");
-    });
+        let site = site.replace(range, &format!("{range}{limits}"));
+        std::fs::write(file, site).expect("a temporary folder");
+    })
+}
+
+#[test]
+fn an_answer_that_crosses_the_cancel_costs_a_minute() {
+    let cluster = start("minutes_per_day = 1\n");
+    let carrier = Phone::at(address("127.0.0.50:5070"), "5550001", "", 500);
+    carrier.set_policy(Policy::Cross);
+    let password = cluster.password("1001");
+    let thief = Phone::at(address("127.0.0.61:5091"), "1001", &password, 700);
+    let call = thief.call(cluster.service(0), "95550001");
+    call.wait(SOON, |view| view.phase == Phase::Ringing)
+        .expect("the thief hears it ring");
+    let rings = carrier.incoming(0, SOON).expect("it rings there");
+    call.hang_up();
+    let told = rings.ended(SOON).expect("the carrier is told");
+    assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
+    let record = eventually(SOON, "the call is over", || cluster.any_api().cdrs()?.pop());
+    assert_eq!(record["disposition"], "abandoned", "{record:#}");
+    let next = thief.call(cluster.service(0), "95550001");
+    let refused = next.ended(SOON).expect("no minute is left");
+    assert_eq!(refused.status, Some(403));
+}
+
+#[test]
+#[ignore = "a minute of calls; make test-long runs it"]
+fn stolen_password_gets_no_call_beyond_the_limits() {
+    let limits = format!("calls_out = {AT_ONCE}\ncalls_per_hour = {PER_HOUR}\n");
+    let mut cluster = start(&limits);
     let carrier = Sipp::new("carrier", address("127.0.0.50:5070"))
         .calls(1_000_000, 1_000)
         .short_messages()

@@ -358,7 +358,8 @@ impl NodeLegs {
             other_sdps: offers.others,
             headers,
             credentials: way.credentials,
-            keeps_crossed: language.is_some(),
+            // A carrier charges for such an answer, so the limits have to learn of it.
+            keeps_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
             heard_within: match patience {
                 Some((_, given_up)) => given_up,
                 None => Some(heard_within),
