@@ -377,8 +377,13 @@ fn facts(app: &App, call: &DeskCall, card: &DeskCard) -> String {
         let words = Text::Waited.say(language);
         format!("{words} {}", duration(ms))
     });
+    let secrecy = call.encrypted.map(|is_encrypted| match is_encrypted {
+        true => Text::Encrypted,
+        false => Text::InClear,
+    });
     let parts = [
         Some(number(call).to_owned()).filter(|number| !number.is_empty()),
+        secrecy.map(|text| text.say(language).to_owned()),
         call.queue.clone(),
         waited,
         (today > 1).then(|| format!("{}: {today}", Text::CallsToday.say(language))),

@@ -200,6 +200,21 @@ impl Station {
 }
 
 #[test]
+fn a_talk_in_the_clear_says_so_where_others_are_encrypted() {
+    for (encrypted, wanted) in [
+        (None, [false, false]),
+        (Some(true), [true, false]),
+        (Some(false), [false, true]),
+    ] {
+        let mut desk = in_call("talking");
+        desk["call"]["encrypted"] = json!(encrypted);
+        let screen = Station::at(desk).screen(60, 12).join("\n");
+        let said = ["encrypted", "NOT ENCRYPTED"].map(|words| screen.contains(words));
+        assert_eq!(said, wanted, "{screen}");
+    }
+}
+
+#[test]
 fn card_and_keys_are_there_at_every_size() {
     for (columns, rows) in [(60, 12), (80, 24), (120, 30)] {
         for (desk, wanted) in [

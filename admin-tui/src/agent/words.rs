@@ -134,6 +134,8 @@ texts! {
     OutcomeFirst "choose an outcome" "请先选择服务小结"
     Waiting "waiting" "排队"
     Waited "waited" "已等待"
+    Encrypted "encrypted" "已加密"
+    InClear "NOT ENCRYPTED" "未加密"
     CallsToday "calls today" "今日来电"
     Owner "owner" "专属坐席"
     AsOf "as it was on" "资料截至"

@@ -228,6 +228,9 @@ fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String
             None => break,
         }
     }
+    if session.output == Output::Table {
+        mark_encrypted(&mut records);
+    }
     asked.order.apply(&shape::CDR, &mut records);
     if session.output == Output::Table {
         let zone = &pages.zone;
@@ -297,6 +300,29 @@ fn in_full(mut record: Value, zone: &TimeZone) -> String {
 fn part<'r>(record: &'r mut Value, field: &str) -> impl Iterator<Item = &'r mut Value> {
     let items = record.get_mut(field).and_then(Value::as_array_mut);
     items.into_iter().flatten()
+}
+
+/// Says of each record whether the sound of all legs that were answered was encrypted. Nothing is said if no leg of
+/// any record was.
+fn mark_encrypted(records: &mut [Value]) {
+    fn legs(record: &Value) -> impl Iterator<Item = bool> {
+        let legs = record["legs"].as_array().into_iter().flatten();
+        let answered = legs.filter(|leg| !leg["answered_at"].is_null());
+        answered.map(|leg| leg["media"] == "srtp")
+    }
+    if !records
+        .iter()
+        .flat_map(legs)
+        .any(|is_encrypted| is_encrypted)
+    {
+        return;
+    }
+    for record in records {
+        let all = legs(record).reduce(|all, one| all && one);
+        if let Some(fields) = record.as_object_mut() {
+            fields.insert("encrypted".to_owned(), all.into());
+        }
+    }
 }
 
 /// Leaves out the transfers that failed: the table of records names those who passed a call on.
@@ -506,6 +532,24 @@ mod tests {
         let text = render::list(Output::Table, &shape::CDR, &[record]);
         assert!(text.contains("1002 to 1004"), "{text}");
         assert!(!text.contains("1003"), "{text}");
+    }
+
+    #[test]
+    fn lists_tell_of_encryption_only_where_there_is_some() {
+        let leg = |media| json!({"media": media, "answered_at": "2026-11-22T01:00:05.000Z"});
+        let record = |one, two| json!({"legs": [leg(one), leg(two), {"media": null}]});
+        let mut records = [
+            record("rtp", "rtp"),
+            record("srtp", "rtp"),
+            record("srtp", "srtp"),
+        ];
+        for (count, is_told) in [(1, false), (3, true)] {
+            mark_encrypted(&mut records[..count]);
+            let text = render::list(Output::Table, &shape::CDR, &records[..count]);
+            assert_eq!(text.contains("ENCRYPTED"), is_told, "{text}");
+        }
+        let marks = records.map(|record| record["encrypted"].as_bool());
+        assert_eq!(marks, [false, false, true].map(Some));
     }
 
     #[test]

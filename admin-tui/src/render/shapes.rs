@@ -77,7 +77,8 @@ shapes! {
     /// A live call.
     CALL: ["CALL" "id", "STATE" "state", "FROM" "from", "NAME" "from_name", "TO" "to",
         "SINCE" "started_at", "QUEUE" "queue", "AGENT" "agent", "PLACE" "position",
-        "WAIT" "wait_ms", "MOS" "mos", "NO SOUND FROM" "no_sound_from", "NODE" "node"],
+        "WAIT" "wait_ms", "ENCRYPTED" "encrypted", "MOS" "mos", "NO SOUND FROM" "no_sound_from",
+        "NODE" "node"],
         csv ["id" "state" "from" "to" "started_at" "queue" "agent" "position" "wait_ms" "node"
             "address" "epoch" "customer" "legs" "mos" "no_sound_from" "no_sound_to"];
     /// A leg, part of a call or record.
@@ -170,7 +171,8 @@ shapes! {
         "CUSTOMER" "name", "DISPOSITION" "disposition", "ANSWERED BY" "answered_by", "WAIT" "wait_ms",
         "TALK" "talk_ms", "QUEUE" "queue", "AGENT" "agent",
         "TRUNK" "trunk", "TRANSFERRED" "transfers", "NODE" "node", "SIP" "sip_status",
-        "MOS" "mos", "NO SOUND FROM" "no_sound_from", "CALL" "call", "CURSOR" "cursor"],
+        "ENCRYPTED" "encrypted", "MOS" "mos", "NO SOUND FROM" "no_sound_from", "CALL" "call",
+        "CURSOR" "cursor"],
         csv ["id" "cursor" "call" "from" "to" "started_at" "queued_at" "answered_at" "ended_at"
             "wait_ms" "talk_ms" "queue" "agent" "node" "disposition" "sip_status" "q850"
             "customer" "callback" "transfers" "legs" "trunk" "mos" "no_sound_from"

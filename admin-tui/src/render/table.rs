@@ -41,25 +41,22 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
     if items.is_empty() {
         return "none\n".to_owned();
     }
-    let heads: Vec<String> = shape
-        .table
-        .iter()
-        .map(|(head, _)| (*head).to_owned())
-        .collect();
+    // A site that uses no encryption is not told so in each line.
+    let is_needless =
+        |field: &str| field == "encrypted" && items.iter().all(|item| item[field].is_null());
+    let columns = shape.table.iter().filter(|(_, field)| !is_needless(field));
+    let columns: Vec<_> = columns.collect();
+    let heads: Vec<String> = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
     let mut aligns = vec![Align::Left; heads.len()];
     let mut rows = vec![heads];
     for item in items {
-        let cells = shape
-            .table
-            .iter()
-            .zip(&mut aligns)
-            .map(|((_, field), align)| {
-                let value = present(item, field);
-                if value.is_number() {
-                    *align = Align::Right;
-                }
-                cell(field, value)
-            });
+        let cells = columns.iter().zip(&mut aligns).map(|((_, field), align)| {
+            let value = present(item, field);
+            if value.is_number() {
+                *align = Align::Right;
+            }
+            cell(field, value)
+        });
         rows.push(cells.collect());
     }
     layout(&rows, &aligns)

@@ -20,6 +20,7 @@ use strowger_core::centre::trunk::TrunkRow;
 use strowger_core::ids::{AgentId, LegId, SkillName};
 use strowger_core::quality::LiveQuality;
 use strowger_core::site::Site;
+use strowger_core::srtp::MediaKind;
 use strowger_core::state::State;
 use strowger_core::state::event::{EventRow, Value, event_position};
 use strowger_core::state::rules::transfer::Transfer;
@@ -321,15 +322,46 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
 
 /// Live calls, oldest first. `sounds` is how their legs sound, as far as that is known.
 pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
-    state
-        .calls
-        .values()
-        .map(|row| call(state, row, now, sounds))
-        .collect()
+    // The answer for a site takes a look at all of its extensions, so it is found once.
+    let mut encrypts = BTreeMap::new();
+    let calls = state.calls.values().map(|row| {
+        let known = encrypts.entry(&row.tenant);
+        let encrypts = *known.or_insert_with(|| uses_encryption(state, row));
+        api::Call {
+            encrypted: is_encrypted(row).filter(|_| encrypts),
+            ..plain_call(state, row, now, sounds)
+        }
+    });
+    calls.collect()
 }
 
 /// One live call.
 pub fn call(
+    state: &State,
+    row: &CallRow,
+    now: TimeMs,
+    sounds: &HashMap<LegId, LiveQuality>,
+) -> api::Call {
+    api::Call {
+        encrypted: is_encrypted(row).filter(|_| uses_encryption(state, row)),
+        ..plain_call(state, row, now, sounds)
+    }
+}
+
+fn uses_encryption(state: &State, row: &CallRow) -> bool {
+    let site = state.site(&row.tenant);
+    site.is_some_and(|site| site.uses_encryption())
+}
+
+/// Whether the sound of all parties of a call is encrypted; `None` while no leg is up.
+fn is_encrypted(row: &CallRow) -> Option<bool> {
+    let up = row.legs.iter().filter(|leg| leg.seen == Observed::Answered);
+    let each = up.map(|leg| leg.media == MediaKind::Srtp);
+    each.reduce(|all, one| all && one)
+}
+
+/// A live call, without a word on encryption.
+fn plain_call(
     state: &State,
     row: &CallRow,
     now: TimeMs,
@@ -385,6 +417,7 @@ pub fn call(
         parties: segments::parties(row),
         listeners: segments::listeners(row),
         recording: row.recording.state().map(str::to_owned),
+        encrypted: None,
         client: row.client.as_ref().map(ToString::to_string),
         sound: live_sound(row, sounds),
         legs: row

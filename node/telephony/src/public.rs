@@ -8,7 +8,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
-use strowger_core::site::{Secure, Site};
+use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp::Sdp;
@@ -114,13 +114,6 @@ impl Shared {
     }
 }
 
-/// True if some far end is to use TLS, or browsers are phones.
-fn wants_tls(site: &Site) -> bool {
-    let extensions = site.extensions.values().map(|spec| spec.secure);
-    let mut all = extensions.chain(site.trunks.values().map(|spec| spec.secure));
-    all.any(|secure| secure != Secure::Off) || !site.origins.is_empty()
-}
-
 /// The forwards, two lines for each service address, and two more where the site wants encryption. `audio`
 /// gives the RTP ports by place and number of the addresses.
 fn forwards(
@@ -130,7 +123,7 @@ fn forwards(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     let count = site.public_ports().count();
-    let wants_tls = wants_tls(site);
+    let wants_tls = site.uses_encryption();
     for ((place, (address, port)), wss) in site.public_ports().enumerate().zip(FIRST_WSS..) {
         if ports.udp == ports.tcp {
             lines.push(format!("UDP and TCP {port} → {address}:{}", ports.udp));

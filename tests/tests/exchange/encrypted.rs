@@ -102,6 +102,9 @@ fn talks_of_unlike_phones_outlive_their_node() {
     let mut legs = calls[0]["legs"].as_array().into_iter().flatten();
     // Its keys came over UDP, where anybody on the way can read them.
     assert!(legs.all(|leg: &Value| leg["media"] == "rtp"), "{calls:#?}");
+    assert_eq!(calls[0]["encrypted"], false, "{calls:#?}");
+    let (_, listed, _) = cluster.command(&["call", "list"]);
+    assert!(listed.contains("ENCRYPTED"), "{listed}");
 
     println!("a phone with IPv6 calls one with IPv4");
     let old = Line::new(&cluster, "127.0.0.96", ("1005", 500));

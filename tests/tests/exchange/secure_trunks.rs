@@ -165,6 +165,7 @@ fn secret_call(cluster: &Cluster) -> Value {
     });
     let legs = call["legs"].as_array().expect("a list");
     assert_eq!(legs.len(), 2, "{legs:#?}");
+    assert_eq!(call["encrypted"], true, "{call:#}");
     for leg in legs {
         assert_eq!(leg["media"], "srtp", "{leg:#}");
         assert_eq!(leg["secure_signalling"], true, "{leg:#}");

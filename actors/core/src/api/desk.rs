@@ -148,6 +148,8 @@ pub struct DeskCall {
     pub with: Option<String>,
     /// `on`, `paused` or `refused`; `null` if it is not recorded. The command `call_record` changes it.
     pub recording: Option<String>,
+    /// Whether the sound of all parties is encrypted, as in `/v1/calls`.
+    pub encrypted: Option<bool>,
     /// The outcome chosen so far.
     pub outcome: Option<String>,
     /// The agent's own note so far.

@@ -190,6 +190,10 @@ pub struct Call {
     /// `on`, `paused`, or `refused` by the caller; `null` if it is not recorded.
     #[serde(default)]
     pub recording: Option<String>,
+    /// `true` if the sound of all parties who have answered is encrypted, `false` if that of one is in the clear.
+    /// `null` before the first answer, and at a site that uses no encryption.
+    #[serde(default)]
+    pub encrypted: Option<bool>,
     /// The client company for which it is answered.
     #[serde(default)]
     pub client: Option<String>,

@@ -48,6 +48,18 @@ impl Site {
         said.unwrap_or_default()
     }
 
+    /// True if the site wants encryption for any extension or trunk, or has phones in browsers, which always
+    /// encrypt.
+    pub fn uses_encryption(&self) -> bool {
+        let extensions = self.extensions.values().map(|spec| spec.secure);
+        let mut all = self
+            .trunks
+            .values()
+            .map(|spec| spec.secure)
+            .chain(extensions);
+        !self.origins.is_empty() || all.any(|secure| secure != Secure::Off)
+    }
+
     /// True if phones of this extension may register over this transport.
     pub fn admits(&self, extension: &Extension, transport: Transport) -> bool {
         let spec = self.extensions.get(extension);

@@ -25,7 +25,7 @@ use super::card::card;
 use super::cases::cases_of_agent;
 use super::guides::{script, ways};
 use super::recordings::reviewed;
-use super::{agent_name, at_hand, count, leads, secrets, tasks, working};
+use super::{agent_name, at_hand, count, is_encrypted, leads, secrets, tasks, working};
 use crate::directory;
 use crate::figures::{self, By, Of, Source, Wanted};
 use crate::privacy::{HIDDEN, Mask};
@@ -383,6 +383,7 @@ fn live_call(
         city: number.and_then(|number| city_of(&site.workplace, number)),
         with: Some(with).filter(|with| !with.is_empty()),
         recording: call.recording.state().map(str::to_owned),
+        encrypted: is_encrypted(call).filter(|_| site.uses_encryption()),
         outcome: call.summary.outcome().map(str::to_owned),
         ..api::DeskCall::default()
     }

@@ -133,6 +133,7 @@ function heading(desk, customer, contacts, dial) {
   // A call that is over is among the contacts already.
   const today = contacts.filter(({ at }) => isToday(at)).length + (call.state === 'wrap_up' ? 0 : 1);
   const facts = [
+    call.encrypted ? say('encrypted') : null,
     call.waited_ms ? say('waited', { time: clock(call.waited_ms) }) : null,
     call.direction === 'in' && today > 1 ? say('nth_today', { n: today }) : null,
     customer?.owner || desk.card?.owner ? say('owner', { name: desk.card?.owner ?? customer.owner }) : null,
@@ -155,6 +156,7 @@ function heading(desk, customer, contacts, dial) {
       el('small', {}, call.city ?? ''),
     ),
     el('p', {}, buttons, facts.join(' · ')),
+    call.encrypted === false ? el('p', { class: 'noted' }, `! ${say('in_clear')}`) : null,
   ];
 }
 

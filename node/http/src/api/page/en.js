@@ -76,6 +76,8 @@ export default {
   waiting: '{n} waiting, {time}',
   left: '{time} left',
   waited: 'waited {time}',
+  encrypted: 'encrypted',
+  in_clear: 'This call is not encrypted',
   nth_today: 'call {n} today',
   owner: 'looked after by {name}',
   as_of: 'as it was {time}',

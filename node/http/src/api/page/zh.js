@@ -76,6 +76,8 @@ export default {
   waiting: '排队{n}人，最长{time}',
   left: '剩余{time}',
   waited: '已等待{time}',
+  encrypted: '已加密',
+  in_clear: '本次通话未加密',
   nth_today: '今日第{n}次来电',
   owner: '专属坐席：{name}',
   as_of: '资料截至{time}',
