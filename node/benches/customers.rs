@@ -75,6 +75,7 @@ fn batch(offset: u64, rows: u64) -> Command {
             mark: String::new(),
             records: Vec::new(),
             overwrites: false,
+            contacts: Vec::new(),
         }),
     }
 }

@@ -27,7 +27,8 @@ pub const CUSTOMER: &str = "customer";
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Import a table with the columns id, name, tier, tags, number, owner, client; other columns
-    /// become fields. Exit code 1 if rows were refused; the others are taken
+    /// become fields. Exit code 1 if rows were refused; the others are taken. For their past contacts
+    /// see `record import contact`
     Import(ImportArgs),
     /// Write all of them into a file for Excel (.xlsx or .csv), which can be imported again
     Export(ExportArgs),

@@ -76,7 +76,8 @@ pub enum RecordVerb {
     /// Import a table with the column id; further ones are customer, client and the fields of the kind, by
     /// name or title. Exit code 1 if rows were refused; the others are taken
     Import {
-        /// The kind
+        /// The kind; contact for the past contacts of customers, with the columns id, customer, date, direction,
+        /// channel, disposition, seconds, agent, outcome, note
         kind: String,
         /// The file.
         #[command(flatten)]
@@ -128,7 +129,11 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
         }
         RecordVerb::History { kind, id, at } => history(session, &path_to(&kind, &id), at),
         RecordVerb::Import { kind, asked } => {
-            import::run(session, &kind_named(session, &kind)?, &asked)
+            let kind = match Kind::of_contacts() {
+                contacts if contacts.name == kind => contacts,
+                _ => kind_named(session, &kind)?,
+            };
+            import::run(session, &kind, &asked)
         }
         RecordVerb::Export { kind, asked } => {
             export::run(session, &kind_named(session, &kind)?, &asked)

@@ -108,6 +108,42 @@ async fn rows_without_their_customer_are_told_by_line() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn past_contacts_are_imported_once() {
+    let bench = exchange().await;
+    let send = async |import: &str, date: &str| {
+        let row = |line: u64, customer: &str, fields: Value| json!({"line": line, "id": line.to_string(), "customer": customer, "fields": fields});
+        let file = json!({"import": import, "offset": 0, "last": true, "rows": [
+            row(2, NUMBER, json!({"date": date, "seconds": "90", "note": "It leaks"})),
+            row(3, "C1", json!({"date": "2020-01-02T09:00:00Z", "direction": "Out"})),
+            row(4, "C1", json!({"date": "2020-01-02", "direction": "up"})),
+            row(5, "C1", json!({"date": "2999-01-02"})),
+            row(6, "C9", json!({"date": "2020-01-02"})),
+        ]});
+        let path = "/v1/records/contact/import";
+        let (status, taken, text) = bench.ask("POST", path, Some(&file)).await;
+        assert_eq!(status, 200, "{text}");
+        ["created", "updated", "unchanged", "rejected"].map(|name| taken[name].as_u64())
+    };
+    let (late, early) = ("2021-03-04T09:00:00.000Z", "2019-03-04T09:00:00.000Z");
+    assert_eq!(send("i1", late).await, [2, 0, 0, 3].map(Some));
+    let rejects = bench.get("/v1/imports/i1/rejects").await;
+    assert_eq!(rejects[0]["line"], json!(4));
+    let why = "direction: \"up\" is not one of in, out";
+    assert_eq!(text_at(&rejects, "/0/reason"), why);
+    assert_eq!(send("i2", late).await, [0, 0, 2, 3].map(Some));
+    let card = bench.get("/v1/customers/C1").await;
+    assert_eq!(text_at(&card, "/last_contact_at"), late);
+    assert_eq!(text_at(&card, "/interactions/0/note"), "It leaks");
+
+    assert_eq!(send("i3", early).await, [0, 1, 1, 3].map(Some));
+    let card = bench.get("/v1/customers/C1").await;
+    assert_eq!(card["interactions"].as_array().map(Vec::len), Some(2));
+    assert_eq!(text_at(&card, "/interactions/1/at"), early);
+    assert_eq!(card["last_contact_at"], card["interactions"][0]["at"]);
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn agents_see_records_of_their_customer_and_of_nobody() {
     let bench = exchange().await;
     for (path, wish) in [

@@ -147,7 +147,7 @@ pub struct Interaction {
     pub channel: String,
     /// `in` or `out`, seen from the company.
     pub direction: String,
-    /// The call, when it was one.
+    /// The call; `null` for a contact that was imported.
     pub call: Option<String>,
     /// Queue.
     pub queue: Option<String>,

@@ -42,6 +42,31 @@ pub struct KindField {
 }
 
 impl Kind {
+    /// The columns of a file of past contacts, beside `id` and `customer`. It is imported like a file of records.
+    pub fn of_contacts() -> Self {
+        let names = [
+            "date",
+            "direction",
+            "channel",
+            "disposition",
+            "seconds",
+            "agent",
+            "outcome",
+            "note",
+        ];
+        let field = |name: &str| KindField {
+            name: name.to_owned(),
+            title: name.to_owned(),
+            form: "text".to_owned(),
+            ..KindField::default()
+        };
+        Self {
+            name: crate::crm::facts::CONTACT.to_owned(),
+            title: "Contact".to_owned(),
+            fields: names.map(field).into(),
+        }
+    }
+
     /// The names of the fields by what may stand above a column: title or name, in small letters. Customers and
     /// records have some without any word in the site.
     pub fn headings(&self) -> BTreeMap<String, String> {

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::customer::line;
 use super::standing::OfferResult;
 use crate::call::Disposition;
 use crate::cdr::CdrRow;
 use crate::ids::{
     AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
 };
+use crate::limits;
 use crate::summary::Summary;
 use crate::time::TimeMs;
 
@@ -75,7 +77,7 @@ pub struct Interaction {
     pub channel: Channel,
     /// The party that began it.
     pub direction: Direction,
-    /// The call, when it was one.
+    /// The call; `None` for a contact from a file.
     pub call: Option<CallId>,
     /// The queue it came through.
     pub queue: Option<QueueName>,
@@ -160,5 +162,44 @@ impl Interaction {
         self.note = summary.joined_notes();
         self.offer = summary.answer.as_ref().map(|answer| answer.result);
         self.guides = summary.joined_guides();
+    }
+}
+
+/// A contact from a file: it took place in another system. It has no call record, so no figure counts it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastContact {
+    /// The contact, with the id that [`PastContact::id`] gives.
+    pub contact: Interaction,
+    /// The time that an earlier file gave this contact, if it was another one.
+    pub moved_from: Option<TimeMs>,
+}
+
+impl PastContact {
+    /// This bit is set in the ids of contacts from files. No log gets so long that a minted id has it.
+    const FROM_FILE: u64 = 1 << 63;
+
+    /// The id of the contact that has this id in the company's own system. The next file leads to the same one.
+    pub fn id(own: &str) -> InteractionId {
+        let hash = blake3::hash(own.as_bytes());
+        let mut bytes = [0; 8];
+        bytes.copy_from_slice(&hash.as_bytes()[..8]);
+        InteractionId(u64::from_be_bytes(bytes) | Self::FROM_FILE)
+    }
+
+    /// Checks the lengths of its texts, and that it cannot replace the contact of a call.
+    ///
+    /// # Errors
+    /// The fault, in words for the person who wrote the file.
+    pub fn check(&self) -> Result<(), String> {
+        let contact = &self.contact;
+        if contact.call.is_some() || contact.id.0 & Self::FROM_FILE == 0 {
+            return Err("the contact belongs to a call".to_owned());
+        }
+        let agent = contact.agent.as_ref().map_or("", AgentId::as_str);
+        line("the agent", agent, limits::CUSTOMER_ID_BYTES)?;
+        let outcome = contact.outcome.as_deref().unwrap_or_default();
+        line("the outcome", outcome, limits::IMPORT_TEXT_BYTES)?;
+        let note = contact.note.replace(['\n', '\t'], " ");
+        line("the note", &note, limits::NOTE_BYTES)
     }
 }

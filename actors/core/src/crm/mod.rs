@@ -38,7 +38,7 @@ pub use fetched::{CallerCard, Card, CardAnswer, Fetched, Owed};
 pub use field::{FieldForm, FieldSpec, FieldValue};
 pub use history::{HistoryOf, Version, Versioned, WrittenBy};
 pub use import::{ImportRow, Reject, is_importing, last_import};
-pub use interaction::{Channel, Direction, Interaction};
+pub use interaction::{Channel, Direction, Interaction, PastContact};
 pub use merge::MergedRow;
 pub use person::Person;
 pub use record::{Content, KindSpec, Record};

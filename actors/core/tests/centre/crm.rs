@@ -367,6 +367,7 @@ pub fn batch(offset: u64, ids: &[u64], last: bool) -> ImportBatch {
         mark: String::new(),
         records: Vec::new(),
         overwrites: false,
+        contacts: Vec::new(),
     }
 }
 

@@ -1,10 +1,17 @@
 //! The timeline of a customer has messages, callbacks and calls for campaigns beside calls.
 
-use strowger_core::crm::{Channel, Direction};
+use strowger_core::crm::formula::Formula;
+use strowger_core::crm::{Channel, Direction, Interaction, PastContact};
 use strowger_core::ids::CampaignName;
+use strowger_core::limits::DAY_MS;
+use strowger_core::ports::Table;
+use strowger_core::site::SegmentSpec;
+use strowger_core::state::command::{CrmChange, ImportBatch, Reply};
+use strowger_core::state::rules::customers::read_customer;
 
-use crate::crm::{LEE, profile, put, timeline};
-use crate::harness::World;
+use crate::cases;
+use crate::crm::{LEE, batch, crm, import, profile, put, rows_of, timeline};
+use crate::harness::{World, site, tenant};
 use crate::mailbox::{house, leaves_message};
 use crate::tasks::{add, choose, talked, world_with};
 
@@ -38,4 +45,46 @@ fn call_for_a_campaign_names_the_campaign() {
     );
     assert_eq!(contact.campaign, Some(CampaignName::from("check")));
     assert_eq!(contact.outcome.as_deref(), Some("order"));
+}
+
+#[test]
+fn imported_contact_counts_for_segments_and_in_no_figure() {
+    let mut site = site();
+    site.standing.segments = vec![SegmentSpec {
+        name: "often".to_owned(),
+        when: Some(Formula::parse("count(contact) > 1").expect("a formula")),
+        ..SegmentSpec::default()
+    }];
+    let mut world = cases::world(site);
+    cases::talked(&mut world);
+    let lee = |world: &World| read_customer(&world.copy.rows, &tenant(), &"lee".into());
+    let before = lee(&world).expect("there");
+    assert!(before.standing.segments.is_empty());
+    let counted = [Table::Cdr, Table::Figure, Table::Interval];
+    let figures = rows_of(&world.copy.rows, &counted);
+    let of_call = timeline(&world, "lee").remove(0);
+    let past = Interaction {
+        id: PastContact::id("7"),
+        at: of_call.at.before(DAY_MS),
+        call: None,
+        ..of_call.clone()
+    };
+    let file = |contact: &Interaction| ImportBatch {
+        count: 1,
+        restart: true,
+        contacts: vec![PastContact {
+            contact: contact.clone(),
+            moved_from: None,
+        }],
+        ..batch(0, &[], true)
+    };
+    assert_eq!(import(&mut world, file(&past)).created, 1);
+    assert_eq!(import(&mut world, file(&past)).unchanged, 1);
+    let forged = crm(&mut world, CrmChange::Import(file(&of_call)));
+    assert!(matches!(forged, Reply::Refused(_)), "{forged:?}");
+    assert_eq!(timeline(&world, "lee"), [of_call, past]);
+    let after = lee(&world).expect("there");
+    assert!(after.standing.segments.contains("often"));
+    assert_eq!(after.last_contact_at, before.last_contact_at);
+    assert_eq!(rows_of(&world.copy.rows, &counted), figures);
 }

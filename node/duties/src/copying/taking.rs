@@ -69,6 +69,7 @@ impl<'o> Taking<'o> {
                 mark: String::new(),
                 records: Vec::new(),
                 overwrites: false,
+                contacts: Vec::new(),
             },
         }
     }
@@ -205,6 +206,7 @@ impl<'o> Taking<'o> {
             mark: String::new(),
             records: Vec::new(),
             overwrites: false,
+            contacts: Vec::new(),
         };
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = mark.is_some();

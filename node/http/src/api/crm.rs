@@ -11,6 +11,7 @@ use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_core::api;
+use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};
 use strowger_core::crm::merge::{present_id, read_merged};
@@ -28,7 +29,7 @@ use super::changes::{stored, unexpected};
 use super::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
 use super::records::moment;
 use super::uploads::{self, Portion, Row};
-use super::{NodeContext, merging};
+use super::{NodeContext, contacts, merging};
 use crate::fault::{Fault, code};
 use crate::privacy::Mask;
 use crate::{fields, numbering, view};
@@ -364,6 +365,9 @@ pub async fn remove(
 }
 
 /// Takes in the next rows of a file of records.
+///
+/// With the kind `contact` they are past contacts of customers, with the fields `date`, `direction`, `channel`,
+/// `disposition`, `seconds`, `agent`, `outcome` and `note`.
 #[utoipa::path(post, path = "/v1/records/{kind}/import", params(("kind" = String, Path)),
     request_body = api::RecordUpload,
     responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
@@ -374,6 +378,9 @@ pub async fn import(
     Path(kind): Path<String>,
     Body(upload): Body<api::RecordUpload>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
+    if kind == CONTACT {
+        return contacts::import(&context, upload).await;
+    }
     let (tenant, site, kind) = known(&context, &kind)?;
     let (rows, mask) = (upload.rows, Bearer::present()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();

@@ -14,6 +14,7 @@ mod campaigns;
 mod cards;
 mod cases;
 mod changes;
+mod contacts;
 mod copies;
 mod crm;
 mod customers;

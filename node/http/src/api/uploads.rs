@@ -9,7 +9,7 @@ use std::vec::IntoIter;
 
 use axum::Json;
 use strowger_core::api;
-use strowger_core::crm::{Content, Profile, Reject};
+use strowger_core::crm::{Content, PastContact, Profile, Reject};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::ports::RowsRead;
@@ -29,6 +29,8 @@ pub(super) enum Row {
     Merged(Profile, CustomerId),
     /// A record.
     Record(Content),
+    /// A past contact.
+    Contact(Box<PastContact>),
     /// Nothing new: the customer or record has all of this from an earlier file already, and what people have written
     /// since stays. So no node has to look at the row again. Of a record, the row is still needed for doubts.
     Same(Option<Content>),
@@ -135,7 +137,7 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
                 let id = &profile.id;
                 format!("customer {id} was merged into {into}, so this line changes nothing")
             }
-            Ok(Row::Customer(_) | Row::Same(None)) | Err(_) => return None,
+            Ok(Row::Customer(_) | Row::Contact(_) | Row::Same(None)) | Err(_) => return None,
         };
         Some(api::CustomerReject {
             line: *line,
@@ -201,8 +203,9 @@ impl Rest {
             mark: String::new(),
             records: Vec::new(),
             overwrites: portion.overwrites,
+            contacts: Vec::new(),
         };
-        while batch.rows.len() + batch.records.len() + batch.rejects.len() < most {
+        while batch.count - batch.unchanged < u64::try_from(most).unwrap_or(u64::MAX) {
             let Some(read) = self.rows.next() else {
                 break;
             };
@@ -210,6 +213,7 @@ impl Rest {
             match read {
                 Ok(Row::Customer(profile) | Row::Merged(profile, _)) => batch.rows.push(profile),
                 Ok(Row::Record(content)) => batch.records.push(content),
+                Ok(Row::Contact(past)) => batch.contacts.push(*past),
                 Ok(Row::Same(_)) => batch.unchanged += 1,
                 Err(reject) => batch.rejects.push(reject),
             }

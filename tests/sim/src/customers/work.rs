@@ -73,6 +73,7 @@ pub async fn take_in(sim: &Sim) {
         mark: String::new(),
         records: Vec::new(),
         overwrites: false,
+        contacts: Vec::new(),
     };
     let command = of_crm(CrmChange::Import(batch));
     loop {

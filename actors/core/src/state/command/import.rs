@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::crm::{Content, Profile, Reject};
+use crate::crm::{Content, PastContact, Profile, Reject};
 
 /// Something that is noted about a periodic copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub enum CopyNote {
     Failed(String),
 }
 
-/// Some rows of a file of customers or records, all of them valid.
+/// Some rows of a file of customers, records or contacts, all of them valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportBatch {
     /// The import, by an id that the same file has again.
@@ -48,4 +48,7 @@ pub struct ImportBatch {
     /// True for a file that counts in all its columns, whatever people have written there since the last one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub overwrites: bool,
+    /// The contacts, if it is a file of these. One that exists is replaced, one that is equal left alone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub contacts: Vec<PastContact>,
 }

@@ -1,4 +1,5 @@
-//! Customers: recognising them when they call, their contacts, changes and imports. Imports may also bring records.
+//! Customers: recognising them when they call, their contacts, changes and imports. Imports may also bring records
+//! and past contacts.
 //!
 //! Rows of customers are read and written at once, not at the end of the entry: what an
 //! earlier command of the same entry wrote is seen by the next.
@@ -10,7 +11,10 @@ use crate::crm::customer::index_rows;
 pub use crate::crm::customer::{customers_with, read_customer};
 use crate::crm::from_file::FileColumns;
 use crate::crm::merge::{keep_numbers, present_id, read_merged};
-use crate::crm::{Customer, HistoryOf, ImportRow, Profile, Standing, WrittenBy, field, keys};
+use crate::crm::{
+    Customer, HistoryOf, ImportRow, Interaction, PastContact, Profile, Standing, WrittenBy, field,
+    keys,
+};
 use crate::encoding::decode_row;
 use crate::ids::{CallId, ClientName, CopyName, CustomerId, TenantId};
 use crate::limits;
@@ -362,6 +366,12 @@ impl State {
             }
             done.push(self.take_record(rows, tenant, (content, file), by()));
         }
+        for past in batch.contacts {
+            match self.take_contact(rows, tenant, past) {
+                Some(taken) => done.push(taken),
+                None => orphans += 1,
+            }
+        }
         progress.unchanged += batch.unchanged;
         progress.rejected += orphans;
         for taken in done {
@@ -378,6 +388,48 @@ impl State {
                 self.writer(rows).put(Table::CustomerImport, &key, &reject);
             }
         }
+    }
+
+    /// Puts a contact from a file on its customer's timeline. `None` if the customer was removed since the row was read.
+    fn take_contact(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        past: PastContact,
+    ) -> Option<Taken> {
+        let id = present_id(rows, tenant, past.contact.customer.clone());
+        let mut customer = read_customer(rows, tenant, &id)?;
+        let contact = Interaction {
+            tenant: tenant.clone(),
+            customer: id.clone(),
+            ..past.contact
+        };
+        let key_at = |at| keys::interaction(tenant, &id, at, contact.id);
+        let old_key = key_at(past.moved_from.unwrap_or(contact.at));
+        let known = rows.get(Table::Interaction, &old_key);
+        let known = known.and_then(|row| decode_row::<Interaction>(&row));
+        if known.as_ref() == Some(&contact) {
+            return Some(Taken::Unchanged);
+        }
+        let mut writer = self.writer(rows);
+        if known.as_ref().is_some_and(|known| known.at != contact.at) {
+            writer.delete(Table::Interaction, &old_key);
+        }
+        writer.put(Table::Interaction, &key_at(contact.at), &contact);
+        let before = customer.last_contact_at;
+        // The time that the last contact had may just have been corrected.
+        let kept = before.filter(|at| Some(*at) != past.moved_from);
+        let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
+        let newest = newest
+            .first()
+            .and_then(|(_, row)| decode_row::<Interaction>(row));
+        customer.last_contact_at = kept.max(newest.map(|newest| newest.at));
+        if customer.last_contact_at != before {
+            let key = keys::customer(tenant, &id);
+            self.writer(rows).put(Table::Customer, &key, &customer);
+        }
+        self.touch(tenant, &id);
+        Some(known.map_or(Taken::Created, |_| Taken::Updated))
     }
 
     /// Notes that a periodic copy is wanted now, or has come to nothing. Customers stay as they are.
@@ -626,7 +678,7 @@ impl State {
 
 /// Checks the counts of a batch, and the rows that it brings.
 fn is_valid(batch: &ImportBatch) -> bool {
-    let size = batch.rows.len() + batch.records.len() + batch.rejects.len();
+    let size = batch.rows.len() + batch.records.len() + batch.contacts.len() + batch.rejects.len();
     let count = u64::try_from(size).unwrap_or(u64::MAX);
     size <= limits::IMPORT_ROWS
         && count.checked_add(batch.unchanged) == Some(batch.count)
@@ -634,6 +686,7 @@ fn is_valid(batch: &ImportBatch) -> bool {
         && batch.columns.len() <= limits::IMPORT_COLUMNS
         && (1..=limits::IMPORT_TEXT_BYTES).contains(&batch.import.len())
         && !batch.import.chars().any(char::is_control)
+        && batch.contacts.iter().all(|row| row.check().is_ok())
         && batch
             .rows
             .iter()

@@ -1,0 +1,227 @@
+//! Files of past contacts: what customers had to do with the company in another system.
+//!
+//! A contact is known by its customer and its id in the file. A later row with both replaces it as a whole.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::Json;
+use jiff::civil::Time;
+use jiff::tz::TimeZone;
+use strowger_core::api;
+use strowger_core::call::Disposition;
+use strowger_core::crm::{Channel, Direction, FieldForm, Interaction, PastContact, keys};
+use strowger_core::ids::AgentId;
+use strowger_core::limits as core_limits;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+
+use super::NodeContext;
+use super::answer::Refused;
+use super::crm::owner;
+use super::customers::{desk, filled};
+use super::uploads::{self, Portion, Row};
+use crate::{fields, figures};
+
+/// Letters of a wrong value that are told.
+const TOLD: usize = 40;
+
+/// The ways in which a past contact may have ended. The first one is the default.
+const DISPOSITIONS: [Disposition; 4] = [
+    Disposition::Answered,
+    Disposition::Abandoned,
+    Disposition::NoAnswer,
+    Disposition::Busy,
+];
+
+/// Takes in the next rows of a file of contacts.
+pub(super) async fn import(
+    context: &NodeContext,
+    upload: api::RecordUpload,
+) -> Result<Json<api::CustomerImport>, Refused> {
+    let (tenant, site) = desk(context)?;
+    let (lines, now) = (upload.rows, context.now());
+    let portion = Portion {
+        import: upload.import,
+        offset: upload.offset,
+        restart: upload.restart,
+        last: upload.last,
+        rows: lines.len(),
+        rejects: upload.rejects,
+        columns: BTreeSet::new(),
+        overwrites: false,
+    };
+    let read = move |rows: &dyn RowsRead| -> uploads::Rows {
+        let mut seen = BTreeSet::new();
+        let each = lines.into_iter().map(|line| {
+            let number = line.line;
+            let row = contact(rows, &site, now, line).and_then(|contact| {
+                // Both rows would be compared with the same stored contact, and both would stay.
+                if !seen.insert((contact.customer.clone(), contact.id)) {
+                    return Err("the id is there twice".to_owned());
+                }
+                compared(rows, contact)
+            });
+            (number, row)
+        });
+        each.collect()
+    };
+    uploads::take(context, tenant, portion, read).await
+}
+
+/// The contact in a row of a table. An error begins with the name of the column.
+fn contact(
+    rows: &dyn RowsRead,
+    site: &Site,
+    now: TimeMs,
+    line: api::RecordLine,
+) -> Result<Interaction, String> {
+    let id = Some(line.id.trim()).filter(|id| !id.is_empty());
+    let id = id.ok_or("the id is missing")?;
+    let customer = filled(line.customer).ok_or("the customer is missing")?;
+    let customer = owner(rows, site, &customer)?;
+    let mut cells = Cells(line.fields);
+    let date = cells.take("date").ok_or("the date is missing")?;
+    let at = moment(site, &date);
+    let at = at.ok_or_else(|| wrong("date", &date, "a time such as 2026-11-22 09:00"))?;
+    if at > now {
+        return Err(wrong("date", &date, "over yet"));
+    }
+    let seconds = cells.take("seconds").map(|text| {
+        let seconds = text.parse::<u32>();
+        seconds.map_err(|_| wrong("seconds", &text, "a whole number such as 90"))
+    });
+    let directions = [Direction::In, Direction::Out];
+    let contact = Interaction {
+        id: PastContact::id(id),
+        tenant: site.tenant.clone(),
+        customer,
+        at,
+        channel: cells.choice("channel", Channel::ALL, Channel::as_str)?,
+        direction: cells.choice("direction", directions, Direction::as_str)?,
+        call: None,
+        queue: None,
+        agent: cells.take("agent").map(AgentId::from),
+        disposition: cells.choice("disposition", DISPOSITIONS, Disposition::as_str)?,
+        wait_ms: 0,
+        talk_ms: u64::from(seconds.transpose()?.unwrap_or(0)) * 1_000,
+        survey: BTreeMap::new(),
+        outcome: cells.take("outcome"),
+        note: cells.take("note").unwrap_or_default().replace('\r', ""),
+        offer: None,
+        guides: String::new(),
+        message: None,
+        campaign: None,
+    };
+    match cells.0.keys().next() {
+        Some(name) => Err(format!("a contact has no field {}", cut(name))),
+        None => Ok(contact),
+    }
+}
+
+/// The row for a contact, once it is compared with the one that an earlier file has brought.
+fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
+    let (tenant, customer) = (&contact.tenant, &contact.customer);
+    let key = keys::interaction(tenant, customer, contact.at, contact.id);
+    let stored = rows.get(Table::Interaction, &key);
+    let stored = stored.and_then(|row| decode_row::<Interaction>(&row));
+    if stored.as_ref() == Some(&contact) {
+        return Ok(Row::Same(None));
+    }
+    // The file may correct the time, which is a part of the key.
+    let known = stored.or_else(|| {
+        let timeline = keys::timeline(tenant, customer);
+        let page = rows.scan(Table::Interaction, &timeline, None, core_limits::FACTS);
+        let mut all = page
+            .iter()
+            .filter_map(|(_, row)| decode_row::<Interaction>(row));
+        all.find(|known| known.id == contact.id)
+    });
+    let past = PastContact {
+        moved_from: known.map(|known| known.at).filter(|at| *at != contact.at),
+        contact,
+    };
+    past.check()?;
+    Ok(Row::Contact(Box::new(past)))
+}
+
+/// The cells of a row that were not read yet, by the names of their columns.
+struct Cells(BTreeMap<String, String>);
+
+impl Cells {
+    /// The text in a column; `None` if it is empty.
+    fn take(&mut self, column: &str) -> Option<String> {
+        let text = self.0.remove(column)?;
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+    }
+
+    /// The value whose word stands in a column; the first of them if it is empty.
+    fn choice<T: Copy, const N: usize>(
+        &mut self,
+        column: &str,
+        values: [T; N],
+        word: fn(T) -> &'static str,
+    ) -> Result<T, String> {
+        let text = self.take(column).unwrap_or_default();
+        let is_meant = |value: &T| text.is_empty() || word(*value).eq_ignore_ascii_case(&text);
+        let wanted = || format!("one of {}", values.map(word).join(", "));
+        let found = values.into_iter().find(is_meant);
+        found.ok_or_else(|| wrong(column, &text, &wanted()))
+    }
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(TOLD).collect()
+}
+
+fn wrong(column: &str, text: &str, wanted: &str) -> String {
+    format!("{column}: \"{}\" is not {wanted}", cut(text))
+}
+
+/// A day as people write it, with or without a time by the clock of the site; or a time of RFC 3339.
+fn moment(site: &Site, text: &str) -> Option<TimeMs> {
+    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+    if let Some(at) = figures::moment(text, &zone) {
+        return Some(at);
+    }
+    let day = fields::normal(site, &FieldForm::Date, text).ok()?;
+    // Some write `22. 11. 2026`.
+    let text = text.replace(". ", ".");
+    let clock = text.split_once([' ', 'T']).map(|(_, clock)| clock.trim());
+    let time = match clock {
+        None => Time::midnight(),
+        Some(clock) => {
+            let forms = ["%H:%M", "%H:%M:%S", "%I:%M %p", "%I:%M:%S %p"];
+            let mut times = forms.into_iter().map(|form| Time::strptime(form, clock));
+            times.find_map(Result::ok)?
+        }
+    };
+    figures::moment(&format!("{day}T{time}"), &zone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_read_as_spreadsheets_save_them() {
+        let site = Site {
+            timezone: "Europe/Berlin".to_owned(),
+            ..Site::default()
+        };
+        for (text, wanted) in [
+            ("2025-11-22 09:05", Some("2025-11-22T08:05:00")),
+            ("22.11.2025 9:05", Some("2025-11-22T08:05:00")),
+            ("2025/11/22 9:05:07", Some("2025-11-22T08:05:07")),
+            ("11/22/2025 2:05 PM", Some("2025-11-22T13:05:00")),
+            ("2025-11-22T09:05:00Z", Some("2025-11-22T09:05:00")),
+            ("22. 11. 2025", Some("2025-11-21T23:00:00")),
+            ("22.11.2025 25:00", None),
+            ("yesterday", None),
+        ] {
+            let wanted = wanted.map(|time| format!("{time}.000Z"));
+            assert_eq!(moment(&site, text).map(TimeMs::rfc3339), wanted, "{text}");
+        }
+    }
+}
