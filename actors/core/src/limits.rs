@@ -402,6 +402,9 @@ pub const RELAX_STEPS: usize = 8;
 /// By how much an agent's wrap-up grows with each extension by phone, ms.
 pub const WRAP_EXTENSION_MS: u64 = 60_000;
 
+/// A deadline that no entry has followed for so long, ms, shows that the exchange has stood still.
+pub const STANDSTILL_MS: u64 = 10_000;
+
 /// How long wrap-up may still last after an extension, ms.
 pub const WRAP_MAX_MS: u64 = 3_600_000;
 

@@ -187,6 +187,16 @@ impl AgentRow {
         }
     }
 
+    /// Leaves the time from `from` to `to` out of the state shown and of the time at work.
+    pub fn leave_out(&mut self, from: TimeMs, to: TimeMs) {
+        self.close_stretch(from);
+        (self.since, self.counted_to) = (to, to);
+        if let Some(since) = &mut self.at_work_since {
+            self.at_work_ms += from.since(*since);
+            *since = to;
+        }
+    }
+
     /// Shows this state from now on, and notes when work begins or ends.
     pub fn turn_to(&mut self, state: AgentState, now: TimeMs) {
         self.shown = state;

@@ -2,7 +2,7 @@
 
 use strowger_core::access::{AuditRow, Author};
 use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::figure::{Subject, quarter_of};
+use strowger_core::centre::figure::{Fact, Subject, quarter_of};
 use strowger_core::crm::{Interaction, Profile, keys};
 use strowger_core::ids::{AgentId, CallId, CustomerId, QueueName, TenantId};
 use strowger_core::limits;
@@ -438,4 +438,31 @@ fn way_through_a_script_is_kept_with_the_contact() {
     let wanted = "order: new → by post";
     assert_eq!(world.cdr(call).summary.joined_guides(), wanted);
     assert_eq!(contact(&world).guides, wanted);
+}
+
+#[test]
+fn wrap_up_is_not_counted_while_the_exchange_stands_still() {
+    let most_ms = limits::EVENTS_PRUNE_EVERY_MS;
+    for (rule, most_ms) in [
+        (OutcomeRule::default(), 10_000),
+        (OutcomeRule::Forced, most_ms),
+    ] {
+        let mut world = world(rule);
+        let call = talked(&mut world);
+        // No tick comes for half an hour, and the first entry then is none either.
+        world.now += 1_800_000;
+        world.act(chosen(call, "order"));
+        world.advance(1);
+        assert_eq!(world.agent("amy"), AgentState::Ready);
+        let figure = world.agent_figure("amy");
+        assert!(figure.wrap_ms <= most_ms, "{rule:?}: {figure:?}");
+        assert!(figure.busy_ms <= 60_000 + most_ms, "{rule:?}: {figure:?}");
+        assert_eq!(world.figure("support").wrap_ms, figure.wrap_ms);
+        let counted = world.cdr(call).counted;
+        let recorded = counted.iter().map(|one| match one.fact {
+            Fact::Wrapped(ms) => ms,
+            _ => 0,
+        });
+        assert_eq!(recorded.sum::<u64>(), figure.wrap_ms);
+    }
 }

@@ -182,7 +182,7 @@ impl Machine for ExchangeMachine {
     fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let shared = self.state.clone();
         let mut state = shared.0.write().unwrap_or_else(PoisonError::into_inner);
-        state.begin(meta);
+        state.begin(rows, meta);
         let mut replies = Vec::with_capacity(batch.len());
         for proposal in batch {
             if let Some(reply) = self.repeated(proposal) {
@@ -253,9 +253,12 @@ impl Machine for ExchangeMachine {
 
 impl State {
     /// Opens an entry.
-    fn begin(&mut self, meta: Meta) {
+    fn begin(&mut self, rows: &mut dyn Rows, meta: Meta) {
+        let before = self.meta.now;
         self.meta.index = meta.index;
-        self.meta.now = self.meta.now.max(TimeMs(meta.stamp_ms));
+        self.meta.now = before.max(TimeMs(meta.stamp_ms));
+        self.leave_standstill_out(before);
+        self.complete_wrap_ups(rows);
     }
 
     /// Closes an entry: notes changed agent states, writes rows, returns wake-ups.

@@ -196,13 +196,42 @@ impl State {
     /// before that state, or the queue served, changes.
     pub(in crate::state) fn count_time(&mut self, key: &Of<AgentId>) {
         let now = self.meta.now;
-        let Some(agent) = self.agents.get_mut(key) else {
+        if let Some(agent) = self.agents.get_mut(key) {
+            let from = std::mem::replace(&mut agent.counted_to, now);
+            self.count_span(key, from, now);
+        }
+    }
+
+    /// Does not count wrap-up for a time in which the exchange stood still. `before` is the time of the last entry.
+    ///
+    /// While nothing happens the log has no entries either, so only a deadline that no tick has followed shows a
+    /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
+    pub(in crate::state) fn leave_standstill_out(&mut self, before: TimeMs) {
+        let now = self.meta.now;
+        let stopped = self.deadlines.first().map(|(due, _)| before.max(*due));
+        let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
             return;
         };
-        let (from, shown, productive) = (agent.counted_to, agent.shown, agent.productive);
-        agent.counted_to = now;
+        let agents = self.agents.iter();
+        let wrapping = agents.filter(|(_, agent)| agent.shown == AgentState::WrapUp);
+        let wrapping: Vec<Of<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
+        for key in wrapping {
+            if let Some(agent) = self.agents.get_mut_quietly(&key) {
+                let from = agent.counted_to;
+                agent.leave_out(stopped, now);
+                self.count_span(&key, from, stopped);
+            }
+        }
+    }
+
+    /// Counts the time from `from` to `to` as spent in the state that an agent is shown in.
+    fn count_span(&mut self, key: &Of<AgentId>, from: TimeMs, to: TimeMs) {
+        let Some(agent) = self.agents.get(key) else {
+            return;
+        };
+        let (shown, productive) = (agent.shown, agent.productive);
         let queue = agent.serving.clone();
-        let ms = now.since(from);
+        let ms = to.since(from);
         if ms == 0 || shown == AgentState::SignedOut {
             return;
         }
@@ -219,7 +248,7 @@ impl State {
             }
         }
         let subject = (key.0.clone(), Subject::Agent(key.1.clone()));
-        for (at, ms) in spans(from, now) {
+        for (at, ms) in spans(from, to) {
             self.count(subject.clone(), at, staffed(shown, productive, ms));
         }
     }
