@@ -245,6 +245,41 @@ fn outcome_dialled_at_a_phone_opens_one_case() {
 }
 
 #[test]
+fn outcome_adds_the_call_to_a_case_that_is_open() {
+    for number in [LEE, UNKNOWN] {
+        let mut world = world(house());
+        let complains = |world: &mut World| {
+            let call = world.call(number, "4008");
+            world.agent_answers(call);
+            world.advance(60_000);
+            world.leaves(call);
+            let end = TalkEnd {
+                call,
+                agent: Some(AgentId::from("amy")),
+                outcome: Some("complaint".to_owned()),
+                note: None,
+                offer: None,
+                case: None,
+                next: None,
+                is_done: true,
+            };
+            assert_eq!(crm(world, CrmChange::EndTalk(Box::new(end))), Reply::Done);
+            call
+        };
+        let complaints = |world: &World| cases_in(world, CaseList::Kind("complaint".into()));
+        let repair = open(&mut world, for_lee("repair"));
+        let calls = [complains(&mut world), complains(&mut world)];
+        let found = complaints(&world);
+        assert_eq!(found.len(), 1, "{number}: {found:?}");
+        assert_eq!(found[0].calls, calls);
+        assert!(case(&world, repair).calls.is_empty(), "another kind");
+        turn(&mut world, found[0].id, CaseState::Closed);
+        complains(&mut world);
+        assert_eq!(told(&world, "case.opened"), 3, "the first one is closed");
+    }
+}
+
+#[test]
 fn case_of_a_call_that_is_over_knows_the_number() {
     let mut world = world(house());
     let call = Some(talked(&mut world));

@@ -122,7 +122,8 @@ impl State {
         }
     }
 
-    /// Opens a case for an outcome, unless the call has one of this kind already: outcomes may be chosen again.
+    /// Opens a case for an outcome, unless the call has one of this kind already: outcomes may be chosen again. If the
+    /// customer has an open one of this kind, the call is added to that one.
     fn open_for_outcome(
         &mut self,
         rows: &mut dyn Rows,
@@ -139,12 +140,54 @@ impl State {
             (WrittenBy::Exchange, Some(agent)) => WrittenBy::Token(agent.to_string()),
             (by, _) => by,
         };
+        if let Some(open) = self.open_case_of_party(rows, tenant, call, &kind) {
+            let edit = CaseEdit {
+                case: open.id,
+                call: Some(call),
+                ..CaseEdit::default()
+            };
+            if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(edit)) {
+                self.write_case(rows, planned, by);
+                self.case_event("case.changed", &open, []);
+                return;
+            }
+        }
         let new = NewCase {
             call: Some(call),
             agent,
             ..NewCase::of(kind)
         };
         self.write_following(rows, tenant, CaseChange::Open(new), by);
+    }
+
+    /// The newest open case of a kind that the other party of a call has with the same client company. Somebody who is
+    /// no customer is known by a proven number.
+    fn open_case_of_party(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+        kind: &KindName,
+    ) -> Option<Case> {
+        let facts = self.facts_of_call(rows, tenant, call).ok()?;
+        let customer = facts
+            .customer
+            .and_then(|id| read_customer(rows, tenant, &id));
+        let list = match &customer {
+            Some(customer) => CaseList::Customer(customer.profile.id.clone()),
+            None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
+        };
+        let client = facts.client.or_else(|| customer?.profile.client);
+        let search = Search {
+            lists: vec![list],
+            is_over: Some(false),
+            most: limits::CASES_OF_CALLER,
+            look_at: limits::CASES_OF_CALLER,
+            ..Search::default()
+        };
+        let is_same = |case: &Case| case.content.kind == *kind && case.content.client == client;
+        let found = find_cases(rows, tenant, &search, is_same).cases;
+        found.into_iter().max_by_key(|case| case.id)
     }
 
     /// Gives the open cases of an owner who has left to others, in portions.
