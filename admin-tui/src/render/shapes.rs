@@ -102,8 +102,8 @@ shapes! {
         "TRANSCODED" "transcoded"],
         csv ["leg" "role" "state" "hears" "transcoded"];
     /// The reasons why a call was offered to an agent.
-    EXPLANATION: ["AT" "at", "OFFERED TO" "winners", "QUEUE" "queue", "STRATEGY" "strategy",
-        "WAITED" "waited_ms", "SCORE/1000" "score_milli", "INDEX" "index"],
+    EXPLANATION: ["AT" "at", "OFFERED TO" "winners", "MISSED" "missed", "QUEUE" "queue",
+        "STRATEGY" "strategy", "WAITED" "waited_ms", "SCORE/1000" "score_milli", "INDEX" "index"],
         csv ["call" "index" "at" "queue" "strategy" "relax_step" "winners" "waited_ms"
             "score_milli" "weight" "priority" "aged" "meant" "candidates_in_all" "members"
             "working" "unfit"];

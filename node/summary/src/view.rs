@@ -462,6 +462,7 @@ fn leg_state(row: &LegRow) -> &'static str {
 pub fn explanation(row: &Explanation) -> api::Explanation {
     let names = |agents: &[AgentId]| agents.iter().map(ToString::to_string).collect();
     api::Explanation {
+        missed: Vec::new(),
         call: row.call.to_string(),
         index: row.index,
         at: row.at.rfc3339(),

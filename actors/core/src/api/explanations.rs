@@ -28,6 +28,9 @@ pub struct Explanation {
     pub relax_step: u64,
     /// Agents the call was offered to; several with `ring-all`.
     pub winners: Vec<String>,
+    /// Those of them who did not take the call, each with the reason in words, such as `a17 declined`.
+    #[serde(default)]
+    pub missed: Vec<String>,
     /// Time the caller had waited.
     pub waited_ms: u64,
     /// The caller's score, in thousandths.

@@ -546,3 +546,13 @@ fn a_call_is_hung_up_by_its_own_tenant_only() {
     world.run();
     assert!(!world.is_live(call));
 }
+
+#[test]
+fn caller_whom_the_node_refuses_has_not_given_up() {
+    let mut world = World::new();
+    world.register("1001", "desk", 3_600);
+    let call = world.call("1002", "1001");
+    let leg = world.caller_leg(call);
+    world.ends(call, leg, Cause::FAILURE);
+    assert_eq!(world.cdr(call).disposition, Disposition::Failed);
+}

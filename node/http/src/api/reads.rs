@@ -372,6 +372,11 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
     });
     let (mut found, record) = reading.await.unwrap_or_default().ok_or_else(missing)?;
     let (sight, state) = (sight(), context.state.read());
+    if let Some((_, row)) = &record {
+        view::sentence::note_misses(&mut found, &row.counted, &row.legs);
+    } else if let Some(row) = state.calls.get(&call) {
+        view::sentence::note_misses(&mut found, &row.counted, &row.legs);
+    }
     found.retain(|one| sight.sees(&state, Thing::Queue(&one.queue)));
     if sight.is_clients() {
         let is_own = match &record {

@@ -3,6 +3,7 @@
 //!
 //! Names come from [`Names`], because those of customers are in rows that the state does not hold.
 
+use strowger_core::api;
 use strowger_core::call::{
     CallRow, Cause, Desired, Disposition, ExitCause, Forwarded, LegRole, LegRow, Why,
 };
@@ -90,6 +91,19 @@ impl Miss {
             Self::Declined => format!("{names} declined"),
             Self::Busy => format!("the phone of {names} was busy"),
             Self::Strict => format!("the phone of {names} refused sound in the clear"),
+        }
+    }
+}
+
+/// Notes on the offers of a call, oldest first, which agents did not take them and why.
+pub fn note_misses(offers: &mut [api::Explanation], counted: &[Counted], legs: &[LegRow]) {
+    let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
+    for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
+        let (name, time) = (agent.to_string(), at.rfc3339());
+        // All times have the same form, so that texts compare like times.
+        let is_meant = |one: &&mut api::Explanation| one.at < time && one.winners.contains(&name);
+        if let Some(offer) = offers.iter_mut().rfind(is_meant) {
+            offer.missed.push(Miss::of(legs, agent, at).told(&[name]));
         }
     }
 }
@@ -231,6 +245,9 @@ impl Names<'_> {
             (Disposition::NodeLost, _) => {
                 format!("{caller} waited {wait}, and was lost because a node failed.")
             }
+            _ if row.cause == Cause::FAILURE => {
+                format!("The exchange could not put {caller} through to queue {queue} (503).")
+            }
             _ if row.cause == Cause::UNHEARD => {
                 format!(
                     "No sound came from {caller}: the call was ended after {wait} in queue {queue}."
@@ -340,6 +357,18 @@ mod tests {
             "started_at": 1, "answered_at": null, "ended_at": 2,
             "cause": { "status": status, "q850": q850 }, "late": false, "checkpoint": null,
             "forwarded": null })
+    }
+
+    #[test]
+    fn caller_whom_the_exchange_refused_did_not_give_up() {
+        let row = record("Abandoned", json!({"cause": {"status": 503, "q850": 41}}));
+        let names = Names {
+            caller: "Ann".to_owned(),
+            called: None,
+            agent: &AgentId::to_string,
+        };
+        let words = "The exchange could not put Ann through to queue main (503).";
+        assert_eq!(names.of_record(&row), words);
     }
 
     #[test]

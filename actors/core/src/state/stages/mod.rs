@@ -150,6 +150,8 @@ impl Stage {
 fn unanswered(cause: Cause) -> (Disposition, Cause) {
     match cause.status {
         200 | 487 => (Disposition::Abandoned, Cause::CANCELLED),
+        // The node has refused the caller, for example because it was too busy to commit the call in time.
+        _ if cause == Cause::FAILURE => (Disposition::Failed, cause),
         _ => (Disposition::Abandoned, cause),
     }
 }
