@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use strowger_cluster::beat;
+use strowger_core::call::LegRole;
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::quality::{LegQuality, LiveQuality, Spread, Stretch, Stretches};
 use strowger_core::reconcile::Audio;
@@ -512,7 +513,17 @@ fn alarm(shared: &Shared, one_way: &[OneWay], told: &mut BTreeSet<CallId>) {
 fn in_words(state: &State, one: &OneWay) -> Option<String> {
     let call = state.calls.get(&one.call)?;
     let name = |leg: LegId| {
-        let party = party(&call.from.number, &call.leg(leg)?.role);
+        let leg = call.leg(leg)?;
+        let mut party = party(&call.from.number, &leg.role);
+        // People know an agent by name and extension, and not by id.
+        if matches!(leg.role, LegRole::Agent(_)) {
+            let end = state.end_at(call, leg);
+            match (end.name.as_str(), end.number.as_str()) {
+                (_, "") => {}
+                ("", number) => number.clone_into(&mut party),
+                (name, number) => party = format!("{name} ({number})"),
+            }
+        }
         Some(printable(&party))
     };
     let deaf = name(one.deaf)?;

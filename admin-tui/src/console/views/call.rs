@@ -92,7 +92,8 @@ pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
         (look.say("hears nothing"), &call.sound.no_sound_to),
     ] {
         let parties = parties.iter();
-        lines.extend(parties.map(|one| field(name, words(one).tone(Tone::Bad))));
+        let parties = parties.map(|one| super::cases::agent_named(look.model, one));
+        lines.extend(parties.map(|one| field(name, words(&one).tone(Tone::Bad))));
     }
     lines
 }

@@ -30,13 +30,13 @@ pub fn stuck(look: &Look<'_>) -> Grid {
     let rows = look.model.board.stuck.iter().map(|call| {
         let party = call.party.as_deref().unwrap_or_default();
         let party = if party == call.from {
-            look.say("caller")
+            look.say("caller").to_owned()
         } else {
-            party
+            super::cases::agent_named(look.model, party)
         };
         let ago = call.since_at.as_deref().map(|since| look.ago(since));
         let ago = ago.unwrap_or_default();
-        let values = [("party", party), ("time", ago.as_str())];
+        let values = [("party", party.as_str()), ("time", ago.as_str())];
         let odd = match call.why.as_str() {
             "no_sound_from" => look.words.fill("no sound from {party}, {time}", &values),
             "no_sound_to" => look.words.fill("{party} hears nothing", &values),
