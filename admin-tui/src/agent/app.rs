@@ -82,8 +82,6 @@ pub enum Msg {
     Click(u16, u16),
     /// The desk was read from the node of this name, or no node gave it.
     Read(String, Box<Result<Desk, Failure>>),
-    /// The node that gives the desk reaches too few others to take new calls, or enough of them.
-    CutOff(bool),
     /// Commands were answered: the first one that failed, or all.
     Given(Vec<Action>, Result<(), Failure>),
     /// A search was answered.
@@ -165,8 +163,6 @@ pub struct App {
     pub cases: Cases,
     /// All that belongs to the customer is shown with its fields.
     pub is_whole: bool,
-    /// Too few nodes run to take new calls.
-    pub is_cut_off: bool,
     /// Language of the screen.
     pub language: Language,
     /// Time zone of the agent.
@@ -210,7 +206,6 @@ impl App {
             talk: Talk::default(),
             cases: Cases::default(),
             is_whole: false,
-            is_cut_off: false,
             language,
             zone,
             hits: Vec::new(),
@@ -245,10 +240,6 @@ impl App {
             Msg::Read(node, read) => {
                 self.is_looking = false;
                 self.take(node, *read, now)
-            }
-            Msg::CutOff(is_cut_off) => {
-                self.is_cut_off = is_cut_off;
-                Vec::new()
             }
             Msg::Given(actions, outcome) => {
                 self.given(&actions, outcome, now);

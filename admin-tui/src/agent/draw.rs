@@ -411,13 +411,17 @@ fn contacts(app: &App, columns: usize, look: Look) -> Vec<Row> {
     rows
 }
 
-/// A time by the clock of the site; `None` if it is none.
+/// A time by the clock of the site, or only its day if the year is another one; `None` if it is none.
 fn moment(app: &App, at: &str) -> Option<String> {
-    let format = match app.language {
-        Language::English => "%-d %b %H:%M",
-        Language::Chinese => "%m-%d %H:%M",
+    let local = |at: &str| Some(at.parse::<Timestamp>().ok()?.to_zoned(app.zone.clone()));
+    let at = local(at)?;
+    let is_this_year = local(&app.desk.at).is_none_or(|now| now.year() == at.year());
+    let format = match (app.language, is_this_year) {
+        (Language::English, true) => "%-d %b %H:%M",
+        (Language::English, false) => "%-d %b %Y",
+        (Language::Chinese, true) => "%m-%d %H:%M",
+        (Language::Chinese, false) => "%Y-%m-%d",
     };
-    let at = at.parse::<Timestamp>().ok()?.to_zoned(app.zone.clone());
     Some(at.strftime(format).to_string())
 }
 
@@ -598,7 +602,7 @@ fn news(app: &App, look: Look, now: i64) -> Row {
         let words = Text::Attaching.say(language);
         return Row::Line(format!(" {}  {words}", duration(silence)), look.loud());
     }
-    if app.is_cut_off {
+    if app.desk.no_new_calls {
         return Row::Line(format!(" {}", Text::CutOff.say(language)), look.loud());
     }
     let is_text = !matches!(app.mode, Mode::Keys | Mode::Choice(_));

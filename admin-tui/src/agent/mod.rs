@@ -179,23 +179,11 @@ fn heard(event: &news::Msg) -> Option<Msg> {
     }
 }
 
-/// The answer of `/v1/desk`.
-#[derive(serde::Deserialize)]
-struct DeskAnswer {
-    #[serde(flatten)]
-    desk: Desk,
-    #[serde(default)]
-    no_new_calls: bool,
-}
-
 /// Reads the desk; the answer becomes a message.
 fn look_at_desk(client: &Client, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
-        let read = client.get("/v1/desk").map(|read: DeskAnswer| {
-            let _ = to.blocking_send(Msg::CutOff(read.no_new_calls));
-            read.desk
-        });
+        let read = client.get::<Desk>("/v1/desk");
         let node = client.endpoint(client.attached()).host;
         // If the screen has ended, nobody needs the message.
         let _ = to.blocking_send(Msg::Read(node, Box::new(read)));

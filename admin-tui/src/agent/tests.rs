@@ -452,6 +452,14 @@ fn contacts_have_the_time_of_the_site() {
 }
 
 #[test]
+fn contacts_of_earlier_years_name_the_year() {
+    let mut desk = ringing();
+    desk["card"]["contacts"][1]["at"] = json!("2023-12-12T12:12:00.000Z");
+    let screen = Station::at(desk).screen(80, 24).join("\n");
+    assert!(screen.contains("12 Dec 2023"), "{screen}");
+}
+
+#[test]
 fn note_is_sent_when_typing_pauses_and_when_it_is_left() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("nhot").is_empty(), "letters are text");
@@ -599,10 +607,10 @@ fn another_node_is_named_and_silence_is_told() {
 
 #[test]
 fn agent_is_told_when_too_few_nodes_run() {
-    let mut station = Station::at(at_rest("ready"));
     for is_cut_off in [true, false] {
-        station.commands(Msg::CutOff(is_cut_off));
-        let last = station.screen(60, 12).pop().expect("a line");
+        let mut desk = at_rest("ready");
+        desk["no_new_calls"] = json!(is_cut_off);
+        let last = Station::at(desk).screen(60, 12).pop().expect("a line");
         assert_eq!(last.contains("NO NEW CALLS"), is_cut_off, "{last}");
     }
 }

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};
 
 const PAGE: &str = include_str!("../../../docs/campaigns.md");
@@ -182,5 +183,31 @@ async fn a_customer_is_listed_called_and_says_no() {
     assert!(status == 409 && text.contains("does not want"), "{text}");
     call_for_case(&bench, &own).await;
     make_tomorrow_now(&bench).await;
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_without_a_campaign_can_note_an_opt_out() {
+    let bench = bench().await;
+    let others = r#"
+[[hours]]
+name = "calls"
+mon = "09:00-18:00"
+[[queue]]
+name = "others"
+[[campaign]]
+name = "check"
+queue = "others"
+hours = "calls"
+"#;
+    let site = upload(&format!("{SITE}{AT_WORK}{others}"), &[], false);
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+    assert_eq!(status, 200, "{text}");
+    let call = bench.call().await;
+    bench.agent_answers(call).await;
+    let desk = bench.get("/v1/desk?agent=c1").await;
+    assert_eq!(desk["tasks"]["campaigns"], json!([]));
+    let can = desk["can"].as_array().expect("commands");
+    assert!(can.contains(&json!("opt_out")), "{can:?}");
     bench.context.stop.cancel();
 }

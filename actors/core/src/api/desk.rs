@@ -72,6 +72,8 @@ pub struct Desk {
     pub draft: Option<DeskDraft>,
     /// Secret digits for which the agent can ask the other party now.
     pub secrets: Vec<DeskSecret>,
+    /// True while the answering node reaches no majority of the nodes: no new calls come, and nothing can be saved.
+    pub no_new_calls: bool,
 }
 
 /// The things that an agent has begun to write about a talk: see `draft` of the command `end_talk`.

@@ -249,6 +249,7 @@ mod tests {
             "\"Cdr\"",
             "/v1/customers/import",
             "\"CustomerCard\"",
+            "\"no_new_calls\"",
         ];
         for name in wanted {
             assert!(text.contains(name), "{name}");

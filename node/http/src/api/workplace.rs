@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use strowger_core::api;
 use strowger_core::centre::workplace::TalkDraft;
 use strowger_core::crm::OfferResult;
@@ -35,25 +35,14 @@ pub struct Wanted {
     agent: Option<String>,
 }
 
-/// A desk, with what only the answering node knows.
-#[derive(Debug, Serialize)]
-pub struct DeskAnswer {
-    #[serde(flatten)]
-    desk: api::Desk,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    no_new_calls: bool,
-}
-
 /// Everything that the screen of an agent shows.
-///
-/// While this node reaches no majority of the nodes, the answer also has `"no_new_calls": true`.
 #[utoipa::path(get, path = "/v1/desk", params(Wanted),
     responses((status = 200, body = api::Desk), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
 pub async fn desk(
     State(context): Shared,
     Query(wanted): Query<Wanted>,
-) -> Result<Json<DeskAnswer>, Refused> {
+) -> Result<Json<api::Desk>, Refused> {
     let bearer = Bearer::present()?;
     let named = wanted.agent.filter(|agent| !agent.is_empty());
     let agent = match (named, &bearer.sight) {
@@ -84,10 +73,9 @@ pub async fn desk(
         }
         desk
     });
-    Ok(Json(DeskAnswer {
-        desk: completing.await?,
-        no_new_calls: context.is_cut_off(),
-    }))
+    let mut desk = completing.await?;
+    desk.no_new_calls = context.is_cut_off();
+    Ok(Json(desk))
 }
 
 /// The agent whose token the present request carries.

@@ -148,7 +148,7 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
     rest.task = task.map(|task| task.id);
     tasks::put_on_desk(&mut desk, (state, site), &(agent.tenant.clone(), id), task);
     let at = own.map(|(call, leg)| (state, call, leg));
-    desk.can = can(agent, state.agent_state(agent), at, &desk);
+    desk.can = can(site, agent, state.agent_state(agent), at, &desk);
     secrets::put_on_desk(&mut desk, (state, site), own);
     let home = site.agents.get(&agent.id);
     let home = home.and_then(|spec| spec.extension.as_ref());
@@ -525,6 +525,7 @@ fn outcomes(site: &Site, queue: Option<&QueueSpec>) -> api::DeskOutcomes {
 
 /// The commands that make sense now, by their types.
 fn can(
+    site: &Site,
     agent: &AgentRow,
     shown: AgentState,
     own: Option<(&State, &CallRow, &LegRow)>,
@@ -561,7 +562,8 @@ fn can(
         can.push("note");
         can.extend((!desk.outcomes.tree.is_empty()).then_some("outcome"));
         can.push("end_talk");
-        can.extend((!desk.tasks.campaigns.is_empty()).then_some("opt_out"));
+        // A customer may say it to any agent, also to one who calls for no campaign.
+        can.extend((!site.records.campaigns.is_empty()).then_some("opt_out"));
     }
     can.into_iter().map(str::to_owned).collect()
 }
