@@ -90,6 +90,9 @@ pub const UNTAKEN_MAX: Duration = Duration::from_secs(10);
 /// Time in which a peer that has connected must have agreed on TLS, and again on WebSocket. A slow phone
 /// takes a second.
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(8);
+/// Handshakes of TLS that are worked on before other tasks get a turn. Further ones wait, for
+/// [`HANDSHAKE_TIME_MAX`] at most.
+pub const HANDSHAKES_AT_ONCE: usize = 4;
 /// Silence towards a browser after which it is sent a ping. Proxies on the way close connections that have
 /// been silent for a minute.
 pub const BROWSER_PING: Duration = Duration::from_secs(25);

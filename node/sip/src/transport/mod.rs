@@ -13,6 +13,7 @@ mod protocol;
 mod public;
 mod secure;
 mod tcp;
+mod turns;
 mod udp;
 mod vacated;
 mod web;

@@ -7,6 +7,7 @@
 
 use super::connections::{MadeBy, Proof, Table};
 use super::framer::{Frame, Framer};
+use super::turns::Turns;
 use super::{BindError, Flow, Protocol, Receiver, Sent, Transport, UNDELIVERED, secure, web};
 use crate::limits;
 use crate::message::{self, Message, Method};
@@ -29,6 +30,7 @@ const LISTEN_AGAIN: Duration = Duration::from_millis(250);
 /// The connections of one endpoint.
 pub(super) struct Connections {
     table: Mutex<Table>,
+    handshakes: Turns,
 }
 
 impl Connections {
@@ -36,6 +38,7 @@ impl Connections {
     pub(super) fn new(places: usize) -> Self {
         Self {
             table: Mutex::new(Table::new(places)),
+            handshakes: Turns::new(limits::HANDSHAKES_AT_ONCE),
         }
     }
 
@@ -245,6 +248,7 @@ async fn attend_secure(
         receiver.clients_at(flow.remote)
     };
     let accepting = secure::accept(&acceptor, &expected, stream);
+    let accepting = transport.tcp.handshakes.run(accepting);
     let agreed = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
     let Ok(Ok(stream)) = agreed else {
         transport.stats.dropped(Drop::HandshakeFailed);

@@ -1,0 +1,74 @@
+//! Handshakes of TLS take turns, so that a flood of them leaves time for calls.
+//!
+//! A handshake costs as much as many messages, and many sources together can ask for any number. Without turns,
+//! thousands of them would be ready to run before each step of a call. With turns a few are, and the others wait
+//! for their turn or their timeout. A handshake that waits for its peer has no turn.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+use tokio::sync::Semaphore;
+
+/// Turns for work that is costly and that strangers can cause.
+pub(super) struct Turns(Semaphore);
+
+impl Turns {
+    /// So many pieces of work get a step before all other tasks have had one.
+    pub(super) fn new(at_once: usize) -> Self {
+        Self(Semaphore::new(at_once))
+    }
+
+    /// Does the work, each step in its turn.
+    pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        loop {
+            let turn = self.0.acquire().await;
+            tokio::task::yield_now().await;
+            let step = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
+            drop(turn);
+            if let Poll::Ready(done) = step {
+                return done;
+            }
+            // The work wakes this task when it can go on.
+            let mut next = Poll::Pending;
+            poll_fn(|_| std::mem::replace(&mut next, Poll::Ready(()))).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn other_tasks_do_not_wait_behind_all_handshakes() {
+        let (turns, done) = (Arc::new(Turns::new(4)), Arc::new(AtomicUsize::new(0)));
+        let handshakes = (0..1_000).map(|_| {
+            let (turns, done) = (Arc::clone(&turns), Arc::clone(&done));
+            let work = async move { done.fetch_add(1, Ordering::Relaxed) };
+            tokio::spawn(async move { turns.run(work).await })
+        });
+        let handshakes: Vec<_> = handshakes.collect();
+        let call = tokio::spawn(async move { done.load(Ordering::Relaxed) });
+        let before = call.await.expect("it runs");
+        assert!(before < 100, "{before} came first");
+        for one in handshakes {
+            one.await.expect("each gets its turn");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_handshake_that_waits_for_its_peer_has_no_turn() {
+        let turns = Turns::new(1);
+        let (tell, told) = tokio::sync::oneshot::channel();
+        let other = async {
+            tokio::task::yield_now().await;
+            turns.run(async { tell.send(7) }).await
+        };
+        assert_eq!(tokio::join!(turns.run(told), other), (Ok(7), Ok(())));
+    }
+}
