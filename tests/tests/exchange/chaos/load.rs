@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use strowger_tests::apart::site::secret;
 use strowger_tests::apart::{Apart, phones_at};
 use strowger_tests::dice::Dice;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
@@ -83,7 +84,8 @@ pub struct Load {
     servers: Vec<SocketAddr>,
     wanted: usize,
     dice: Dice,
-    caller: Phone,
+    /// They take turns, since an extension may have only 100 calls at once.
+    talkers: [Phone; 3],
     device: Phone,
     /// Locked while its calls are examined, so that none is deleted meanwhile.
     agents: Arc<Mutex<Phone>>,
@@ -136,7 +138,8 @@ impl Load {
             servers: servers.to_vec(),
             wanted: calls,
             dice: dice.split(),
-            caller: Phone::new(phones_at(2), "1001", "secret-1001", CALLER_HZ),
+            talkers: ["1001", "1031", "1032"]
+                .map(|user| Phone::new(phones_at(2), user, &secret(user), CALLER_HZ)),
             device,
             agents,
             next: 3_001,
@@ -167,7 +170,8 @@ impl Load {
         }
         // If calls are ending, check those first.
         if self.leaving.is_empty() {
-            for phone in [&self.caller, &self.device, &*lock(&self.agents)] {
+            let agents = lock(&self.agents);
+            for phone in self.talkers.iter().chain([&self.device, &*agents]) {
                 phone.forget_ended(KEPT);
             }
         }
@@ -181,7 +185,7 @@ impl Load {
     fn call_by_way_of(&mut self, server: SocketAddr) -> Option<Talk> {
         let number = self.next.to_string();
         self.next += 1;
-        let call = self.caller.call(server, &number);
+        let call = self.talkers[self.next % self.talkers.len()].call(server, &number);
         let other = call.answered(ANSWER).then(|| {
             within_time(ANSWER, || {
                 let mut ends = self.device.calls().into_iter().rev();
