@@ -685,7 +685,10 @@ impl CallState {
                 }
                 if self.resuming || !legs.resume(row, leg, patient) {
                     if !std::mem::replace(&mut self.resuming, true) {
-                        myself.send_after(limits::RESUME_AGAIN, || CallMessage::Resume);
+                        let pause = since
+                            .elapsed()
+                            .clamp(limits::RESUME_SOON, limits::RESUME_AGAIN);
+                        myself.send_after(pause, || CallMessage::Resume);
                     }
                     return false;
                 }

@@ -103,7 +103,9 @@ pub const DIGITS_COMMITTED: u32 = 150;
 /// Steps an actor takes at once; a leg needs a handful at most.
 pub const ROUNDS: usize = 8;
 
-/// How soon an actor tries again to resume a leg whose ports are still in use.
+/// How soon an actor tries again to resume a leg whose address or ports are still in use: at first,
+pub const RESUME_SOON: Duration = Duration::from_millis(1);
+/// and at the latest.
 pub const RESUME_AGAIN: Duration = Duration::from_millis(10);
 
 /// How long a resumed leg waits for its old ports. After that it gets others.

@@ -4,9 +4,11 @@
 //! none for its next file, it cannot write, and the node ends. So everything that outsiders can
 //! open is limited to its share, and the store's share is never given to them.
 
+use std::fs::File;
 use std::sync::OnceLock;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use rustix::io::fcntl_dupfd_cloexec;
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
 use crate::alarms::{Conditions, Severity};
@@ -87,6 +89,7 @@ pub fn raise() -> Result<Shares, Fault> {
             "this process may open {limit} files, and needs {LEAST} at least"
         )));
     }
+    make_room(limit.min(AMPLE));
     let shares = *SHARES.get_or_init(|| Shares::of(limit));
     let Shares { sip, rtp_pairs, .. } = shares;
     tracing::info!(
@@ -96,6 +99,15 @@ pub fn raise() -> Result<Shares, Fault> {
         "files that may be open, and what they are shared for"
     );
     Ok(shares)
+}
+
+/// Has the kernel enlarge its table of descriptors now, so that it holds this many. Each time it does
+/// so later, the thread that opens a socket waits some 20 ms; a takeover opens hundreds of sockets
+/// while their calls are silent.
+fn make_room(count: usize) {
+    let last = i32::try_from(count - 1).unwrap_or(0);
+    // The table keeps its size when the copy is closed. A failure only costs time later.
+    let _ = File::open("/").map(|any| fcntl_dupfd_cloexec(any, last));
 }
 
 /// Raises an alarm if this process may open few files.
@@ -143,5 +155,9 @@ mod tests {
         raise().expect("enough descriptors for tests");
         let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("readable");
         assert_eq!(soft, hard);
+        let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+        let size = status.lines().find_map(|line| line.strip_prefix("FDSize:"));
+        let size: u64 = size.expect("it is told").trim().parse().expect("a number");
+        assert!(size >= hard.min(FEW as u64), "the table holds only {size}");
     }
 }
