@@ -21,8 +21,8 @@ pub fn within(pause: Duration) -> Instant {
     last_until(Instant::now() + pause, first)
 }
 
-/// Ticks at once, and then at common moments that are `period` apart, a multiple of 50 ms. Missed
-/// ticks are left out.
+/// Ticks at once, and then at common moments that are `period` apart: a multiple of 50 ms, or half of
+/// that. Missed ticks are left out.
 pub fn every(period: Duration) -> Interval {
     let mut ticks = interval_at(within(Duration::ZERO), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);

@@ -1,7 +1,7 @@
 //! [`Cluster`], the handle to everything in this crate.
 //!
-//! It owns its threads: one for agreement and transport, one for the log, one for apply. Nothing
-//! runs on the caller's runtime, so a busy daemon never delays a heartbeat. The futures returned
+//! It owns its threads: one for agreement and transport, one for the log, one for apply, one for
+//! the death watch. Nothing runs on the caller's runtime, so a busy daemon never delays a heartbeat. The futures returned
 //! here may be awaited anywhere.
 
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use strowger_core::ports::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
-use strowger_lease::Leases;
+use strowger_lease::{BootTime, Leases, Pulses};
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -28,7 +28,7 @@ use crate::error::{CallError, MemberError, OpenError, StoreError};
 use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member};
 use crate::identity::{self, ClusterId, Identity, Token};
 use crate::limits;
-use crate::liveness::{Peers, death, election};
+use crate::liveness::{Peers, death, election, silence};
 use crate::propose::{Haste, Origin};
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
@@ -270,9 +270,21 @@ impl Cluster {
         self.core.leads_up_to_date()
     }
 
-    /// True while this node holds a lease and may act on its own; without one it goes quiet.
+    /// True while this node holds the leader's lease, so that it is worth taking on new work. That
+    /// does not allow anything that another node might do in its place: see [`Cluster::may_act`].
     pub fn lease_valid(&self) -> bool {
         self.core.lease_valid()
+    }
+
+    /// True while this node may act on its own: it holds the leader's lease and that of the voters.
+    /// The latter is short, and may be missing for a moment on a machine that stood still.
+    pub fn may_act(&self) -> bool {
+        !self.lease_left().is_zero()
+    }
+
+    /// Rises when this node may have been declared down, before it may act again.
+    pub fn lease_checks(&self) -> u64 {
+        self.core.pulses.checks()
     }
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
@@ -650,6 +662,8 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
+        pulses: Arc::new(Pulses::new(identity.node, BootTime::now())),
+        watch: death::thread(store.threads(), stop.clone())?,
         clock: SteadyClock::default(),
         events,
         handler: arc_swap::ArcSwapOption::empty(),
@@ -718,9 +732,18 @@ async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
 
 fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<propose::Waiting>) {
     let (deaths, mut died) = mpsc::channel(limits::MEMBERS_MAX);
-    tokio::spawn(death::answer(listener, core.member(), core.stop.clone()));
+    let (silent, mut fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
+    let watcher = death::Watcher {
+        member: core.member(),
+        transport: core.transport.clone(),
+        peers: core.peers.clone(),
+        deaths,
+        silent,
+    };
+    let answering = death::answer(listener, core.member(), core.stop.clone());
+    core.watch.spawn(answering);
     core.transport.start(core.clone());
-    tokio::spawn(core::follow_raft(core.clone(), deaths));
+    tokio::spawn(core::follow_raft(core.clone(), watcher));
     tokio::spawn(core::renew_leases(core.clone()));
     tokio::spawn(core::check_leases_and_clocks(core.clone()));
     tokio::spawn(core::watch_store_faults(core.clone()));
@@ -734,12 +757,11 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<
     let core = core.clone();
     tokio::spawn(async move {
         loop {
-            let dead = tokio::select! {
+            tokio::select! {
                 () = core.stop.cancelled() => return,
-                dead = died.recv() => dead,
+                Some(dead) = died.recv() => tokio::spawn(election::after_death(core.clone(), dead)),
+                Some(node) = fell_silent.recv() => tokio::spawn(silence::follow(core.clone(), node)),
             };
-            let Some(dead) = dead else { return };
-            tokio::spawn(election::after_death(core.clone(), dead));
         }
     });
 }

@@ -10,7 +10,7 @@ use arc_swap::ArcSwapOption;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
-use strowger_lease::{LeaseAnswer, LeaseRequest, Leases};
+use strowger_lease::{LeaseAnswer, LeaseRequest, Leases, Pulses};
 use tokio::sync::{broadcast, mpsc};
 use tokio_util::sync::CancellationToken;
 
@@ -25,7 +25,7 @@ use crate::limits;
 use crate::liveness::clocks::Clocks;
 use crate::liveness::death::Watcher;
 use crate::liveness::election::Position;
-use crate::liveness::{BootTime, Peers, succession};
+use crate::liveness::{BootTime, Peers, silence, succession};
 use crate::propose::Waiting;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
@@ -52,6 +52,9 @@ pub struct Core {
     pub transport: Arc<Transport>,
     pub peers: Arc<Peers>,
     pub leases: Leases,
+    pub pulses: Arc<Pulses>,
+    /// Runs the tasks of the death watch.
+    pub watch: tokio::runtime::Handle,
     pub clock: SteadyClock,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
@@ -132,7 +135,7 @@ impl Core {
             })
     }
 
-    /// True while this node holds a lease and may act on its own.
+    /// True while this node holds the leader's lease.
     pub fn lease_valid(&self) -> bool {
         self.fenced_off.lock().is_none()
             && !self.stalled.load(Ordering::Relaxed)
@@ -141,13 +144,14 @@ impl Core {
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
     pub fn lease_left(&self) -> Duration {
-        if !self.lease_valid() {
+        let of_leader = if !self.lease_valid() {
             Duration::ZERO
         } else if self.leads_alone() {
             self.leases.length()
         } else {
             self.leases.left(BootTime::now())
-        }
+        };
+        of_leader.min(self.pulses.left(BootTime::now()))
     }
 
     /// True while a quorum has confirmed this leader recently enough to accept new work.
@@ -323,6 +327,7 @@ struct Gap {
 /// declared it down.
 pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
+    let mut check: Option<tokio::task::JoinHandle<()>> = None;
     let mut pause = beat::every(limits::LEASE_RENEWAL);
     while core.next_turn(&mut pause).await {
         // Read the clock regularly: if this node becomes leader, it must know of any recent leap.
@@ -368,12 +373,19 @@ pub async fn renew_leases(core: Arc<Core>) {
         if !regains || core.catches_up(&mut gap, granted).await {
             core.leases.granted(sent, remaining, offset);
         }
-        core.leases.heard(Duration::from_millis(answer.lease_ms));
+        let length = Duration::from_millis(answer.lease_ms);
+        core.leases.heard(length);
+        let is_checking = check.as_ref().is_some_and(|check| !check.is_finished());
+        if !remaining.is_zero() && !is_checking && core.needs_check() {
+            let confirmed = sent.plus(remaining).minus(length);
+            let checking = silence::check(core.clone(), leader, confirmed);
+            check = Some(tokio::spawn(checking));
+        }
     }
 }
 
 /// Watches Raft's metrics for changes of leader, quorum confirmations and members.
-pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
+pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
     let mut metrics = core.raft.metrics();
     let mut last_leader = (None, 0);
     let mut members = Arc::new(StoredMembership::default());
@@ -408,7 +420,7 @@ pub async fn follow_raft(core: Arc<Core>, deaths: mpsc::Sender<NodeNumber>) {
         if membership != members {
             // Old and new quorums may not overlap, so there may be leases that this node does not know of.
             core.leases.unsure(BootTime::now());
-            watch_members(&core, &membership, &mut watches, &deaths);
+            watch_members(&core, &membership, &mut watches, &watcher);
             members = membership;
             let _ = core.events.send(ClusterEvent::Membership);
         }
@@ -434,7 +446,7 @@ fn watch_members(
     core: &Arc<Core>,
     members: &StoredMembership,
     watches: &mut HashMap<NodeNumber, CancellationToken>,
-    deaths: &mpsc::Sender<NodeNumber>,
+    watcher: &Watcher,
 ) {
     let present: BTreeSet<NodeNumber> = members.nodes().map(|(node, _)| *node).collect();
     watches.retain(|node, watch| {
@@ -449,13 +461,7 @@ fn watch_members(
         core.transport.set_address(*node, &peer.address);
         watches.entry(*node).or_insert_with(|| {
             let stop = core.stop.child_token();
-            let watcher = Watcher {
-                member: core.member(),
-                transport: core.transport.clone(),
-                peers: core.peers.clone(),
-                deaths: deaths.clone(),
-            };
-            tokio::spawn(watcher.watch(*node, stop.clone()));
+            core.watch.spawn(watcher.clone().watch(*node, stop.clone()));
             stop
         });
     }
@@ -484,6 +490,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         }
         let now = BootTime::now();
         core.confirm_alone(now);
+        core.check_as_leader();
         succession::ask_voters(&core).await;
         let now = BootTime::now();
         for member in core.members() {

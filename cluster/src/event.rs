@@ -151,7 +151,8 @@ pub struct ClusterFigures {
     /// Memory of the store's own buffers and caches, in bytes. It grows to its limit only after a
     /// while.
     pub store_memory: u64,
-    /// Elections in which this node stood because the leader had certainly died.
+    /// Elections in which this node stood because the leader had certainly died or most voters had
+    /// reported it as silent.
     pub forced_elections: u64,
     /// Snapshots installed since this start of the node.
     pub snapshots_installed: u64,

@@ -16,6 +16,7 @@ use strowger_lease::{LeaseAnswer, LeaseRequest};
 use crate::amnesia::{AmnesiaAnswer, AmnesiaReport, Seen};
 use crate::identity::{BootstrapReply, BootstrapRequest, Identity, Token};
 use crate::liveness::election::Position;
+use crate::liveness::silence::SilenceQuestion;
 use crate::liveness::succession::SinceOtherLeader;
 use crate::membership::{Hello, HelloAnswer};
 use crate::propose::Answer;
@@ -84,6 +85,7 @@ fn messages_between_nodes_keep_their_encodings() {
         .and::<AmnesiaAnswer>("AmnesiaAnswer")
         .and::<Vote>("Vote")
         .and::<SinceOtherLeader>("SinceOtherLeader")
+        .and::<SilenceQuestion>("SilenceQuestion")
         .and::<BootstrapRequest>("BootstrapRequest")
         .and::<BootstrapReply>("BootstrapReply")
         .and::<Token>("Token")
@@ -108,6 +110,7 @@ fn kinds_of_requests_keep_their_numbers() {
         "Remove",
         "Amnesia",
         "OtherLeader",
+        "Silence",
     ];
     for (number, name) in (1..).zip(kept) {
         let kind = Kind::from_byte(number).map(|kind| format!("{kind:?}"));

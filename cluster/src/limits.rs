@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL};
+pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE};
 
 /// Proposals in one log entry. More wait for the next entry.
 pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
@@ -170,6 +170,25 @@ pub const DEATH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How often the death watch dials a peer it has no connection to.
 pub const DEATH_REDIAL: Duration = Duration::from_millis(50);
+
+/// Time between two pulses to a peer that does not answer them, or that has no need of them.
+pub const PULSE_RARE: Duration = Duration::from_secs(1);
+
+/// A connection whose pulses the other machine has not acknowledged for this long is made anew.
+pub const PULSE_UNTAKEN_MAX: Duration = Duration::from_secs(2);
+
+/// Time between two probes of a machine whose pulses are missing,
+pub const PROBE_PAUSE: Duration = Duration::from_millis(5);
+/// and how long each waits for its answer.
+pub const PROBE_WAIT: Duration = Duration::from_millis(100);
+
+/// Time between two questions to the voters about a silent node,
+pub const SILENCE_LOOK: Duration = Duration::from_millis(1);
+/// and how long each waits for its answer.
+pub const SILENCE_WAIT: Duration = Duration::from_millis(100);
+
+/// How long a node that checks whether it was declared down waits for the end of the leader's log.
+pub const CHECK_WAIT: Duration = Duration::from_millis(500);
 
 /// Survivors of a dead leader stand for election at this interval, the most complete log first.
 pub const ELECTION_STAGGER: Duration = Duration::from_millis(30);

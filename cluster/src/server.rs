@@ -46,7 +46,8 @@ impl Core {
             incarnation: self.incarnation,
         };
         let key = self.identity.derive_key("strowger 2026 death watch");
-        Member { ours, key }
+        let pulses = self.pulses.clone();
+        Member { ours, key, pulses }
     }
 
     async fn answer(
@@ -84,6 +85,7 @@ impl Core {
             Kind::OtherLeader => {
                 reply::<_, Never>(Ok(self.since_other_leader(from, &read(&body)?)))
             }
+            Kind::Silence => reply::<_, Never>(Ok(self.reports(&read(&body)?))),
             Kind::Position => reply::<_, Never>(Ok(Position(self.log.last()))),
             Kind::Remove => reply(self.remove_here(read(&body)?).await),
             Kind::Call => self.hand_over(from, Lane::Control, body).await,

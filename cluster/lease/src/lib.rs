@@ -12,9 +12,13 @@
 //! voters when they last heard of any other leader ([`Leases::since_other_leader`]). Older leases end
 //! at most one lease length after the latest of these times. If the old leader fell silent, the
 //! voters have usually waited that long before they voted.
+//!
+//! Usually nobody has to wait for the end of such a lease: a node also needs a much shorter one
+//! from the voters ([`Pulses`]).
 
 mod boot_time;
 pub mod limits;
+mod pulse;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -24,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
 
 pub use crate::boot_time::BootTime;
+pub use crate::pulse::{Pulse, Pulses, VotersHash};
 
 /// Asks for a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -168,6 +173,11 @@ impl Leases {
             state.found_again = Some(at);
         }
         state.confirmed = state.confirmed.max(Some(at));
+    }
+
+    /// On a leader: when it sent the last requests that a quorum has answered.
+    pub fn confirmed(&self) -> Option<BootTime> {
+        self.state.lock().confirmed
     }
 
     /// Remaining time of this leader's own lease; zero when it is not the leader.

@@ -15,3 +15,29 @@ pub const COME_FORWARD: Duration = Duration::from_millis(300);
 
 /// Added to a lease before it counts as over, because clocks run at different speeds.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(50);
+
+/// Time between two pulses from one node to another.
+pub const PULSE: Duration = Duration::from_millis(25);
+
+/// After this time without a pulse, the peer's machine is probed.
+pub const MISSED: Duration = Duration::from_millis(125);
+
+/// A node is reported when neither it nor its machine has answered for this long. That is a pause of
+/// 200 ms, a [`PULSE`] before it, and the time for a probe after it.
+pub const VANISHED: Duration = Duration::from_millis(235);
+/// At least so many probes must have gone unanswered by then.
+pub const PROBES_MIN: u32 = 8;
+
+/// A node whose machine answers is reported after this time without a pulse. Pulses have a thread of
+/// their own, so they go on while the node is merely busy.
+pub const HANGS: Duration = Duration::from_millis(500);
+/// The reporting node must have run for at least so many [`PULSE`]s of that time.
+pub const TURNS_MIN: u32 = 12;
+
+/// How long an echo lets a node act. It is shorter than [`VANISHED`], because clocks run at different
+/// speeds and what the node has just sent takes time to leave.
+pub const ECHO_LEASE: Duration = Duration::from_millis(200);
+
+/// How long a voter may report a node after the node's last permit. Afterwards the leader's lease
+/// ends soon anyway.
+pub const PERMIT: Duration = Duration::from_millis(1_000);

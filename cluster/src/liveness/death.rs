@@ -9,6 +9,9 @@
 //! a key that only members can derive, over that challenge. So a stranger learns nothing, takes
 //! no connection slot of a member, and can neither fake a death nor hide one. A greeting recorded
 //! by an eavesdropper is useless later.
+//!
+//! The watch has a thread of its own, so that a node that is busy with agreement still sends its
+//! pulses in time.
 
 use std::collections::HashMap;
 use std::io;
@@ -20,15 +23,19 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_lease::Pulses;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::CancellationToken;
 
 use super::Peers;
+use super::pulse::{self, Ends};
 use crate::error::OpenError;
 use crate::identity::ClusterId;
 use crate::limits;
 use crate::lobby::Lobby;
+use crate::store::Threads;
 use crate::transport::{Transport, refused_pause, resolve};
 
 const MAGIC: [u8; 8] = *b"SWdeath2";
@@ -92,9 +99,53 @@ pub struct Member {
     pub ours: Greeting,
     /// A key that only members know.
     pub key: [u8; 32],
+    /// Takes and gives the pulses of its connections.
+    pub pulses: Arc<Pulses>,
+}
+
+/// A connection on which both sides have greeted.
+struct Greeted {
+    stream: TcpStream,
+    ends: Ends,
+    has_pulses: bool,
+}
+
+impl Greeted {
+    /// Holds the connection until it ends.
+    async fn hold(mut self, pulses: &Pulses) {
+        if self.has_pulses {
+            // Why it ended does not matter: the watcher dials again and finds out.
+            let _ = pulse::exchange(&mut self.stream, &self.ends, pulses).await;
+        } else {
+            while matches!(self.stream.read(&mut [0]).await, Ok(1..)) {}
+        }
+    }
 }
 
 impl Member {
+    /// The connection `stream`, of which this node is the side `ours`.
+    fn greeted(&self, stream: TcpStream, ours: Side, word: &Word, peer: Greeting) -> Greeted {
+        let key = |side: Side| {
+            let mut hasher = blake3::Hasher::new_keyed(&self.key);
+            hasher.update(b"pulse").update(&[side as u8]).update(word);
+            *hasher.finalize().as_bytes()
+        };
+        let (theirs, has_pulses) = match ours {
+            Side::Watcher => (Side::Watched, self.ours.node < peer.node),
+            Side::Watched => (Side::Watcher, peer.node < self.ours.node),
+        };
+        let ends = Ends {
+            peer,
+            our_key: key(ours),
+            their_key: key(theirs),
+        };
+        Greeted {
+            stream,
+            ends,
+            has_pulses,
+        }
+    }
+
     fn proof(&self, side: Side, word: &Word, greeting: &[u8; GREETING]) -> blake3::Hash {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         hasher.update(&[side as u8]).update(word).update(greeting);
@@ -135,6 +186,21 @@ pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
     bound.map_err(|source| OpenError::Bind { address, source })
 }
 
+/// Starts the thread of the watch, which runs until `stop`.
+///
+/// # Errors
+/// [`OpenError`] when the system gives no thread.
+pub fn thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
+    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| OpenError::Agreement(error.to_string()))?;
+    let handle = runtime.handle().clone();
+    threads.spawn("watch", move || {
+        runtime.block_on(stop.cancelled());
+        runtime.shutdown_background();
+    })?;
+    Ok(handle)
+}
+
 /// Answers watchers until the process ends.
 pub async fn answer(listener: std::net::TcpListener, member: Member, stop: CancellationToken) {
     let listener = match TcpListener::from_std(listener) {
@@ -148,7 +214,7 @@ pub async fn answer(listener: std::net::TcpListener, member: Member, stop: Cance
             () = stop.cancelled() => return,
             accepted = listener.accept() => accepted,
         };
-        let Ok((mut stream, remote)) = accepted else {
+        let Ok((stream, remote)) = accepted else {
             // Usually the process is out of descriptors; a moment later it may have one.
             tokio::time::sleep(Duration::from_millis(10)).await;
             continue;
@@ -156,15 +222,15 @@ pub async fn answer(listener: std::net::TcpListener, member: Member, stop: Cance
         let place = lobby.enter(remote.ip());
         let (member, watchers, stop) = (member.clone(), watchers.clone(), stop.clone());
         tokio::spawn(async move {
-            let greeted = tokio::time::timeout(limits::PROOF_WAIT, meet(&mut stream, &member));
-            let Some(Ok(Ok(watcher))) = place.keep(greeted).await else {
+            let greeted = tokio::time::timeout(limits::PROOF_WAIT, meet(stream, &member));
+            let Some(Ok(Ok(greeted))) = place.keep(greeted).await else {
                 return;
             };
             drop(place);
-            let replaced = watchers.replace(watcher, &stop);
+            let replaced = watchers.replace(greeted.ends.peer.node, &stop);
             tokio::select! {
                 () = replaced.cancelled() => {}
-                () = hold(stream) => {}
+                () = greeted.hold(&member.pulses) => {}
             }
         });
     }
@@ -186,23 +252,17 @@ impl Watchers {
     }
 }
 
-/// Exchanges greetings with a watcher; returns its node number.
-async fn meet(stream: &mut TcpStream, member: &Member) -> io::Result<NodeNumber> {
-    prepare(stream)?;
+/// Exchanges greetings with a watcher.
+async fn meet(mut stream: TcpStream, member: &Member) -> io::Result<Greeted> {
+    prepare(&stream)?;
     let word: Word = rand::random();
     stream.write_all(&word).await?;
-    let theirs = member.read(stream, Side::Watcher, &word).await?;
-    member.say(stream, Side::Watched, &word).await?;
-    Ok(theirs.node)
+    let theirs = member.read(&mut stream, Side::Watcher, &word).await?;
+    member.say(&mut stream, Side::Watched, &word).await?;
+    Ok(member.greeted(stream, Side::Watched, &word, theirs))
 }
 
-/// Holds the connection until the watcher ends it.
-async fn hold(mut stream: TcpStream) {
-    let mut byte = [0];
-    while matches!(stream.read(&mut byte).await, Ok(1..)) {}
-}
-
-/// Turns on TCP keep-alive. Neither side sends anything after the greetings, so without it a host
+/// Turns on TCP keep-alive. On a connection without pulses nothing is sent, so without it a host
 /// that lost its network or power would never be noticed, and its next incarnation would not be
 /// watched.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
@@ -214,7 +274,7 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)
 }
 
-async fn greet(address: SocketAddr, member: &Member) -> io::Result<(TcpStream, Greeting)> {
+async fn greet(address: SocketAddr, member: &Member) -> io::Result<Greeted> {
     let mut stream = TcpStream::connect(address).await?;
     prepare(&stream)?;
     let mut word = Word::default();
@@ -226,7 +286,7 @@ async fn greet(address: SocketAddr, member: &Member) -> io::Result<(TcpStream, G
         io::ErrorKind::UnexpectedEof => io::ErrorKind::PermissionDenied.into(),
         _ => error,
     });
-    Ok((stream, theirs?))
+    Ok(member.greeted(stream, Side::Watcher, &word, theirs?))
 }
 
 /// Everything a watcher needs.
@@ -240,12 +300,14 @@ pub struct Watcher {
     pub peers: Arc<Peers>,
     /// Receives the nodes that have certainly died.
     pub deaths: tokio::sync::mpsc::Sender<NodeNumber>,
+    /// Receives the nodes that have fallen silent.
+    pub silent: tokio::sync::mpsc::Sender<NodeNumber>,
 }
 
 /// Result of dialling a node.
 enum Found {
-    /// The node answered, with this incarnation.
-    Node(SocketAddr, TcpStream, IncarnationNumber),
+    /// The node answered.
+    Node(SocketAddr, Greeted),
     /// A node with another number answered, or one that refuses us.
     Stranger,
     /// No answer, or nothing listens there.
@@ -254,7 +316,7 @@ enum Found {
 
 enum Probe {
     /// The same incarnation answers.
-    Same(TcpStream),
+    Same(Greeted),
     /// Nothing listens there, or another incarnation answers.
     Gone,
     /// Not clear.
@@ -267,14 +329,15 @@ impl Watcher {
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.run(node) => {}
+            () = pulse::listen(node, &self.member.pulses, &self.transport, &self.silent) => {}
         }
     }
 
     async fn run(&self, node: NodeNumber) {
         let mut strangers = 0_u32;
         loop {
-            let (address, stream, incarnation) = match self.find(node).await {
-                Found::Node(address, stream, incarnation) => (address, stream, incarnation),
+            let (address, greeted) = match self.find(node).await {
+                Found::Node(address, greeted) => (address, greeted),
                 Found::Nobody => {
                     strangers = 0;
                     self.peers.suspect(node);
@@ -295,9 +358,9 @@ impl Watcher {
             };
             strangers = 0;
             self.transport.found(node);
-            self.peers.alive(node, incarnation);
+            self.peers.alive(node, greeted.ends.peer.incarnation);
             self.peers.watching(node, true);
-            self.follow(node, address, stream, incarnation).await;
+            self.follow(node, address, greeted).await;
             self.peers.watching(node, false);
         }
     }
@@ -312,32 +375,26 @@ impl Watcher {
         };
         let dial = greet(address, &self.member);
         match tokio::time::timeout(limits::DIAL_TIMEOUT, dial).await {
-            Ok(Ok((stream, theirs)))
-                if (theirs.cluster, theirs.node) == (self.member.ours.cluster, node) =>
-            {
-                Found::Node(address, stream, theirs.incarnation)
-            }
+            Ok(Ok(greeted)) if self.is(node, &greeted) => Found::Node(address, greeted),
             Ok(Ok(_)) => Found::Stranger,
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Found::Stranger,
             Ok(Err(_)) | Err(_) => Found::Nobody,
         }
     }
 
+    /// True if the other end is `node` of this cluster.
+    fn is(&self, node: NodeNumber, greeted: &Greeted) -> bool {
+        let theirs = greeted.ends.peer;
+        (theirs.cluster, theirs.node) == (self.member.ours.cluster, node)
+    }
+
     /// Holds the connection to one incarnation of `node` until that is dead or out of reach.
-    async fn follow(
-        &self,
-        node: NodeNumber,
-        address: SocketAddr,
-        stream: TcpStream,
-        incarnation: u64,
-    ) {
-        let mut stream = stream;
+    async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) {
+        let incarnation = greeted.ends.peer.incarnation;
         loop {
-            let mut byte = [0];
-            // The peer sends nothing more, so only the end of the stream ends this wait.
-            while matches!(stream.read(&mut byte).await, Ok(1..)) {}
+            greeted.hold(&self.member.pulses).await;
             match self.probe(node, address, incarnation).await {
-                Probe::Same(again) => stream = again,
+                Probe::Same(again) => greeted = again,
                 Probe::Gone => {
                     if self.peers.is_ending.load(Ordering::Relaxed) {
                         tracing::info!(node, incarnation, "another node has ended");
@@ -365,12 +422,9 @@ impl Watcher {
         let ask = async {
             loop {
                 match greet(address, &self.member).await {
-                    Ok((stream, theirs))
-                        if (theirs.cluster, theirs.node) == (self.member.ours.cluster, node) =>
-                    {
-                        let same = theirs.incarnation == incarnation;
-                        return if same {
-                            Probe::Same(stream)
+                    Ok(greeted) if self.is(node, &greeted) => {
+                        return if greeted.ends.peer.incarnation == incarnation {
+                            Probe::Same(greeted)
                         } else {
                             Probe::Gone
                         };
@@ -399,7 +453,8 @@ mod tests {
             incarnation: 7,
         };
         let key = [key; 32];
-        Member { ours, key }
+        let pulses = Arc::new(Pulses::new(node, strowger_lease::BootTime::now()));
+        Member { ours, key, pulses }
     }
 
     /// Node 1, which can be watched until the token is cancelled.
@@ -437,9 +492,11 @@ mod tests {
         for _ in 0..3 * limits::UNPROVED_MAX {
             strangers.push(TcpStream::connect(address).await.expect("connects"));
         }
-        let (mut stream, theirs) = greet(address, &member(2, 1)).await.expect("a member");
+        let greeted = greet(address, &member(2, 1)).await.expect("a member");
+        let (mut stream, theirs) = (greeted.stream, greeted.ends.peer);
         assert_eq!((theirs.node, theirs.incarnation), (1, 7));
-        let refused = greet(address, &member(2, 66)).await.expect_err("no member");
+        let refused = greet(address, &member(2, 66)).await.map(drop);
+        let refused = refused.expect_err("no member");
         assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
         let mut first = strangers.swap_remove(0);
         let heard = rest(&mut first).await;
@@ -457,10 +514,10 @@ mod tests {
     #[tokio::test]
     async fn each_node_has_one_place() {
         let (address, _stop) = watched();
-        let (mut first, _) = greet(address, &member(2, 1)).await.expect("a member");
-        let (_other, _) = greet(address, &member(3, 1)).await.expect("a member");
-        let (_second, _) = greet(address, &member(2, 1)).await.expect("a member");
-        assert!(rest(&mut first).await.is_empty());
+        let mut first = greet(address, &member(2, 1)).await.expect("a member");
+        let _other = greet(address, &member(3, 1)).await.expect("a member");
+        let _second = greet(address, &member(2, 1)).await.expect("a member");
+        assert!(rest(&mut first.stream).await.is_empty());
     }
 
     #[tokio::test]

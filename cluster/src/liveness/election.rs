@@ -1,7 +1,7 @@
-//! Replaces a leader immediately when it has certainly died.
+//! Replaces a leader immediately when it has certainly died, or when most voters report it as silent.
 //!
-//! Followers refuse to vote while the lease of their leader lasts. That is right after mere
-//! silence, but wastes time after a certain death. The library skips this wait only for a
+//! Followers refuse to vote while the lease of their leader lasts. That is right while the
+//! leader may be alive, but wastes time in these two cases. The library skips this wait only for a
 //! transfer of leadership. So a survivor sends itself the request that the dead leader would have
 //! sent, with the dead leader's vote and the survivor's own last entry. Voters still compare
 //! logs. The survivor with the most complete log goes first; each of the others follows after
@@ -70,7 +70,7 @@ pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
     tracing::info!(
         dead,
         turn,
-        "standing for election after the leader's certain death"
+        "standing for election in place of a dead or silent leader"
     );
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, mine);

@@ -1,15 +1,18 @@
 //! Decides whether peers are alive and whether this node may act.
 //!
-//! There are two sources. The death watch (`death`) uses a plain TCP connection to distinguish
-//! certain death from suspicion. Leases (`strowger_lease`) show when a silent node has certainly lost its
-//! right to act. `election` uses a certain death to replace a leader at once; `succession` tells
-//! a new leader how long leases of earlier leaders may still last.
+//! There are three sources. The death watch (`death`) uses a plain TCP connection to distinguish
+//! certain death from suspicion. Pulses on that connection (`pulse`) let most voters agree that a node
+//! is silent and may not act (`silence`). Failing that, the end of the leader's lease (`strowger_lease`)
+//! shows it. `election` replaces a dead or silent leader at once; `succession` tells a new leader how
+//! long leases of earlier leaders may still last.
 //!
 //! Invariant: a node that may still act is never reported as `Dead`.
 
 pub mod clocks;
 pub mod death;
 pub mod election;
+mod pulse;
+pub mod silence;
 pub mod succession;
 
 use std::collections::{BTreeSet, HashMap};
@@ -34,6 +37,9 @@ pub struct Peers {
     /// Nodes for which `NodeDown` is being proposed. Locked while a lease is granted: so either
     /// the proposer sees that the node is alive again, or the node gets no lease.
     declaring: Mutex<BTreeSet<NodeNumber>>,
+    /// For each node, when its last request for a lease was answered. Changed only while `declaring` is
+    /// locked.
+    granted: Mutex<HashMap<NodeNumber, BootTime>>,
     events: broadcast::Sender<ClusterEvent>,
     /// This node was told to end. Its peers may have been told so too, so their end is no cause for a warning.
     pub is_ending: AtomicBool,
@@ -48,6 +54,7 @@ impl Peers {
             watched: Mutex::default(),
             over_since: Mutex::default(),
             declaring: Mutex::default(),
+            granted: Mutex::default(),
             events,
             is_ending: AtomicBool::new(false),
         }
@@ -138,6 +145,17 @@ impl Peers {
         });
     }
 
+    /// A majority has reported `node` as silent, in answer to a question of this leader at `asked`. That
+    /// ends its lease, unless it has asked for one since; false then.
+    pub fn reported(&self, node: NodeNumber, asked: BootTime) -> bool {
+        let _no_grants = self.declaring.lock();
+        let is_over = self.granted.lock().get(&node).is_none_or(|at| *at < asked);
+        if is_over {
+            self.lease_over(node);
+        }
+        is_over
+    }
+
     /// While `begins` is the last value given for `node`, it is granted no lease, because a
     /// command that declares it down is being proposed.
     pub fn declares(&self, node: NodeNumber, begins: bool) {
@@ -161,6 +179,7 @@ impl Peers {
             return None;
         }
         let granted = grant();
+        self.granted.lock().insert(node, BootTime::now());
         self.alive(node, incarnation);
         Some(granted)
     }
@@ -203,6 +222,7 @@ impl Peers {
     /// Forgets `node`, because it is not a member any more.
     pub fn forget(&self, node: NodeNumber) {
         self.known.lock().remove(&node);
+        self.granted.lock().remove(&node);
     }
 
     fn set(
@@ -264,6 +284,17 @@ mod tests {
         peers.declares(2, false);
         assert!(grant());
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
+    }
+
+    #[test]
+    fn report_does_not_count_if_a_lease_was_granted_since() {
+        let peers = peers();
+        let asked = BootTime::now();
+        assert!(peers.unless_declared(2, 5, || ()).is_some());
+        assert!(!peers.reported(2, asked));
+        assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
+        assert!(peers.reported(2, BootTime::now().plus(limits::PULSE)));
+        assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
     }
 
     #[test]

@@ -41,10 +41,12 @@ pub enum Kind {
     Amnesia = 14,
     /// A new leader asks how long ago the voter heard of another leader.
     OtherLeader = 15,
+    /// Asks a voter whether a node is silent.
+    Silence = 16,
 }
 
 impl Kind {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::Vote,
         Self::PreVote,
         Self::Append,
@@ -60,6 +62,7 @@ impl Kind {
         Self::Remove,
         Self::Amnesia,
         Self::OtherLeader,
+        Self::Silence,
     ];
 
     /// The kind with this number.
@@ -75,7 +78,8 @@ impl Kind {
             | Self::Transfer
             | Self::Lease
             | Self::Position
-            | Self::OtherLeader => 20,
+            | Self::OtherLeader
+            | Self::Silence => 20,
             Self::Append => 10,
             Self::Propose | Self::Own | Self::Hello | Self::Call | Self::Remove | Self::Amnesia => {
                 0

@@ -162,6 +162,8 @@ pub const REGISTER_AGAIN_MIN: Duration = Duration::from_secs(10);
 pub const REGISTER_AGAIN_MAX: Duration = Duration::from_secs(300);
 /// Longest lifetime of a registration that a registrar may demand of us (Min-Expires).
 pub const REGISTER_LIFETIME_MAX_S: u32 = 86_400;
+/// Messages that wait for the lease of this node to be extended; further ones are dropped.
+pub const HELD_MAX: usize = 4_096;
 /// Memory for the messages of the last calls: some 50,000 of them. The oldest make room.
 pub const LADDER_BYTES: usize = 64 << 20;
 /// Legs of which the messages are asked for at once; further ones are left out.

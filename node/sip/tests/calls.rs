@@ -477,6 +477,24 @@ async fn messages_for_another_nodes_leg_reach_it() {
 }
 
 #[tokio::test]
+async fn messages_wait_for_the_lease_unless_calls_may_have_moved() {
+    let (a, b) = (side(), side());
+    let (caller, _at_caller, _callee, _at_callee) = up(&a, &b).await;
+    let sent = || a.endpoint.stats().sent_total();
+    let (before, now) = (sent(), std::time::Instant::now());
+    let later = now + std::time::Duration::from_secs(600);
+    a.endpoint.send_until(now, 1);
+    caller.info("text/plain", "held").unwrap();
+    assert_eq!(sent(), before);
+    a.endpoint.send_until(later, 1);
+    assert_eq!(sent(), before + 1);
+    a.endpoint.send_until(now, 1);
+    caller.bye(None).unwrap();
+    a.endpoint.send_until(later, 2);
+    assert_eq!(sent(), before + 1);
+}
+
+#[tokio::test]
 async fn a_quiet_node_sends_nothing_but_answers_bye() {
     let (a, b) = (side(), side());
     let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;

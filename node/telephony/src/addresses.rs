@@ -56,7 +56,7 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
     let interfaces = shared.interfaces.clone();
     let judging = Arc::clone(&shared);
     tokio::spawn(async move {
-        let sure = || judging.cluster.lease_valid();
+        let sure = || judging.cluster.may_act();
         judging.interfaces.judge(sure).await;
     });
     tokio::spawn(reconsider(Arc::clone(&shared)));
@@ -67,13 +67,13 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
         let done = settle(&shared, &mut notes).await;
         if renewed.elapsed() >= RENEWAL {
             renewed = Instant::now();
-            interfaces.renew(shared.cluster.lease_valid()).await;
+            interfaces.renew(shared.cluster.may_act()).await;
             leave_unreachable(&shared, &mut notes).await;
             leave_vanished(&shared).await;
             tell_taken(&shared, &mut notes.taken);
             tell_rivals(&shared, &mut notes.rivals);
         }
-        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.lease_valid() {
+        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.may_act() {
             asked = Instant::now();
             interfaces.question_all();
         }
@@ -150,7 +150,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     for address in shared.interfaces.yielded() {
         // The address was given up while this node was cut off, and this node still holds it after
         // all.
-        if shared.cluster.lease_valid()
+        if shared.cluster.may_act()
             && held.contains(&address)
             && let Err(why) = shared.interfaces.lift(address).await
         {
@@ -334,7 +334,7 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
                     && others.all(|node| !node.up || row.barred.contains_key(&node.id))
             })
         };
-        if shared.cluster.lease_valid() && !known {
+        if shared.cluster.may_act() && !known {
             let trouble = Trouble {
                 bar: Bar::LinkDown,
                 why: why.to_string(),
@@ -357,7 +357,7 @@ async fn leave_vanished(shared: &Shared) {
             interface::unreachable(address),
             Some(LiftError::NoNetwork(_))
         );
-        if on_wire && !interface::is_here(address) && shared.cluster.lease_valid() {
+        if on_wire && !interface::is_here(address) && shared.cluster.may_act() {
             warn!(code = code::BIND, %address, "a service address is gone from its interface");
             endpoint.unbind(address).await;
         }

@@ -21,6 +21,8 @@ use crate::{limits, opening};
 const TELL_AGAIN: Duration = Duration::from_secs(60);
 /// How often it is checked whether a node without a lease has one again.
 const LEASE_AWAITED: Duration = Duration::from_millis(20);
+/// The same while only the lease of the voters is missing, which takes a second at most.
+const ECHO_AWAITED: Duration = Duration::from_millis(2);
 /// How often a lease that still lasts is checked.
 const LEASE_LOOK: Duration = Duration::from_millis(50);
 
@@ -33,7 +35,7 @@ impl Membership for Member {
     }
 
     fn lease_valid(&self) -> bool {
-        self.0.lease_valid()
+        self.0.may_act()
     }
 
     fn leads(&self) -> bool {
@@ -155,8 +157,13 @@ async fn lease(shared: Arc<Shared>) {
     let mut held = false;
     loop {
         notify::turned(Duty::Lease);
+        let now = Instant::now();
         let left = shared.cluster.lease_left();
-        let valid = !left.is_zero();
+        let valid = !left.is_zero() || shared.cluster.lease_valid();
+        shared.engine.set_in_doubt(left.is_zero());
+        if let Some(endpoint) = shared.endpoint() {
+            endpoint.send_until(now + left, shared.cluster.lease_checks());
+        }
         shared.silent.majority_is(valid, std::time::Instant::now());
         let lost = held && !valid;
         held |= valid;
@@ -165,7 +172,6 @@ async fn lease(shared: Arc<Shared>) {
         {
             quiet = !valid;
             endpoint.set_quiet(quiet);
-            shared.engine.set_in_doubt(quiet);
             if lost && shared.cluster.is_ending() {
                 info!("lease given up: this node ends");
             } else if lost {
@@ -179,6 +185,8 @@ async fn lease(shared: Arc<Shared>) {
         // Its end is not missed: a lease that ends soon is waited for.
         if !valid {
             tokio::time::sleep(LEASE_AWAITED).await;
+        } else if left.is_zero() {
+            tokio::time::sleep(ECHO_AWAITED).await;
         } else if left <= LEASE_LOOK {
             tokio::time::sleep(left).await;
         } else {

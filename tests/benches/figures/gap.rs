@@ -39,6 +39,21 @@ enum Mode {
     Reinvite,
 }
 
+/// The way in which a node ends.
+#[derive(Clone, Copy)]
+enum Fault {
+    Killed,
+    NoPower,
+    Stopped,
+}
+
+/// The node to which it happens.
+#[derive(Clone, Copy)]
+enum Victim {
+    Follower,
+    Leader,
+}
+
 /// Measures and writes the tables.
 pub fn measure(text: &mut String) {
     let _ = write!(
@@ -58,12 +73,22 @@ pub fn measure(text: &mut String) {
             text.push_str("| – | not measured: no network namespaces here | | | | | | | | |\n");
             return;
         };
-        for (what, leads, stop) in [
-            ("follower killed", false, false),
-            ("leader killed", true, false),
-            ("leader's host silent", true, true),
+        for (what, victim, fault) in [
+            ("follower killed", Victim::Follower, Fault::Killed),
+            ("leader killed", Victim::Leader, Fault::Killed),
+            ("follower without power", Victim::Follower, Fault::NoPower),
+            ("leader without power", Victim::Leader, Fault::NoPower),
+            ("leader's process stopped", Victim::Leader, Fault::Stopped),
         ] {
-            round(text, &mut histogram, &mut cluster, mode, what, leads, stop);
+            round(
+                text,
+                &mut histogram,
+                &mut cluster,
+                mode,
+                what,
+                victim,
+                fault,
+            );
         }
     }
     let columns: Vec<String> = COLUMNS.iter().map(|end| format!("< {end} ms")).collect();
@@ -98,11 +123,14 @@ fn round(
     cluster: &mut Apart,
     mode: Mode,
     what: &str,
-    leads: bool,
-    stop: bool,
+    victim: Victim,
+    fault: Fault,
 ) {
     let leader = cluster.leader();
-    let victim = if leads { leader } else { leader % 3 + 1 };
+    let victim = match victim {
+        Victim::Leader => leader,
+        Victim::Follower => leader % 3 + 1,
+    };
     let server = match mode {
         Mode::Reinvite => service(victim),
         Mode::Address => (1..=3)
@@ -121,12 +149,15 @@ fn round(
     }
     let capture = Capture::start();
     std::thread::sleep(BEFORE);
-    let (killed, wall) = if stop {
-        cluster.freeze(victim);
-        (std::time::Instant::now(), SystemTime::now())
-    } else {
-        (cluster.kill(victim), SystemTime::now())
+    let killed = match fault {
+        Fault::Killed => cluster.kill(victim),
+        Fault::NoPower => cluster.pull_plug(victim),
+        Fault::Stopped => {
+            cluster.freeze(victim);
+            std::time::Instant::now()
+        }
     };
+    let wall = SystemTime::now() - killed.elapsed();
     std::thread::sleep(AFTER.saturating_sub(killed.elapsed()));
     let wall = wall.duration_since(SystemTime::UNIX_EPOCH);
     let wall = wall.expect("after 1970").as_secs_f64();
@@ -141,10 +172,10 @@ fn round(
     }
     talks.gaps();
     talks.end();
-    if stop {
-        cluster.thaw(victim);
-    } else {
-        cluster.run(victim);
+    match fault {
+        Fault::Killed => cluster.run(victim),
+        Fault::NoPower => cluster.plug_in(victim),
+        Fault::Stopped => cluster.thaw(victim),
     }
     cluster.wait_at_home();
     let made = CALLS + usize::from(PAIRS);

@@ -23,7 +23,7 @@ use crate::liveness::boot_time;
 use crate::world::{Event, World};
 
 /// Between two heartbeats, ms.
-const HEARTBEAT: u64 = 50;
+pub const HEARTBEAT: u64 = 50;
 
 /// The outcome of one attempt to propose, as the cluster crate reports it.
 #[derive(Clone, Debug)]
@@ -217,19 +217,14 @@ impl World {
         self.nodes.get(&node).is_some_and(|node| node.frozen)
     }
 
-    fn is_well(&self, node: u64) -> bool {
+    /// True while a node's process runs and is not stopped.
+    pub fn is_well(&self, node: u64) -> bool {
         self.is_alive(node) && !self.is_frozen(node)
     }
 
     /// The time by which leases are measured.
     pub fn boot_time(&self) -> BootTime {
         boot_time(self.now())
-    }
-
-    /// True while a node holds a lease.
-    pub fn has_lease(&self, node: u64) -> bool {
-        let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
-        life.is_some_and(|life| life.leases.valid(self.boot_time()))
     }
 
     /// True while a node leads, as far as it knows.
@@ -243,22 +238,6 @@ impl World {
         let applied = self.nodes.get(&node).map_or(0, |node| node.disk.applied);
         let member = self.agreement.members.get(&node);
         self.leads(node) && member.is_some_and(|member| applied >= member.led_from)
-    }
-
-    /// The incarnation of `node` that has surely ended, as `observer` knows.
-    pub fn surely_over(&self, observer: u64, node: u64) -> Option<u64> {
-        let other = self.nodes.get(&node)?;
-        let watched = self.is_linked(observer, node);
-        match &other.life {
-            None if watched && other.is_noticed(self.now()) => Some(other.incarnation),
-            Some(_) if watched && !other.frozen => None,
-            // Killed, cut off or frozen: the node does not answer, and only its lease tells when it
-            // is over.
-            _ => {
-                let own = self.nodes.get(&observer)?.life.as_ref()?;
-                own.leases.surely_over(node, self.boot_time()).then_some(0)
-            }
-        }
     }
 
     /// A message of Raft arrives at a node.
@@ -661,6 +640,7 @@ impl World {
     /// Heartbeats, leases and elections. The log is cut as well.
     pub fn heartbeat(&mut self) {
         self.after(HEARTBEAT, Event::Heartbeat);
+        self.pulse();
         self.elect();
         let now = self.now();
         let Some(leader) = self.agreement.leader.filter(|leader| self.is_well(*leader)) else {
@@ -707,7 +687,7 @@ impl World {
     }
 
     /// The running nodes that can exchange messages with `node`, including itself.
-    fn reached_by(&self, node: u64) -> Vec<u64> {
+    pub fn reached_by(&self, node: u64) -> Vec<u64> {
         let members = self.agreement.members.keys().copied();
         members
             .filter(|other| self.is_well(*other))
@@ -736,7 +716,7 @@ impl World {
                     self.chance.within(600, 1_300)
                 };
             }
-            Some(since) if now >= since + self.agreement.patience => {
+            Some(since) if now >= since + self.agreement.patience || self.is_leader_reported() => {
                 let all: Vec<u64> = self.agreement.members.keys().copied().collect();
                 let able: Vec<u64> = all
                     .into_iter()

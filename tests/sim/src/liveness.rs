@@ -1,10 +1,11 @@
 //! The leases of the cluster on simulated time, and the nodes' messages about them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strowger_lease::BootTime;
+use strowger_lease::{BootTime, Pulses, VotersHash, limits};
 
-use crate::agreement::Message;
+use crate::agreement::{HEARTBEAT, Message};
 use crate::world::{Event, World};
 
 /// The simulated time `ms` milliseconds after the start, on the clock of leases.
@@ -13,7 +14,121 @@ pub fn boot_time(ms: u64) -> BootTime {
     BootTime::after(Duration::from_millis(ms + 1_000_000))
 }
 
+/// A node finds out whether it was declared down (`liveness::silence` of the cluster crate).
+#[derive(Clone, Copy)]
+pub struct Check {
+    /// The term of the leader that has granted it a lease.
+    term: u64,
+    /// When a quorum last confirmed that leader.
+    confirmed: BootTime,
+    /// The end of that leader's log.
+    end: u64,
+}
+
 impl World {
+    /// True while a node holds both leases, and so may act.
+    pub fn has_lease(&self, node: u64) -> bool {
+        let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
+        let now = self.boot_time();
+        life.is_some_and(|life| life.leases.valid(now) && !life.pulses.left(now).is_zero())
+    }
+
+    /// The incarnation of `node` that has surely ended, as `observer` knows.
+    pub fn surely_over(&self, observer: u64, node: u64) -> Option<u64> {
+        let other = self.nodes.get(&node)?;
+        let watched = self.is_linked(observer, node);
+        match &other.life {
+            None if watched && other.is_noticed(self.now()) => Some(other.incarnation),
+            Some(_) if watched && !other.frozen => None,
+            // Killed, cut off or frozen: the node does not answer, and only the voters or its lease
+            // tell when it is over.
+            _ => {
+                let own = self.nodes.get(&observer)?.life.as_ref()?;
+                let is_over = own.leases.surely_over(node, self.boot_time());
+                (is_over || self.is_reported(observer, node)).then_some(0)
+            }
+        }
+    }
+
+    /// True if some node learns from most voters that the leader is silent.
+    pub fn is_leader_reported(&self) -> bool {
+        let is_reported = |leader| {
+            self.nodes
+                .keys()
+                .any(|node| self.is_reported(*node, leader))
+        };
+        self.agreement.leader.is_some_and(is_reported)
+    }
+
+    /// True if `asker` finds `node` silent, and a majority reports it when asked.
+    fn is_reported(&self, asker: u64, node: u64) -> bool {
+        let now = self.boot_time();
+        let own = self.running_pulses(asker);
+        if !own.is_some_and(|own| own.is_silent(node, now)) {
+            return false;
+        }
+        let voters = VotersHash::of(&self.voters());
+        let asked = self.reached_by(asker).into_iter();
+        let asked = asked.filter_map(|voter| self.running_pulses(voter));
+        let reports = asked.filter(|voter| voter.report(node, voters, now));
+        reports.count() >= self.agreement.majority()
+    }
+
+    fn voters(&self) -> BTreeSet<u64> {
+        self.nodes.keys().copied().collect()
+    }
+
+    fn running_pulses(&self, node: u64) -> Option<&Pulses> {
+        let node = self.nodes.get(&node).filter(|node| !node.frozen)?;
+        Some(&node.life.as_ref()?.pulses)
+    }
+
+    /// Pulses, probes and checks since the last heartbeat. They take no time here; the tests of
+    /// [`Pulses`] delay them.
+    pub fn pulse(&mut self) {
+        let (voters, now) = (self.voters(), self.boot_time());
+        for (from, sender) in &self.nodes {
+            let Some(own) = self.running_pulses(*from) else {
+                continue;
+            };
+            for (to, receiver) in self.nodes.iter().filter(|(to, _)| *to != from) {
+                let is_linked = self.is_linked(*from, *to);
+                match self.running_pulses(*to).filter(|_| is_linked) {
+                    Some(theirs) => {
+                        let pulse = own.pulse(*to, receiver.incarnation, now);
+                        theirs.hear(*from, sender.incarnation, pulse, now);
+                    }
+                    None => {
+                        let is_there = receiver.life.is_some() || !receiver.silent;
+                        miss(own, *to, is_linked && is_there, now);
+                    }
+                }
+            }
+        }
+        for node in &voters {
+            self.check(*node, &voters);
+        }
+    }
+
+    fn check(&mut self, number: u64, voters: &BTreeSet<u64>) {
+        let (now, leads) = (self.boot_time(), self.leads_up_to_date(number));
+        let term = self.agreement.members.get(&number).map(|own| own.term);
+        let Some(node) = self.nodes.get_mut(&number).filter(|node| !node.frozen) else {
+            return;
+        };
+        let (applied, Some(life)) = (node.disk.applied, node.life.as_mut()) else {
+            return;
+        };
+        life.check.take_if(|check| Some(check.term) != term);
+        let done = life.check.take_if(|check| applied >= check.end);
+        let own = life.leases.confirmed().filter(|_| leads);
+        if let Some(confirmed) = done.map(|check| check.confirmed).or(own)
+            && life.pulses.needs_check(voters, now)
+        {
+            life.pulses.checked(confirmed, voters, now);
+        }
+    }
+
     /// A node asks the leader for a lease.
     pub fn renew(&mut self, leader: u64, node: u64, sent: u64) {
         let follows = self.agreement.members.get(&node);
@@ -29,6 +144,17 @@ impl World {
             remaining: u64::try_from(remaining.as_millis()).unwrap_or(0),
             length: u64::try_from(life.leases.length().as_millis()).unwrap_or(0),
         };
+        let confirmed = life.leases.confirmed().filter(|_| !remaining.is_zero());
+        let (term, end) = (self.agreement.term, self.agreement.last());
+        if let Some(confirmed) = confirmed
+            && let Some(own) = self.nodes.get_mut(&node).and_then(|own| own.life.as_mut())
+        {
+            own.check.get_or_insert(Check {
+                term,
+                confirmed,
+                end,
+            });
+        }
         let travel = self.travel() + self.travel();
         self.after(travel, Event::Agreement(node, message));
     }
@@ -60,5 +186,18 @@ impl World {
         let travel = self.travel() + self.travel();
         let message = Message::OtherLeader(term, ago);
         self.after(travel, Event::Agreement(leader, message));
+    }
+}
+
+/// For the time between two heartbeats, no pulse has come from `node`.
+fn miss(own: &Pulses, node: u64, machine_answers: bool, now: BootTime) {
+    let turns = Duration::from_millis(HEARTBEAT).as_millis() / limits::PULSE.as_millis();
+    for _ in 0..turns {
+        own.turn(node);
+    }
+    for _ in 0..limits::PROBES_MIN / 2 {
+        if own.is_missed(node, now) && own.probes(node, now) && machine_answers {
+            own.machine_answered(node, now);
+        }
     }
 }

@@ -20,7 +20,7 @@ use strowger_core::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, 
 use strowger_core::state::command::Command;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
-use strowger_lease::Leases;
+use strowger_lease::{Leases, Pulses};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ use crate::agreement::{Answer, Message, Origin};
 use crate::customers;
 use crate::disk::Disk;
 use crate::exchange::{Entry, SimLegs};
-use crate::liveness::boot_time;
+use crate::liveness::{Check, boot_time};
 use crate::site;
 use crate::world::{Event, Sim, World};
 
@@ -97,6 +97,10 @@ pub struct Life {
     pub state: SharedState,
     /// Leases, the cluster's own code.
     pub leases: Leases,
+    /// The short leases from the voters, likewise.
+    pub pulses: Pulses,
+    /// A check that waits for the log.
+    pub check: Option<Check>,
     /// Call actors.
     pub call_registry: Option<CallRegistry>,
     /// Admission.
@@ -405,6 +409,8 @@ pub async fn start(sim: &Sim, number: u64) {
             machine,
             state: state.clone(),
             leases,
+            pulses: Pulses::new(number, boot_time(now)),
+            check: None,
             call_registry: None,
             limiter: CallLimiter::new(CALLS_MAX),
             commands,

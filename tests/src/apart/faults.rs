@@ -7,6 +7,7 @@
 
 use std::fs::File;
 use std::net::IpAddr;
+use std::time::Instant;
 
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{Signal, kill};
@@ -28,6 +29,18 @@ impl Apart {
     /// Plugs it in again.
     pub fn mend(&self, number: u8) {
         ip(&format!("link set n{number} up")).expect("the link is there");
+    }
+
+    /// A machine loses its power: its node ends, and nothing tells the others. Returns when that was.
+    pub fn pull_plug(&mut self, number: u8) -> Instant {
+        self.cut(number);
+        self.kill(number)
+    }
+
+    /// Its power is back, and its node starts.
+    pub fn plug_in(&mut self, number: u8) {
+        self.mend(number);
+        self.run(number);
     }
 
     /// From now on, everything that `from` sends to `address` is lost silently.
@@ -59,6 +72,25 @@ impl Apart {
     pub fn isolate(&self, number: u8) {
         let others = self.numbers().filter(|other| *other != number);
         others.for_each(|other| self.separate(number, other));
+    }
+
+    /// Separates every node from every other. The first lost direction breaks a link, so that no
+    /// majority is left for long that could give up the rest.
+    pub fn isolate_all(&self) {
+        for is_upwards in [true, false] {
+            for from in self.numbers() {
+                let others = self.numbers().filter(|to| *to != from);
+                let others = others.filter(|to| (*to > from) == is_upwards);
+                others.for_each(|to| self.lose(from, service(to).ip()));
+            }
+        }
+    }
+
+    /// How often the nodes have logged this message so far.
+    pub fn said(&self, message: &str) -> usize {
+        let events = self.numbers().flat_map(|number| self.log(number));
+        let same = events.filter(|event| event["fields"]["message"] == message);
+        same.count()
     }
 
     /// Joins a node to all others.

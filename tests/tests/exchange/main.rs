@@ -80,4 +80,5 @@ mod treatment;
 mod trunk;
 mod two_phones;
 mod upgrade;
+mod vanished;
 mod wide_band;

@@ -144,10 +144,7 @@ fn is_recorded_as_it_was(records: &[Value], caller: &Call) {
 
 /// How often nodes were declared down so far, according to the logs of the leaders.
 fn declared_down(cluster: &Apart) -> usize {
-    let events = cluster.numbers().flat_map(|number| cluster.log(number));
-    events
-        .filter(|event| event.to_string().contains("declaring a node down"))
-        .count()
+    cluster.said("declaring a node down")
 }
 
 #[test]
@@ -298,7 +295,7 @@ fn hold_that_was_not_committed_has_no_effect() {
     let node = cluster.leader();
     let talks = talk(node, 0, 1);
     let (one, other) = talks.other_call();
-    cluster.numbers().for_each(|number| cluster.isolate(number));
+    cluster.isolate_all();
     std::thread::sleep(Duration::from_millis(1_500));
     println!("somebody holds while no node reaches another");
     // A node that is cut off sends no SIP: the answer comes when the phone repeats its INVITE.
@@ -339,7 +336,7 @@ fn observations_of_separated_nodes_are_merged() {
     // A leader may still declare nodes down before it notices that it is alone.
     let down = declared_down(&cluster);
     talks.ends.iter().for_each(|end| end.audio().reset());
-    cluster.numbers().for_each(|number| cluster.isolate(number));
+    cluster.isolate_all();
     std::thread::sleep(Duration::from_millis(1_500));
     ring.answer();
     talks.ends[0].hang_up();

@@ -93,6 +93,7 @@ impl std::fmt::Debug for Endpoint {
 pub(crate) struct Core {
     me: Weak<Core>,
     transport: Arc<Transport>,
+    lease: Mutex<wire::SendLease>,
     table: Table,
     timers: Timers,
     legs: Vec<Mutex<HashMap<LegToken, Arc<LegCell>>>>,
@@ -122,6 +123,7 @@ impl Endpoint {
                 config.certificate,
                 Arc::clone(&stats),
             )),
+            lease: Mutex::default(),
             table: Table::new(config.intervals),
             timers: Timers::default(),
             legs: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
@@ -235,6 +237,9 @@ impl Endpoint {
     /// BYE, and 503 to requests that would start something new.
     pub fn set_quiet(&self, quiet: bool) {
         self.core.transport.set_quiet(quiet);
+        if quiet {
+            self.core.drop_held();
+        }
     }
 
     /// True while quiet.

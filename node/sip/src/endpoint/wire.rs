@@ -1,22 +1,75 @@
 //! The way of transactions to the sockets and the timers.
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::Core;
+use super::{Core, Endpoint};
+use crate::limits;
 use crate::stats::Drop;
 use crate::timer::Due;
 use crate::transaction::{Class, Wire};
 use crate::transport::{Flow, Receiver, Sent};
 
-impl Wire for Core {
-    fn send(&self, flow: &Flow, bytes: &Bytes, class: Class) {
-        if self.transport.is_quiet() && class == Class::Ordinary {
-            return self.stats.dropped(Drop::Quiet);
+/// Until when this node may send, and the messages that wait because that time has passed.
+#[derive(Default)]
+pub(super) struct SendLease {
+    /// `None` for an endpoint that needs no lease.
+    until: Option<Instant>,
+    /// See [`Endpoint::send_until`].
+    era: u64,
+    held: VecDeque<(Flow, Bytes)>,
+}
+
+impl Endpoint {
+    /// Lets the endpoint send until `until`. Afterwards it holds back what a quiet endpoint would drop,
+    /// since the lease is usually extended a moment later. These messages go out with the next call,
+    /// unless that names another `era`: then another node may have taken over their calls.
+    pub fn send_until(&self, until: Instant, era: u64) {
+        let core = &self.core;
+        if std::mem::replace(&mut core.lease.lock().era, era) != era {
+            core.drop_held();
         }
+        // New messages wait behind the old ones until all of those have left.
+        loop {
+            let mut lease = core.lease.lock();
+            let next = lease.held.pop_front_if(|_| Instant::now() < until);
+            let Some((flow, bytes)) = next else {
+                lease.until = Some(until);
+                return;
+            };
+            drop(lease);
+            core.put_on_wire(&flow, &bytes);
+        }
+    }
+}
+
+impl Core {
+    /// Drops the messages that wait for a lease.
+    pub(super) fn drop_held(&self) {
+        for _ in std::mem::take(&mut self.lease.lock().held) {
+            self.stats.dropped(Drop::Quiet);
+        }
+    }
+
+    /// True if the message may not go out now.
+    fn holds_back(&self, flow: &Flow, bytes: &Bytes) -> bool {
+        let mut lease = self.lease.lock();
+        if lease.until.is_none_or(|until| Instant::now() < until) {
+            return false;
+        }
+        if lease.held.len() < limits::HELD_MAX {
+            lease.held.push_back((*flow, bytes.clone()));
+        } else {
+            self.stats.dropped(Drop::Quiet);
+        }
+        true
+    }
+
+    fn put_on_wire(&self, flow: &Flow, bytes: &Bytes) {
         let Some(me) = self.me.upgrade() else {
             return;
         };
@@ -26,6 +79,17 @@ impl Wire for Core {
         let elsewhere = self.transport.send(&receiver, flow, bytes) == Sent::Elsewhere;
         if elsewhere && !self.handler.send_via(*flow, bytes.clone()) {
             self.stats.dropped(Drop::NotBound);
+        }
+    }
+}
+
+impl Wire for Core {
+    fn send(&self, flow: &Flow, bytes: &Bytes, class: Class) {
+        if self.transport.is_quiet() && class == Class::Ordinary {
+            return self.stats.dropped(Drop::Quiet);
+        }
+        if class != Class::Ordinary || !self.holds_back(flow, bytes) {
+            self.put_on_wire(flow, bytes);
         }
     }
 

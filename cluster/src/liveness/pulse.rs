@@ -1,0 +1,215 @@
+//! Carries the pulses of [`strowger_lease::Pulses`], and probes the machine of a peer whose pulses
+//! are missing.
+//!
+//! Pulses travel both ways on one connection of the death watch: the one that the node with the
+//! lower number has dialled. A probe is an attempt to connect to the cluster port. The kernel
+//! answers it even if the process is stopped, so only a machine that is gone leaves it unanswered.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use socket2::SockRef;
+use strowger_core::ports::NodeNumber;
+use strowger_lease::{BootTime, Pulse, Pulses, VotersHash};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use tokio::time::MissedTickBehavior;
+
+use super::death::Greeting;
+use crate::transport::{Transport, resolve};
+use crate::{beat, limits};
+
+/// Bytes of a pulse: five numbers of 64 bits, big endian.
+const BODY: usize = 40;
+/// The same with its proof.
+const FRAME: usize = BODY + blake3::OUT_LEN;
+/// In the last number, beside the count of reports.
+const URGENT: u64 = 1 << 32;
+
+/// The two ends of one connection.
+pub struct Ends {
+    /// The greeting of the other end.
+    pub peer: Greeting,
+    /// Proves the pulses that this end sends; good for this connection only.
+    pub our_key: [u8; 32],
+    /// Proves those of the other end.
+    pub their_key: [u8; 32],
+}
+
+/// Sends and reads pulses until the connection ends, or brings something that is no pulse.
+pub async fn exchange(stream: &mut TcpStream, ends: &Ends, pulses: &Pulses) -> io::Result<()> {
+    // Otherwise the kernel would repeat a lost pulse for minutes, less and less often.
+    SockRef::from(&*stream).set_tcp_user_timeout(Some(limits::PULSE_UNTAKEN_MAX))?;
+    let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
+    let mut turns = beat::every(limits::PULSE);
+    let mut unread = Vec::with_capacity(16 * FRAME);
+    let mut sent: Option<BootTime> = None;
+    loop {
+        let is_answer = tokio::select! {
+            biased;
+            read = stream.read_buf(&mut unread) => {
+                if read? == 0 {
+                    return Ok(());
+                }
+                if !hear(&mut unread, ends, pulses)? {
+                    continue;
+                }
+                true
+            }
+            _ = turns.tick() => false,
+        };
+        let now = BootTime::now();
+        let is_due = sent.is_none_or(|sent| now.since(sent) >= limits::PULSE_RARE);
+        if is_answer || is_due || pulses.is_close(node, now) {
+            let mut pulse = pulses.pulse(node, incarnation, now);
+            // An answer that asked for an answer could start an endless exchange.
+            pulse.is_urgent &= !is_answer;
+            sent = Some(now);
+            stream.write_all(&encode(&pulse, &ends.our_key)).await?;
+        }
+    }
+}
+
+/// Takes the whole pulses out of `unread`. True if one of them asks for an echo at once.
+fn hear(unread: &mut Vec<u8>, ends: &Ends, pulses: &Pulses) -> io::Result<bool> {
+    let (frames, rest) = unread.as_chunks::<FRAME>();
+    let whole = unread.len() - rest.len();
+    let mut is_urgent = false;
+    for frame in frames {
+        let pulse = decode(frame, &ends.their_key);
+        let pulse = pulse.ok_or_else(|| io::Error::other("not a member's pulse"))?;
+        let Greeting {
+            node, incarnation, ..
+        } = ends.peer;
+        pulses.hear(node, incarnation, pulse, BootTime::now());
+        is_urgent |= pulse.is_urgent;
+    }
+    unread.drain(..whole);
+    Ok(is_urgent)
+}
+
+fn encode(pulse: &Pulse, key: &[u8; 32]) -> Vec<u8> {
+    let micros = |time: Option<BootTime>| {
+        let since_start = time.unwrap_or_default().since(BootTime::default());
+        u64::try_from(since_start.as_micros()).unwrap_or(0)
+    };
+    let numbers = [
+        micros(Some(pulse.sent)),
+        micros(pulse.echo),
+        micros(pulse.permit),
+        pulse.voters.0,
+        u64::from(pulse.reports) | if pulse.is_urgent { URGENT } else { 0 },
+    ];
+    let body = numbers.map(u64::to_be_bytes);
+    let proof = blake3::keyed_hash(key, body.as_flattened());
+    [body.as_flattened(), proof.as_bytes()].concat()
+}
+
+fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Pulse> {
+    let (body, proof) = frame.split_first_chunk::<BODY>()?;
+    // Comparing these hashes takes constant time.
+    if blake3::keyed_hash(key, body) != *proof {
+        return None;
+    }
+    let numbers: [[u8; 8]; 5] = body.as_chunks::<8>().0.try_into().ok()?;
+    let [sent, echo, permit, voters, last] = numbers.map(u64::from_be_bytes);
+    let time = |micros: u64| (micros > 0).then(|| BootTime::after(Duration::from_micros(micros)));
+    Some(Pulse {
+        sent: time(sent)?,
+        echo: time(echo),
+        permit: time(permit),
+        voters: VotersHash(voters),
+        reports: u32::try_from(last % URGENT).ok()?,
+        is_urgent: last & URGENT != 0,
+    })
+}
+
+/// Sends `node` to `silent` each time it falls silent. Never ends.
+pub async fn listen(
+    node: NodeNumber,
+    pulses: &Pulses,
+    transport: &Transport,
+    silent: &mpsc::Sender<NodeNumber>,
+) {
+    let mut turns = beat::every(limits::PULSE);
+    loop {
+        turns.tick().await;
+        pulses.turn(node);
+        if !pulses.is_missed(node, BootTime::now()) {
+            continue;
+        }
+        let address = match transport.address(node) {
+            Some(address) => resolve(&address).await.ok(),
+            None => None,
+        };
+        let mut looks = tokio::time::interval(limits::PROBE_PAUSE);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut probes = FuturesUnordered::new();
+        let mut was_silent = false;
+        while pulses.is_missed(node, BootTime::now()) {
+            tokio::select! {
+                biased;
+                Some(has_answered) = probes.next() => if has_answered {
+                    pulses.machine_answered(node, BootTime::now());
+                },
+                _ = turns.tick() => pulses.turn(node),
+                _ = looks.tick() => {
+                    let is_silent = pulses.is_silent(node, BootTime::now());
+                    if is_silent && !was_silent {
+                        // If the queue is full, the leader's lease decides a little later.
+                        let _ = silent.try_send(node);
+                    }
+                    was_silent = is_silent;
+                    if let Some(address) = address
+                        && pulses.probes(node, BootTime::now())
+                    {
+                        probes.push(probe(address));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// True unless the machine at `address` seems to be gone. A probe that this node could not send, for
+/// example without a free descriptor, shows nothing of the kind.
+async fn probe(address: SocketAddr) -> bool {
+    use io::ErrorKind::{HostUnreachable, NetworkDown, NetworkUnreachable};
+    match tokio::time::timeout(limits::PROBE_WAIT, TcpStream::connect(address)).await {
+        Ok(Ok(_)) => true,
+        Ok(Err(error)) => !matches!(
+            error.kind(),
+            HostUnreachable | NetworkUnreachable | NetworkDown
+        ),
+        Err(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pulse_keeps_its_bytes_and_needs_its_key() {
+        let at = |micros| BootTime::after(Duration::from_micros(micros));
+        let pulse = Pulse {
+            sent: at(1),
+            echo: Some(at(2)),
+            permit: None,
+            voters: VotersHash::of(&[1, 2, 3].into()),
+            reports: 5,
+            is_urgent: true,
+        };
+        let mut frame: [u8; FRAME] = encode(&pulse, &[7; 32]).try_into().expect("one frame");
+        let numbers = [1, 2, 0, 0x8590_d073_5b89_591f, 0x1_0000_0005_u64];
+        assert_eq!(&frame[..BODY], numbers.map(u64::to_be_bytes).as_flattened());
+        assert_eq!(decode(&frame, &[7; 32]), Some(pulse));
+        assert_eq!(decode(&frame, &[8; 32]), None);
+        frame[15] ^= 1;
+        assert_eq!(decode(&frame, &[7; 32]), None);
+    }
+}

@@ -1,0 +1,135 @@
+//! Acts when the pulses of a node have ended, and lets a node that may have been given up act
+//! again. [`strowger_lease::Pulses`] says why this is safe.
+//!
+//! A node that finds a peer silent asks the voters. If a majority reports the peer, a leader treats
+//! its lease as over. If the peer was the leader, a survivor first takes its place.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::type_config::async_runtime::watch::WatchReceiver;
+use serde::{Deserialize, Serialize};
+use strowger_core::ports::NodeNumber;
+use strowger_lease::VotersHash;
+
+use super::BootTime;
+use super::election::{self, Position};
+use crate::core::Core;
+use crate::event::Liveness;
+use crate::limits;
+use crate::transport::wire::Kind;
+
+/// Asks a voter to report a node as silent. The answer is true if it does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SilenceQuestion {
+    /// The node.
+    pub node: NodeNumber,
+    /// The voters that are asked.
+    pub voters: VotersHash,
+}
+
+impl Core {
+    /// Answers a [`SilenceQuestion`].
+    pub fn reports(&self, question: &SilenceQuestion) -> bool {
+        let SilenceQuestion { node, voters } = *question;
+        self.pulses.report(node, voters, BootTime::now())
+    }
+
+    /// The voters, as far as this node knows.
+    fn voter_set(&self) -> BTreeSet<NodeNumber> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.membership().voter_ids().collect()
+    }
+
+    /// The term in which this node leads; `None` if it does not.
+    fn term_led(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        (metrics.current_leader == Some(self.node)).then_some(metrics.current_term)
+    }
+
+    /// True if this node has to catch up with a leader before it relies on the echoes of all voters.
+    pub fn needs_check(&self) -> bool {
+        self.pulses.needs_check(&self.voter_set(), BootTime::now())
+    }
+
+    /// On a leader: its own log is the one that counts, so it checks itself.
+    pub fn check_as_leader(&self) {
+        if self.needs_check()
+            && self.leads_up_to_date()
+            && let Some(confirmed) = self.leases.confirmed()
+        {
+            self.pulses
+                .checked(confirmed, &self.voter_set(), BootTime::now());
+        }
+    }
+}
+
+/// Waits until this node has applied the log of `leader`, which has just granted it a lease and was
+/// confirmed by a quorum at `confirmed` or later. If that fails, the next grant starts it again.
+pub async fn check(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
+    let asked = core
+        .transport
+        .ask::<_, Position>(leader, Kind::Position, &(), limits::CHECK_WAIT);
+    let Ok(Position(end)) = asked.await else {
+        return;
+    };
+    let end = end.map_or(0, |id| id.index);
+    let mut applied = core.outputs.applied.subscribe();
+    let caught_up = tokio::select! {
+        reached = applied.wait_for(|applied| *applied >= end) => reached.is_ok(),
+        () = core.led_by_another(leader) => false,
+    };
+    if caught_up {
+        core.pulses
+            .checked(confirmed, &core.voter_set(), BootTime::now());
+    }
+}
+
+/// Acts on the silence of `node` for as long as it lasts.
+pub async fn follow(core: Arc<Core>, node: NodeNumber) {
+    let is_open = || !matches!(core.liveness(node), Liveness::Dead { .. });
+    while is_open() && core.pulses.is_silent(node, BootTime::now()) {
+        let (term, asked) = (core.term_led(), BootTime::now());
+        if term.is_some() {
+            if is_reported(&core, node).await
+                && core.term_led() == term
+                && core.peers.reported(node, asked)
+            {
+                return tracing::warn!(node, "most voters hear nothing of a node");
+            }
+        } else if core.leader() == Some(node) && is_reported(&core, node).await {
+            election::after_death(core.clone(), node).await;
+        }
+        tokio::time::sleep(limits::SILENCE_LOOK).await;
+    }
+}
+
+/// True if a majority of the voters reports `node`.
+async fn is_reported(core: &Core, node: NodeNumber) -> bool {
+    let voters = core.voter_set();
+    let question = SilenceQuestion {
+        node,
+        voters: VotersHash::of(&voters),
+    };
+    let ask = |voter: NodeNumber| async move {
+        if voter == core.node {
+            return core.reports(&question);
+        }
+        let (kind, wait) = (Kind::Silence, limits::SILENCE_WAIT);
+        let answer = core.transport.ask(voter, kind, &question, wait).await;
+        answer.unwrap_or(false)
+    };
+    let others = voters.iter().copied().filter(|voter| *voter != node);
+    let mut answers: FuturesUnordered<_> = others.map(ask).collect();
+    let mut missing = voters.len() / 2 + 1;
+    while missing > 0
+        && let Some(reports) = answers.next().await
+    {
+        missing -= usize::from(reports);
+    }
+    missing == 0 && core.voter_set() == voters
+}

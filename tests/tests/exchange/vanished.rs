@@ -1,0 +1,109 @@
+//! A machine loses its power, and nothing tells the others: they take over its calls at once. A
+//! machine that only pauses keeps them.
+//!
+//! The nodes are in network namespaces. Without the rights for that, each test says that it saw
+//! nothing.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
+use strowger_tests::apart::{Apart, phones, service};
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::eventually;
+use strowger_tests::talks::Talks;
+
+const SOON: Duration = Duration::from_secs(15);
+const DEVICE_PORT: u16 = 6_060;
+/// No machine is given up for a pause of this length.
+const PAUSE: Duration = Duration::from_millis(200);
+
+fn start() -> Option<Apart> {
+    let site = Site::new(Takeover::Reinvite, (1..=3).map(service));
+    let site = site.device("3001-3200", (phones(), DEVICE_PORT).into());
+    Apart::start(site.text(), &passwords())
+}
+
+fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
+    let callers = ["1001", "1002", "1003"];
+    let callers = callers.map(|user| Phone::new(phones(), user, &secret(user), 440));
+    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620);
+    Talks::begin_over(servers, callers.into(), device, 3_001, calls)
+}
+
+#[test]
+fn calls_of_a_machine_without_power_go_on_at_once() {
+    const CALLS: usize = 12;
+    let Some(mut cluster) = start() else { return };
+    for (round, who) in [(1, "a follower"), (2, "the leader")] {
+        let leader = cluster.leader();
+        let victim = if round == 1 { leader % 3 + 1 } else { leader };
+        let talks = talk(&[service(victim)], CALLS);
+        let reports = cluster.said("most voters hear nothing of a node");
+        cluster.pull_plug(victim);
+        for end in &talks.ends {
+            let is_heard_elsewhere = |_: &_| {
+                let mut machines = end.audio().counts().by_machine.into_keys();
+                machines.any(|machine| machine != service(victim).ip())
+            };
+            end.wait(SOON, is_heard_elsewhere)
+                .unwrap_or_else(|| panic!("it is heard no more: {:?}", end.view()));
+        }
+        let gaps = talks.gaps();
+        println!(
+            "{who} lost its power: {} ends heard nothing for p50 {:.0}, p99 {:.0} ms",
+            gaps.len(),
+            quantile(&gaps, 0.5),
+            quantile(&gaps, 0.99)
+        );
+        assert!(
+            cluster.said("most voters hear nothing of a node") > reports,
+            "nobody waited for the end of the leader's lease"
+        );
+        talks.end();
+        cluster.plug_in(victim);
+        cluster.wait_at_home();
+        let records = eventually(SOON, "each call has its record", || {
+            let rows = cluster.any_api().cdrs();
+            rows.filter(|rows| rows.len() >= round * CALLS)
+        });
+        assert_eq!(records.len(), round * CALLS);
+        assert!(records.iter().all(|row| row["disposition"] == "answered"));
+    }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "ten minutes, or as many as MINUTES says: `make show D=pauses-200`"]
+fn busy_machines_that_pause_are_not_declared_dead() {
+    let minutes = std::env::var("MINUTES").ok();
+    let minutes: u64 = minutes.map_or(10, |minutes| minutes.parse().expect("a number"));
+    let Some(cluster) = start() else { return };
+    let talks = talk(&[1, 2, 3].map(service), 200);
+    let (down, leader) = (cluster.said("declaring a node down"), cluster.leader());
+    let until = Instant::now() + Duration::from_secs(60 * minutes);
+    let mut pauses = 0;
+    std::thread::scope(|scope| {
+        for _ in 0..2 * std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while Instant::now() < until {
+                    std::hint::spin_loop();
+                }
+            });
+        }
+        for node in (1..=3).cycle().take_while(|_| Instant::now() < until) {
+            cluster.freeze(node);
+            std::thread::sleep(PAUSE);
+            cluster.thaw(node);
+            pauses += 1;
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    });
+    let deaths = cluster.said("declaring a node down") - down;
+    println!("{pauses} pauses under 200 calls, with all processors busy: {deaths} false deaths");
+    assert_eq!(deaths, 0);
+    assert_eq!(cluster.leader(), leader, "nor was there an election");
+    talks.gaps();
+    talks.end();
+}
