@@ -85,7 +85,7 @@ pub enum RecordVerb {
     },
     /// Write all records of a kind into a file for Excel (.xlsx or .csv), which can be imported again
     Export {
-        /// The kind
+        /// The kind, or `contact` for the contacts of all customers
         kind: String,
         /// The file.
         #[command(flatten)]
@@ -129,15 +129,19 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
         }
         RecordVerb::History { kind, id, at } => history(session, &path_to(&kind, &id), at),
         RecordVerb::Import { kind, asked } => {
-            let kind = match Kind::of_contacts() {
-                contacts if contacts.name == kind => contacts,
-                _ => kind_named(session, &kind)?,
-            };
-            import::run(session, &kind, &asked)
+            import::run(session, &kind_of_file(session, &kind)?, &asked)
         }
         RecordVerb::Export { kind, asked } => {
-            export::run(session, &kind_named(session, &kind)?, &asked)
+            export::run(session, &kind_of_file(session, &kind)?, &asked)
         }
+    }
+}
+
+/// A kind of record, or the contacts, which are imported and exported in the same way.
+fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
+    match Kind::of_contacts() {
+        contacts if contacts.name == name => Ok(contacts),
+        _ => kind_named(session, name),
     }
 }
 

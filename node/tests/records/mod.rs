@@ -140,6 +140,18 @@ async fn past_contacts_are_imported_once() {
     assert_eq!(card["interactions"].as_array().map(Vec::len), Some(2));
     assert_eq!(text_at(&card, "/interactions/1/at"), early);
     assert_eq!(card["last_contact_at"], card["interactions"][0]["at"]);
+
+    let first = bench.get("/v1/records/contact?limit=1").await;
+    let rest = format!("/v1/records/contact?after={}", text_at(&first, "/0/id"));
+    let rest = bench.get(&rest).await;
+    assert_eq!(rest.as_array().map(Vec::len), Some(1));
+    assert_eq!(text_at(&rest, "/0/fields/note"), "It leaks");
+    let again = |line: u64, one: &Value| json!({"line": line, "id": one["id"], "customer": one["customer"], "fields": one["fields"]});
+    let rows = [again(2, &first[0]), again(3, &rest[0])];
+    let file = json!({"import": "i4", "offset": 0, "last": true, "rows": rows});
+    let path = "/v1/records/contact/import";
+    let (_, taken, text) = bench.ask("POST", path, Some(&file)).await;
+    assert_eq!(taken["unchanged"], json!(2), "the list leads back: {text}");
     bench.context.stop.cancel();
 }
 

@@ -1,6 +1,7 @@
 //! Files of past contacts: what customers had to do with the company in another system.
 //!
-//! A contact is known by its customer and its id in the file. A later row with both replaces it as a whole.
+//! A contact is known by its customer and its id in the file. A later row with both replaces it as a whole. The list
+//! of all contacts, those of calls too, has the same columns, and its rows lead back to the contacts they were made of.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +10,9 @@ use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use strowger_core::api;
 use strowger_core::call::Disposition;
+use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::{Channel, Direction, FieldForm, Interaction, PastContact, keys};
-use strowger_core::ids::AgentId;
+use strowger_core::ids::{AgentId, CustomerId, InteractionId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
@@ -19,8 +21,9 @@ use strowger_core::time::TimeMs;
 
 use super::NodeContext;
 use super::answer::Refused;
+use super::bearer::Bearer;
 use super::crm::owner;
-use super::customers::{desk, filled};
+use super::customers::{desk, filled, reading};
 use super::uploads::{self, Portion, Row};
 use crate::{fields, figures};
 
@@ -34,6 +37,81 @@ const DISPOSITIONS: [Disposition; 4] = [
     Disposition::NoAnswer,
     Disposition::Busy,
 ];
+
+/// The contacts of all customers as records, from behind the one with the id `after`.
+pub(super) async fn list(
+    context: &NodeContext,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Json<Vec<api::Record>>, Refused> {
+    let (tenant, site) = desk(context)?;
+    let bearer = Bearer::present()?;
+    if !bearer.sight.is_everything() {
+        let what = "this token sees the contacts of single customers only";
+        return Err(Refused::bad_request(what, "ask for /v1/customers/ID"));
+    }
+    let unknown = || Refused::bad_request("after is no id of a contact", "take it from the list");
+    let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
+    let after = after.transpose()?;
+    let page = reading(context, move |rows| {
+        let all = keys::customers(&tenant);
+        rows.scan(Table::Interaction, &all, after.as_deref(), limit)
+    });
+    let page = page.await?;
+    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+    let contacts = page.iter().filter_map(|(_, row)| decode_row(row));
+    let shown = contacts.map(|contact| bearer.mask.record(as_record(contact, &zone)));
+    Ok(Json(shown.collect()))
+}
+
+/// A contact with the columns of a file. Its id has all parts of its key.
+fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
+    let at = i64::try_from(contact.at.0).ok();
+    let at = at.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    let date = at.map(|at| zone.to_datetime(at).strftime("%F %T").to_string());
+    let fields = [
+        ("date", date.unwrap_or_default()),
+        ("direction", contact.direction.as_str().to_owned()),
+        ("channel", contact.channel.as_str().to_owned()),
+        ("disposition", contact.disposition.as_str().to_owned()),
+        ("seconds", (contact.talk_ms / 1_000).to_string()),
+        (
+            "agent",
+            contact
+                .agent
+                .map(|agent| agent.to_string())
+                .unwrap_or_default(),
+        ),
+        ("outcome", contact.outcome.unwrap_or_default()),
+        ("note", contact.note),
+    ];
+    let fields = fields.into_iter().filter(|(_, text)| !text.is_empty());
+    api::Record {
+        kind: CONTACT.to_owned(),
+        id: format!("t{}-{:x}-{}", contact.at.0, contact.id.0, contact.customer),
+        customer: Some(contact.customer.to_string()),
+        client: None,
+        fields: fields.map(|(name, text)| (name.to_owned(), text)).collect(),
+        version: 1,
+        created_at: contact.at.rfc3339(),
+        updated_at: contact.at.rfc3339(),
+        by: None,
+    }
+}
+
+/// The key of the contact that has this id in the list.
+fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
+    let (at, rest) = id.strip_prefix('t')?.split_once('-')?;
+    let (own, customer) = rest.split_once('-')?;
+    let (at, own) = (at.parse().ok()?, u64::from_str_radix(own, 16).ok()?);
+    let customer = CustomerId::from(customer);
+    Some(keys::interaction(
+        tenant,
+        &customer,
+        TimeMs(at),
+        InteractionId(own),
+    ))
+}
 
 /// Takes in the next rows of a file of contacts.
 pub(super) async fn import(
@@ -56,7 +134,15 @@ pub(super) async fn import(
         let mut seen = BTreeSet::new();
         let each = lines.into_iter().map(|line| {
             let number = line.line;
-            let row = contact(rows, &site, now, line).and_then(|contact| {
+            let key = key_of(&site.tenant, line.id.trim());
+            let listed = key.and_then(|key| rows.get(Table::Interaction, &key));
+            let listed = listed.and_then(|row| decode_row::<Interaction>(&row));
+            if listed.as_ref().is_some_and(|listed| listed.call.is_some()) {
+                // A file does not change the contact of a call.
+                return (number, Ok(Row::Same(None)));
+            }
+            let row = contact(rows, &site, now, line).and_then(|mut contact| {
+                contact.id = listed.map_or(contact.id, |listed| listed.id);
                 // Both rows would be compared with the same stored contact, and both would stay.
                 if !seen.insert((contact.customer.clone(), contact.id)) {
                     return Err("the id is there twice".to_owned());
