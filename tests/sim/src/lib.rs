@@ -152,7 +152,8 @@ async fn play(plan: Plan) -> Outcome {
     sim.play(QUIET_START + plan.busy_ms).await;
     sim.world().calm_down();
     let mut until = QUIET_START + plan.busy_ms;
-    let last = until + REST_MAX;
+    let talk_ms = plan.scenario.as_ref().map_or(0, |own| own.talk_ms);
+    let last = until + REST_MAX + scenario::AROUND_MAX * talk_ms;
     loop {
         until += 5_000;
         sim.play(until).await;

@@ -132,6 +132,9 @@ mod daemon {
     }
 }
 
+/// [`around`] gives less than so many times its mean.
+pub const AROUND_MAX: u64 = 14;
+
 /// A duration from the exponential distribution with this mean, ms: that of the pauses between
 /// callers who know nothing of each other.
 pub fn around(mean_ms: u64, chance: &mut Chance) -> u64 {
