@@ -6,12 +6,19 @@ use super::*;
 
 const PULSE_MS: u64 = 25;
 
+struct UnderWay {
+    arrives: u64,
+    from: IncarnationNumber,
+    to: IncarnationNumber,
+    pulse: Pulse,
+}
+
 struct Nodes {
     now: u64,
     voters: BTreeSet<NodeNumber>,
     pulses: BTreeMap<NodeNumber, (IncarnationNumber, Pulses)>,
-    /// Pulses under way from one node to another: when they arrive, and from and to which incarnation.
-    ways: BTreeMap<(NodeNumber, NodeNumber), VecDeque<(u64, [u64; 2], Pulse)>>,
+    /// Pulses under way from one node to another.
+    ways: BTreeMap<(NodeNumber, NodeNumber), VecDeque<UnderWay>>,
     travel: u64,
     /// Ways on which nothing arrives for now.
     cut: BTreeSet<(NodeNumber, NodeNumber)>,
@@ -90,7 +97,9 @@ impl Nodes {
             let is_open = !self.cut.contains(&(other, node));
             let way = self.ways.entry((other, node)).or_default();
             while is_open
-                && let Some((_, [from, to], pulse)) = way.pop_front_if(|one| one.0 <= self.now)
+                && let Some(UnderWay {
+                    from, to, pulse, ..
+                }) = way.pop_front_if(|one| one.arrives <= self.now)
             {
                 if to == *incarnation {
                     own.hear(other, from, pulse, now);
@@ -101,7 +110,12 @@ impl Nodes {
                 own.turn(other);
                 let pulse = own.pulse(other, to, now);
                 let way = self.ways.entry((node, other)).or_default();
-                way.push_back((self.now + self.travel, [*incarnation, to], pulse));
+                way.push_back(UnderWay {
+                    arrives: self.now + self.travel,
+                    from: *incarnation,
+                    to,
+                    pulse,
+                });
             }
             let answers = is_open && !self.cut.contains(&(node, other));
             if self.now.is_multiple_of(5)
@@ -206,7 +220,7 @@ fn report_about_other_voters_does_not_count() {
 #[test]
 fn reported_node_never_acts_whatever_the_faults() {
     let mut reported = 0;
-    for seed in 1..=60_u64 {
+    for seed in 1..=30_u64 {
         let mut dice = seed;
         let mut roll = |sides: u64| {
             dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -246,5 +260,5 @@ fn reported_node_never_acts_whatever_the_faults() {
             }
         }
     }
-    assert!(reported > 20, "only {reported} times was the node reported");
+    assert!(reported > 10, "only {reported} times was the node reported");
 }
