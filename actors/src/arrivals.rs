@@ -72,6 +72,13 @@ impl Arrivals {
         !self.window.lock().has_room(claim)
     }
 
+    /// True if enough are under way to keep the cluster busy. In a flood, more would only make each call wait longer,
+    /// and have its phones repeat their messages.
+    pub fn has_enough(&self) -> bool {
+        let window = self.window.lock();
+        count(window.under_way) >= window.most.min(limits::ARRIVALS_IN_FLOOD)
+    }
+
     /// The place of a further one; `None` if there is none.
     pub fn enter(&self, claim: Claim, now: Instant) -> Option<Arrival> {
         let mut window = self.window.lock();
@@ -310,5 +317,15 @@ mod tests {
         assert!(arrivals.enter(Claim::Certain, now).is_some());
         all.truncate(255);
         assert!(!arrivals.is_full(Claim::New));
+    }
+
+    #[test]
+    fn few_waiting_calls_are_enough_in_a_flood() {
+        let (arrivals, now) = (Arrivals::default(), Instant::now());
+        let enter = |_| arrivals.enter(Claim::New, now);
+        let mut waiting: Vec<_> = (0..47).map(enter).collect();
+        assert!(!arrivals.has_enough());
+        waiting.push(enter(47));
+        assert!(arrivals.has_enough() && !arrivals.is_full(Claim::New));
     }
 }

@@ -24,6 +24,9 @@ pub const ARRIVALS_AT_FIRST: f64 = 256.0;
 /// 70 calls a second.
 pub const ARRIVALS_MIN: f64 = 64.0;
 
+/// At a flooded socket, no more than these wait.
+pub const ARRIVALS_IN_FLOOD: f64 = 48.0;
+
 /// It falls to this at the least, if nobody gets through at all.
 pub const ARRIVALS_LEAST: f64 = 4.0;
 

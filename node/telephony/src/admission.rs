@@ -73,7 +73,7 @@ pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
 
 /// The same for a call without a password, while more datagrams come than this node can handle.
 pub fn is_refused_in_flood(shared: &Shared, to: &Uri, room: Room) -> bool {
-    (room == Room::UsedUp || shared.arriving.is_full(Claim::New)) && put_off(shared, to)
+    (room == Room::UsedUp || shared.arriving.has_enough()) && put_off(shared, to)
 }
 
 /// Counts a new call as refused, unless it is an emergency call. True if it is refused.

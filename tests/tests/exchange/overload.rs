@@ -16,8 +16,9 @@ use strowger_tests::talks::Talks;
 const EXTENSIONS: usize = 1_000;
 /// The exchange is never idle with so many calls under way at a time, and refuses none.
 const TOGETHER: u32 = 50;
-/// Calls from which the peak is measured.
-const CALLS: u32 = 3_000;
+/// Calls from which the peak is measured. They take about as long as the overload: in the first seconds of a node
+/// the store has nothing to flush, and the rate is one that cannot be kept up.
+const CALLS: u32 = 12_000;
 /// More than any node carries out in a second.
 const RATE_MAX: u32 = 10_000;
 /// How long ten times the peak is offered.
