@@ -544,7 +544,7 @@ async fn call_of_refused_caller_rings_nobody() {
     bench.over(call).await;
     let records = bench.exchange.records();
     assert_eq!(records.len(), 1);
-    assert_eq!(records[0].disposition, Disposition::Abandoned);
+    assert_eq!(records[0].disposition, Disposition::Failed);
     while let Ok(asked) = bench.told.try_recv() {
         assert!(!asked.starts_with("invite"), "{asked}");
     }
