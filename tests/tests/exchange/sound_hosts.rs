@@ -145,8 +145,10 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     assert!(call.answered(SOON), "{:?}", call.view());
     // From now on it is silent. The next owner of the call has never received audio from it.
     other.audio().set_sending(false);
-    let last = || call.audio().counts().last;
-    let quiet = || last().is_none_or(|at| at.elapsed() > Duration::from_millis(300));
+    // Its first packet may still be on its way.
+    let stopped = std::time::Instant::now();
+    let last = || call.audio().counts().last.unwrap_or(stopped);
+    let quiet = || last().elapsed() > Duration::from_millis(300);
     within_time(SOON, || quiet().then_some(())).expect("the last of its packets arrive");
     call.audio().reset();
     let (port, _) = audio_of(&other.peer_message().body).expect("a description");
