@@ -284,7 +284,7 @@ impl Cluster {
 
     /// Rises when this node may have been declared down, before it may act again.
     pub fn lease_checks(&self) -> u64 {
-        self.core.pulses.checks()
+        self.core.pulses.checks() + self.core.leases.lapses()
     }
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
@@ -740,7 +740,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<
         deaths,
         silent,
     };
-    let answering = death::answer(listener, core.member(), core.stop.clone());
+    let answering = death::answer(listener, watcher.member.clone(), core.stop.clone());
     core.watch.spawn(answering);
     core.transport.start(core.clone());
     tokio::spawn(core::follow_raft(core.clone(), watcher));

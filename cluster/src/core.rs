@@ -363,7 +363,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         let ours = sent_wall.saturating_add(u64::try_from(travel.as_millis() / 2).unwrap_or(0));
         let offset = i64::try_from(ours).unwrap_or(0) - i64::try_from(answer.wall_ms).unwrap_or(0);
         let remaining = Duration::from_millis(answer.remaining_ms);
-        let regains = !remaining.is_zero() && !core.leases.valid(answered);
+        let regains = !remaining.is_zero() && core.leases.note_lapse(answered);
         let granted = Granted {
             leader,
             sent,

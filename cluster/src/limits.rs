@@ -177,6 +177,9 @@ pub const PULSE_RARE: Duration = Duration::from_secs(1);
 /// A connection whose pulses the other machine has not acknowledged for this long is made anew.
 pub const PULSE_UNTAKEN_MAX: Duration = Duration::from_secs(2);
 
+/// After one connection of the death watch has ended, the end of the others is awaited for this long.
+pub const END_AWAITED: Duration = Duration::from_millis(100);
+
 /// Time between two probes of a machine whose pulses are missing,
 pub const PROBE_PAUSE: Duration = Duration::from_millis(5);
 /// and how long each waits for its answer.

@@ -47,7 +47,12 @@ impl Core {
         };
         let key = self.identity.derive_key("strowger 2026 death watch");
         let pulses = self.pulses.clone();
-        Member { ours, key, pulses }
+        Member {
+            ours,
+            key,
+            pulses,
+            ended: tokio::sync::watch::Sender::new(()),
+        }
     }
 
     async fn answer(

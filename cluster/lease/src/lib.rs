@@ -62,6 +62,8 @@ struct State {
     /// Length of the longest leases known from other leaders; `None` before the first.
     others: Option<Duration>,
     own_until: Option<BootTime>,
+    /// See [`Leases::lapses`].
+    lapses: u64,
     confirmed: Option<BootTime>,
     leader_since: Option<BootTime>,
     /// Time at which a quorum confirmed this leader again after a pause longer than a lease.
@@ -207,6 +209,18 @@ impl Leases {
         state.own_offset = offset_ms;
     }
 
+    /// A grant has arrived at `now`. True if the lease before it had ended.
+    pub fn note_lapse(&self, now: BootTime) -> bool {
+        let has_lapsed = !self.valid(now);
+        self.state.lock().lapses += u64::from(has_lapsed);
+        has_lapsed
+    }
+
+    /// How many grants came after the end of the lease. Before each, the node may have been declared down.
+    pub fn lapses(&self) -> u64 {
+        self.state.lock().lapses
+    }
+
     /// True while this node may act.
     pub fn valid(&self, now: BootTime) -> bool {
         !self.left(now).is_zero()
@@ -329,6 +343,18 @@ mod tests {
             !leader.valid(ms(600)),
             "the leader's own right ends with its quorum"
         );
+    }
+
+    #[test]
+    fn grant_after_the_end_of_a_lease_leaves_a_trace() {
+        let start = at(0);
+        let ms = |ms| start.plus(Duration::from_millis(ms));
+        let node = Leases::new(Duration::from_millis(500));
+        node.granted(ms(0), Duration::from_millis(500), 0);
+        assert!(!node.note_lapse(ms(499)));
+        assert_eq!(node.lapses(), 0);
+        assert!(node.note_lapse(ms(500)));
+        assert_eq!(node.lapses(), 1);
     }
 
     #[test]

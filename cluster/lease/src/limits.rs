@@ -25,8 +25,10 @@ pub const MISSED: Duration = Duration::from_millis(125);
 /// A node is reported when neither it nor its machine has answered for this long. That is a pause of
 /// 200 ms, a [`PULSE`] before it, and the time for a probe after it.
 pub const VANISHED: Duration = Duration::from_millis(235);
-/// At least so many probes must have gone unanswered by then.
+/// At least so many probes must have gone unanswered by then,
 pub const PROBES_MIN: u32 = 8;
+/// and the last of them must have left this late: after such a pause.
+pub const LAST_PROBE: Duration = Duration::from_millis(225);
 
 /// A node whose machine answers is reported after this time without a pulse. Pulses have a thread of
 /// their own, so they go on while the node is merely busy.
@@ -37,6 +39,9 @@ pub const TURNS_MIN: u32 = 12;
 /// How long an echo lets a node act. It is shorter than [`VANISHED`], because clocks run at different
 /// speeds and what the node has just sent takes time to leave.
 pub const ECHO_LEASE: Duration = Duration::from_millis(200);
+
+// A leap of the wall clock can make a pulse seem one `PULSE` older than it is.
+const _: () = assert!(ECHO_LEASE.as_millis() + PULSE.as_millis() < VANISHED.as_millis());
 
 /// How long a voter may report a node after the node's last permit. Afterwards the leader's lease
 /// ends soon anyway.

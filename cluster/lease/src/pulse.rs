@@ -79,7 +79,7 @@ struct State {
 #[derive(Default)]
 struct Peer {
     incarnation: Option<IncarnationNumber>,
-    /// Its last pulse, and when that was read.
+    /// Its last pulse, and when that arrived.
     last: Pulse,
     heard: BootTime,
     /// `sent` of its last pulse with a prompt echo, and when that was read.
@@ -91,8 +91,9 @@ struct Peer {
     reports: u32,
     /// Its last sign of life: a pulse, or an answer of its machine.
     machine_heard: BootTime,
-    /// Since that sign: attempts to connect to its machine.
+    /// Since that sign: attempts to connect to its machine, and the time of the last.
     probes: u32,
+    probed: BootTime,
     /// Since its last pulse: turns in which this node ran and heard none.
     turns: u32,
 }
@@ -142,14 +143,20 @@ impl Pulses {
         state.voters.as_ref().is_none_or(votes) && state.peers.get(&node).is_some_and(is_recent)
     }
 
-    /// A pulse of this incarnation of `node` was read at `now`.
+    /// A pulse of this incarnation of `node` was read at `now`, and had `waited` for that.
     pub fn hear(
         &self,
         node: NodeNumber,
         incarnation: IncarnationNumber,
         pulse: Pulse,
+        waited: Duration,
         now: BootTime,
     ) {
+        // A time that this clock has not reached was recorded elsewhere, or before the machine started.
+        // It would make a lease or a permit last too long.
+        if pulse.echo.max(pulse.permit) > Some(now) {
+            return;
+        }
         let mut state = self.state.lock();
         let permitted = state.started;
         let peer = state.peers.entry(node).or_insert_with(|| Peer {
@@ -167,7 +174,9 @@ impl Pulses {
         }
         peer.incarnation = Some(incarnation);
         peer.last = pulse;
-        (peer.heard, peer.machine_heard) = (now, now);
+        // The wait is measured by the wall clock, which may have leapt.
+        let arrived = now.minus(waited.min(limits::PULSE));
+        (peer.heard, peer.machine_heard) = (arrived, arrived);
         (peer.probes, peer.turns) = (0, 0);
     }
 
@@ -229,7 +238,7 @@ impl Pulses {
         let Some(peer) = peer.filter(|peer| now.since(peer.machine_heard) >= limits::MISSED) else {
             return false;
         };
-        peer.probes = peer.probes.saturating_add(1);
+        (peer.probes, peer.probed) = (peer.probes.saturating_add(1), now);
         true
     }
 
@@ -297,8 +306,9 @@ impl Peer {
     }
 
     fn is_silent(&self, now: BootTime) -> bool {
-        let has_vanished =
-            now.since(self.machine_heard) >= limits::VANISHED && self.probes >= limits::PROBES_MIN;
+        let has_vanished = now.since(self.machine_heard) >= limits::VANISHED
+            && self.probes >= limits::PROBES_MIN
+            && self.probed.since(self.machine_heard) >= limits::LAST_PROBE;
         let hangs = now.since(self.heard) >= limits::HANGS && self.turns >= limits::TURNS_MIN;
         self.may_report(now) && (has_vanished || hangs)
     }

@@ -27,6 +27,7 @@ use strowger_lease::Pulses;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Peers;
@@ -101,6 +102,8 @@ pub struct Member {
     pub key: [u8; 32],
     /// Takes and gives the pulses of its connections.
     pub pulses: Arc<Pulses>,
+    /// Changes when a connection without pulses ends. Those with pulses then look out for their own end.
+    pub ended: watch::Sender<()>,
 }
 
 /// A connection on which both sides have greeted.
@@ -112,12 +115,13 @@ struct Greeted {
 
 impl Greeted {
     /// Holds the connection until it ends.
-    async fn hold(mut self, pulses: &Pulses) {
+    async fn hold(mut self, member: &Member) {
         if self.has_pulses {
             // Why it ended does not matter: the watcher dials again and finds out.
-            let _ = pulse::exchange(&mut self.stream, &self.ends, pulses).await;
+            let _ = pulse::exchange(self.stream, &self.ends, member).await;
         } else {
             while matches!(self.stream.read(&mut [0]).await, Ok(1..)) {}
+            member.ended.send_replace(());
         }
     }
 }
@@ -230,7 +234,7 @@ pub async fn answer(listener: std::net::TcpListener, member: Member, stop: Cance
             let replaced = watchers.replace(greeted.ends.peer.node, &stop);
             tokio::select! {
                 () = replaced.cancelled() => {}
-                () = greeted.hold(&member.pulses) => {}
+                () = greeted.hold(&member) => {}
             }
         });
     }
@@ -392,7 +396,7 @@ impl Watcher {
     async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) {
         let incarnation = greeted.ends.peer.incarnation;
         loop {
-            greeted.hold(&self.member.pulses).await;
+            greeted.hold(&self.member).await;
             match self.probe(node, address, incarnation).await {
                 Probe::Same(again) => greeted = again,
                 Probe::Gone => {
@@ -454,7 +458,12 @@ mod tests {
         };
         let key = [key; 32];
         let pulses = Arc::new(Pulses::new(node, strowger_lease::BootTime::now()));
-        Member { ours, key, pulses }
+        Member {
+            ours,
+            key,
+            pulses,
+            ended: watch::Sender::new(()),
+        }
     }
 
     /// Node 1, which can be watched until the token is cancelled.
@@ -509,6 +518,18 @@ mod tests {
         assert!(silence.await.is_err(), "it is held");
         stop.cancel();
         assert!(rest(&mut stream).await.is_empty());
+    }
+
+    #[tokio::test]
+    async fn end_of_a_connection_without_pulses_is_passed_on() {
+        let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("binds");
+        let address = listener.local_addr().expect("bound");
+        let own = member(1, 1);
+        let mut ended = own.ended.subscribe();
+        tokio::spawn(answer(listener, own, CancellationToken::new()));
+        drop(greet(address, &member(2, 1)).await.expect("a member"));
+        let told = tokio::time::timeout(Duration::from_secs(20), ended.changed()).await;
+        told.expect("in time").expect("the watch runs");
     }
 
     #[tokio::test]

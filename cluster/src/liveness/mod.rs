@@ -12,6 +12,7 @@ pub mod clocks;
 pub mod death;
 pub mod election;
 mod pulse;
+mod pulse_socket;
 pub mod silence;
 pub mod succession;
 

@@ -4,7 +4,11 @@
 //! Pulses travel both ways on one connection of the death watch: the one that the node with the
 //! lower number has dialled. A probe is an attempt to connect to the cluster port. The kernel
 //! answers it even if the process is stopped, so only a machine that is gone leaves it unanswered.
+//!
+//! While echoes are prompt, the connection is read only when a pulse is sent. The death of the peer is
+//! still noticed at once, since it also ends the other connection between the two nodes.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,12 +18,12 @@ use futures_util::stream::FuturesUnordered;
 use socket2::SockRef;
 use strowger_core::ports::NodeNumber;
 use strowger_lease::{BootTime, Pulse, Pulses, VotersHash};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 
-use super::death::Greeting;
+use super::death::{Greeting, Member};
+use super::pulse_socket::PulseSocket;
 use crate::transport::{Transport, resolve};
 use crate::{beat, limits};
 
@@ -41,51 +45,63 @@ pub struct Ends {
 }
 
 /// Sends and reads pulses until the connection ends, or brings something that is no pulse.
-pub async fn exchange(stream: &mut TcpStream, ends: &Ends, pulses: &Pulses) -> io::Result<()> {
+pub async fn exchange(stream: TcpStream, ends: &Ends, member: &Member) -> io::Result<Infallible> {
     // Otherwise the kernel would repeat a lost pulse for minutes, less and less often.
-    SockRef::from(&*stream).set_tcp_user_timeout(Some(limits::PULSE_UNTAKEN_MAX))?;
+    SockRef::from(&stream).set_tcp_user_timeout(Some(limits::PULSE_UNTAKEN_MAX))?;
+    let mut socket = PulseSocket::new(stream)?;
     let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
+    let (pulses, mut another_ended) = (&member.pulses, member.ended.subscribe());
     let mut turns = beat::every(limits::PULSE);
-    let mut unread = Vec::with_capacity(16 * FRAME);
+    let mut unread = Vec::new();
     let mut sent: Option<BootTime> = None;
+    let mut end_awaited_until = BootTime::default();
     loop {
-        let is_answer = tokio::select! {
+        let is_turn = tokio::select! {
             biased;
-            read = stream.read_buf(&mut unread) => {
-                if read? == 0 {
-                    return Ok(());
-                }
-                if !hear(&mut unread, ends, pulses)? {
-                    continue;
-                }
-                true
+            woken = socket.woken() => woken.map(|()| false)?,
+            Ok(()) = another_ended.changed() => {
+                end_awaited_until = BootTime::now().plus(limits::END_AWAITED);
+                socket.set_alarm();
+                false
             }
-            _ = turns.tick() => false,
+            _ = turns.tick() => true,
         };
+        let mut is_answer = false;
+        while let Some(waited) = socket.read(&mut unread)? {
+            is_answer |= hear(&mut unread, waited, ends, pulses)?;
+            // One read is enough unless old pulses have piled up, and those set the alarm below.
+            if is_turn {
+                break;
+            }
+        }
         let now = BootTime::now();
         let is_due = sent.is_none_or(|sent| now.since(sent) >= limits::PULSE_RARE);
-        if is_answer || is_due || pulses.is_close(node, now) {
+        if is_answer || (is_turn && (is_due || pulses.is_close(node, now))) {
             let mut pulse = pulses.pulse(node, incarnation, now);
+            if pulse.is_urgent || now < end_awaited_until {
+                socket.set_alarm();
+            } else {
+                socket.clear_alarm();
+            }
             // An answer that asked for an answer could start an endless exchange.
             pulse.is_urgent &= !is_answer;
             sent = Some(now);
-            stream.write_all(&encode(&pulse, &ends.our_key)).await?;
+            socket.write(&encode(&pulse, &ends.our_key))?;
         }
     }
 }
 
-/// Takes the whole pulses out of `unread`. True if one of them asks for an echo at once.
-fn hear(unread: &mut Vec<u8>, ends: &Ends, pulses: &Pulses) -> io::Result<bool> {
+/// Takes the whole pulses out of `unread`, whose last byte has `waited` in the socket. True if one of
+/// them asks for an echo at once.
+fn hear(unread: &mut Vec<u8>, waited: Duration, ends: &Ends, pulses: &Pulses) -> io::Result<bool> {
+    let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
     let (frames, rest) = unread.as_chunks::<FRAME>();
     let whole = unread.len() - rest.len();
     let mut is_urgent = false;
     for frame in frames {
         let pulse = decode(frame, &ends.their_key);
         let pulse = pulse.ok_or_else(|| io::Error::other("not a member's pulse"))?;
-        let Greeting {
-            node, incarnation, ..
-        } = ends.peer;
-        pulses.hear(node, incarnation, pulse, BootTime::now());
+        pulses.hear(node, incarnation, pulse, waited, BootTime::now());
         is_urgent |= pulse.is_urgent;
     }
     unread.drain(..whole);

@@ -96,7 +96,7 @@ impl World {
                 match self.running_pulses(*to).filter(|_| is_linked) {
                     Some(theirs) => {
                         let pulse = own.pulse(*to, receiver.incarnation, now);
-                        theirs.hear(*from, sender.incarnation, pulse, now);
+                        theirs.hear(*from, sender.incarnation, pulse, Duration::ZERO, now);
                     }
                     None => {
                         let is_there = receiver.life.is_some() || !receiver.silent;

@@ -102,7 +102,7 @@ impl Nodes {
                 }) = way.pop_front_if(|one| one.arrives <= self.now)
             {
                 if to == *incarnation {
-                    own.hear(other, from, pulse, now);
+                    own.hear(other, from, pulse, Duration::ZERO, now);
                 }
             }
             if (self.now + 7 * node).is_multiple_of(PULSE_MS) {
@@ -179,6 +179,48 @@ fn voters_that_stood_still_themselves_report_nobody() {
     nodes.stopped = BTreeSet::from([1]);
     assert!(!nodes.is_reported(1));
     nodes.run(200, |nodes| assert!(!nodes.is_reported(1)));
+}
+
+#[test]
+fn voters_that_miss_the_end_of_a_short_cut_report_nobody() {
+    let mut nodes = Nodes::new(3);
+    nodes.isolate(1);
+    nodes.run(190, |_| {});
+    nodes.cut.clear();
+    nodes.stopped = BTreeSet::from([2, 3]);
+    nodes.run(60, |_| {});
+    nodes.stopped.clear();
+    assert!(!nodes.is_reported(1));
+}
+
+#[test]
+fn echo_from_the_future_gives_no_lease() {
+    let mut nodes = Nodes::new(3);
+    nodes.isolate(1);
+    let recorded = Pulse {
+        echo: Some(at(nodes.now + 60_000)),
+        ..nodes.of(2).pulse(1, 1, at(nodes.now))
+    };
+    let now = at(nodes.now);
+    nodes.of(1).hear(2, 1, recorded, Duration::ZERO, now);
+    assert!(nodes.until_reported(1).is_some());
+    assert!(!nodes.acts(1));
+}
+
+#[test]
+fn silence_counts_from_the_arrival_of_the_last_pulse() {
+    for (waited, reported) in [(0, 235), (20, 215), (60_000, 210)] {
+        let mut nodes = Nodes::new(3);
+        nodes.isolate(1);
+        let now = at(nodes.now);
+        for voter in [2, 3] {
+            let last = nodes.of(1).pulse(voter, 1, now);
+            let waited = Duration::from_millis(waited);
+            nodes.of(voter).hear(1, 1, last, waited, now);
+        }
+        assert_eq!(nodes.until_reported(1), Some(reported));
+        assert!(!nodes.acts(1));
+    }
 }
 
 #[test]

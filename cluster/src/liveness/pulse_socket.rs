@@ -1,0 +1,145 @@
+//! The socket of a connection with pulses.
+//!
+//! Waking a thread costs more than everything it does for a pulse. So as a rule this socket wakes
+//! nobody: it is read when the next pulse is sent, and the kernel tells how long the bytes have waited.
+
+use std::io::{self, IoSliceMut, Write};
+use std::os::fd::AsRawFd;
+use std::time::{Duration, SystemTime};
+
+use nix::errno::Errno;
+use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg, setsockopt, sockopt};
+use nix::sys::time::TimeSpec;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+
+/// Bytes that one read takes at most.
+const READ_MAX: usize = 2_048;
+
+/// A connection that never blocks.
+pub struct PulseSocket {
+    stream: std::net::TcpStream,
+    /// The same socket, known to the runtime, while its bytes and its end are to wake the reader.
+    alarm: Option<TcpStream>,
+    control: Vec<u8>,
+}
+
+impl PulseSocket {
+    /// Takes the connection over. It wakes nobody yet.
+    pub fn new(stream: TcpStream) -> io::Result<Self> {
+        let stream = stream.into_std()?;
+        // Without this option, bytes count as arrived when they are read.
+        let _ = setsockopt(&stream, sockopt::ReceiveTimestampns, &true);
+        Ok(Self {
+            stream,
+            alarm: None,
+            control: nix::cmsg_space!(TimeSpec),
+        })
+    }
+
+    /// Lets [`PulseSocket::woken`] end from now on. Without a free descriptor this does nothing.
+    pub fn set_alarm(&mut self) {
+        if self.alarm.is_none() {
+            self.alarm = self.stream.try_clone().and_then(TcpStream::from_std).ok();
+        }
+    }
+
+    /// Takes [`PulseSocket::set_alarm`] back.
+    pub fn clear_alarm(&mut self) {
+        self.alarm = None;
+    }
+
+    /// Waits until the alarm is set and there may be something to read. The caller then has to read
+    /// until nothing is left.
+    pub async fn woken(&self) -> io::Result<()> {
+        let Some(alarm) = &self.alarm else {
+            return std::future::pending().await;
+        };
+        alarm.readable().await?;
+        // This makes the runtime wait for the next bytes.
+        let _: io::Result<()> =
+            alarm.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
+        Ok(())
+    }
+
+    /// Appends bytes to `unread`, and returns how long the last of them has waited, by the wall clock.
+    /// `None` if there are none. The end of the connection is an error.
+    pub fn read(&mut self, unread: &mut Vec<u8>) -> io::Result<Option<Duration>> {
+        let mut bytes = [0; READ_MAX];
+        let mut parts = [IoSliceMut::new(&mut bytes)];
+        let (socket, control) = (self.stream.as_raw_fd(), self.control.as_mut_slice());
+        let message = match recvmsg::<()>(socket, &mut parts, Some(control), MsgFlags::empty()) {
+            Ok(message) if message.bytes == 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(message) => message,
+            Err(Errno::EAGAIN) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let length = message.bytes;
+        let mut notes = message.cmsgs().into_iter().flatten();
+        let waited = notes.find_map(|note| match note {
+            ControlMessageOwned::ScmTimestampns(arrived) => {
+                let now = SystemTime::UNIX_EPOCH.elapsed().ok()?;
+                now.checked_sub(arrived.into())
+            }
+            _ => None,
+        });
+        unread.extend_from_slice(&bytes[..length]);
+        Ok(Some(waited.unwrap_or_default()))
+    }
+
+    /// Sends the bytes. If the kernel has no room for them, the connection is of no use any more.
+    pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.stream.write_all(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    const MOMENT: Duration = Duration::from_millis(20);
+    const PATIENCE: Duration = Duration::from_secs(20);
+
+    async fn pair() -> [PulseSocket; 2] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("binds");
+        let address = listener.local_addr().expect("bound");
+        let ours = TcpStream::connect(address).await.expect("connects");
+        let (theirs, _) = listener.accept().await.expect("accepts");
+        [ours, theirs].map(|stream| PulseSocket::new(stream).expect("a socket"))
+    }
+
+    #[tokio::test]
+    async fn bytes_wake_nobody_and_tell_how_long_they_waited() {
+        let [mut ours, mut theirs] = pair().await;
+        // The kernel begins to note times a little after it was asked to.
+        for _ in 0..500 {
+            theirs.write(b"pulse").expect("there is room");
+            assert!(timeout(MOMENT, ours.woken()).await.is_err());
+            let waited = ours.read(&mut Vec::new()).expect("it is open");
+            if waited.is_some_and(|waited| waited >= MOMENT / 2) {
+                return;
+            }
+        }
+        panic!("no time of arrival");
+    }
+
+    #[tokio::test]
+    async fn alarm_tells_of_bytes_and_of_the_end() {
+        let [mut ours, mut theirs] = pair().await;
+        let mut unread = Vec::new();
+        theirs.write(b"pulse").expect("there is room");
+        ours.set_alarm();
+        let woken = timeout(PATIENCE, ours.woken()).await;
+        woken.expect("in time").expect("it is open");
+        while ours.read(&mut unread).expect("it is open").is_some() {}
+        assert_eq!(unread, b"pulse");
+        assert!(timeout(MOMENT, ours.woken()).await.is_err());
+        drop(theirs);
+        let woken = timeout(PATIENCE, ours.woken()).await;
+        woken.expect("in time").expect("the runtime runs");
+        assert!(ours.read(&mut unread).is_err());
+    }
+}
