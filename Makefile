@@ -84,7 +84,8 @@ else
 endif
 
 # Faults of every class, drawn from a seed, under live calls, queued callers and clients: FAULTS
-# of them against three nodes and a quarter as many against five. SEED=N draws the same again.
+# of them against three nodes and a quarter as many against five. Two of three are cut links,
+# pauses and vanished machines. SEED=N draws the same again.
 FAULTS ?= 200
 chaos:
 	@packaging/setup.sh test

@@ -2,12 +2,16 @@
 //! in and out, and clients that write and read. No call is lost, each leaves one record, and
 //! clients are told nothing that is not true.
 //!
+//! Two of three faults are cut links, pauses and vanished machines. No node is declared down that the
+//! fault did not touch, or that was paused or cut off for 200 ms at most.
+//!
 //! At most a minority of the nodes is affected at once (the loss of the majority is a class of
 //! its own), and the next fault comes after the cluster has recovered. The nodes are in network
 //! namespaces. Without the rights for that, each test says that it saw nothing.
 
 pub mod checks;
 mod clients;
+mod deaths;
 mod faults;
 pub mod load;
 mod readers;
@@ -24,7 +28,8 @@ use strowger_tests::dice::Dice;
 
 use self::checks::Checks;
 use self::clients::Clients;
-use self::faults::{Class, Fault};
+use self::deaths::Deaths;
+use self::faults::{Class, Expected, Fault};
 use self::load::Load;
 use self::readers::Readers;
 
@@ -61,6 +66,41 @@ struct Tally {
     /// How long the ends of talking calls heard nothing, in ms, by class of fault.
     gaps: BTreeMap<Class, Vec<f64>>,
     caught_up: Vec<f64>,
+    /// See [`Expected::is_overlong`].
+    overlong: usize,
+}
+
+impl Tally {
+    /// The number of cut links, pauses and vanished machines.
+    fn unannounced(&self) -> usize {
+        let faults = self.faults.iter();
+        let faults = faults.filter(|(class, _)| class.is_unannounced());
+        faults.map(|(_, count)| count).sum()
+    }
+
+    fn print(&self) {
+        for (class, count) in &self.faults {
+            let gaps = &self.gaps[class];
+            println!(
+                "  {:<18} {count:>4}   gaps p50 {:>6.0}  p90 {:>6.0}  p99 {:>6.0}  at most {:>6.0} ms",
+                class.name(),
+                quantile(gaps, 0.5),
+                quantile(gaps, 0.9),
+                quantile(gaps, 0.99),
+                quantile(gaps, 1.0)
+            );
+        }
+        println!(
+            "  {} cut links, pauses and vanished machines; {} short ones took longer than 200 ms",
+            self.unannounced(),
+            self.overlong
+        );
+        println!(
+            "  caught up after p50 {:.1}, at most {:.1} s",
+            quantile(&self.caught_up, 0.5),
+            quantile(&self.caught_up, 1.0)
+        );
+    }
 }
 
 /// A random seed.
@@ -88,16 +128,24 @@ fn run(extent: &Extent, seed: u64) {
     let mut checks = Checks::default();
     let mut tally = Tally::default();
     checks.after_fault(&cluster, &mut load, &clients, "before the first fault");
+    let mut deaths = Deaths::default();
+    let at_first = deaths.judge(&cluster, &Expected::default());
+    checks.wrong.extend(at_first);
     for number in 1..=extent.faults {
-        let fault = Fault::draw(extent.nodes, &mut plan);
+        let fault = Fault::draw(number, extent.nodes, &mut plan);
         let what = format!("seed {seed}, fault {number}: {fault}");
         load.begin_fault();
         let at = Instant::now();
-        fault.befall(&mut cluster, &mut load);
+        let expected = fault.befall(&mut cluster, &mut load);
         cluster.wait_caught_up();
         let caught_up = at.elapsed();
         checks.after_fault(&cluster, &mut load, &clients, &what);
         let gaps = load.gaps();
+        for found in deaths.judge(&cluster, &expected) {
+            println!("  WRONG {what}: {found}");
+            checks.wrong.push(format!("{what}: {found}"));
+        }
+        tally.overlong += usize::from(expected.is_overlong);
         println!(
             "{number:>4} {fault}: caught up after {:.1} s, nothing heard for p50 {:.0}, at most {:.0} ms",
             caught_up.as_secs_f64(),
@@ -109,6 +157,8 @@ fn run(extent: &Extent, seed: u64) {
         tally.caught_up.push(caught_up.as_secs_f64());
     }
     let sums = load.finish(&cluster);
+    let at_last = deaths.judge(&cluster, &Expected::default());
+    checks.wrong.extend(at_last);
     let history = clients.finish();
     let read = readers.finish(&cluster);
     checks.wrong.extend(read.wrong.iter().cloned());
@@ -118,28 +168,17 @@ fn run(extent: &Extent, seed: u64) {
         extent.faults,
         began.elapsed().as_secs_f64()
     );
-    for (class, count) in &tally.faults {
-        let gaps = &tally.gaps[class];
-        println!(
-            "  {:<18} {count:>4}   gaps p50 {:>6.0}  p90 {:>6.0}  p99 {:>6.0}  at most {:>6.0} ms",
-            class.name(),
-            quantile(gaps, 0.5),
-            quantile(gaps, 0.9),
-            quantile(gaps, 0.99),
-            quantile(gaps, 1.0)
-        );
-    }
-    println!(
-        "  caught up after p50 {:.1}, at most {:.1} s",
-        quantile(&tally.caught_up, 0.5),
-        quantile(&tally.caught_up, 1.0)
-    );
+    tally.print();
     println!("  {sums}");
     println!("  {history}");
     println!("  {read}");
     println!(
-        "  calls lost {}, records lost {}, doubled {}",
-        checks.lost_calls, checks.records_lost, checks.records_doubled
+        "  calls lost {}, records lost {}, doubled {}, false deaths {} (of {} deaths)",
+        checks.lost_calls,
+        checks.records_lost,
+        checks.records_doubled,
+        deaths.false_deaths,
+        deaths.declared
     );
     for line in &checks.wrong {
         println!("  WRONG {line}");
@@ -149,19 +188,21 @@ fn run(extent: &Extent, seed: u64) {
         "{} things were wrong; replay with SEED={seed}",
         checks.wrong.len()
     );
+    assert!(2 * tally.unannounced() > extent.faults);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
 /// The seed of the short run that belongs to every change. Its faults are of different kinds: a kill,
-/// resets, a silent host, the loss of the majority, and a split. None of them lasts long.
-const SHORT_SEED: u64 = 4_728;
+/// the loss of the majority, a vanished machine, a silent host, a short pause, and a split. None of them
+/// lasts long.
+const SHORT_SEED: u64 = 98_758;
 
 /// The short run that belongs to every change.
 #[test]
 fn a_few_faults_lose_nothing() {
     let extent = Extent {
         nodes: 3,
-        faults: 5,
+        faults: 6,
         calls: 10,
         callers: 3,
     };

@@ -1,7 +1,8 @@
 //! The faults of the nodes.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::apart::{Apart, service};
@@ -12,14 +13,22 @@ use strowger_tests::poll::eventually;
 use super::PATIENCE;
 use super::load::Load;
 
+/// No node may be declared down for a pause or a cut of this length.
+const MOMENT: Duration = Duration::from_millis(200);
+/// A machine that is gone for this long must have been declared down.
+const NOTICED: Duration = Duration::from_secs(3);
+
 /// Kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     Kill,
     Restart,
+    Vanished,
     Silence,
+    ShortPause,
     Split,
     CutLink,
+    ShortCut,
     OneWay,
     Flapping,
     Resets,
@@ -29,25 +38,41 @@ pub enum Class {
 }
 
 impl Class {
-    const ALL: [Self; 11] = [
-        Self::Kill,
-        Self::Restart,
+    /// Cut links, pauses and vanished machines: nothing tells the other nodes of them. A class that
+    /// stands here twice is drawn twice as often.
+    const UNANNOUNCED: [Self; 10] = [
+        Self::Vanished,
+        Self::Vanished,
         Self::Silence,
+        Self::ShortPause,
+        Self::ShortPause,
         Self::Split,
         Self::CutLink,
+        Self::ShortCut,
         Self::OneWay,
         Self::Flapping,
+    ];
+    const OTHERS: [Self; 6] = [
+        Self::Kill,
+        Self::Restart,
         Self::Resets,
         Self::Drain,
         Self::Membership,
         Self::MajorityLost,
     ];
 
+    pub fn is_unannounced(self) -> bool {
+        Self::UNANNOUNCED.contains(&self)
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill -9",
             Self::Restart => "restart",
+            Self::Vanished => "vanished machine",
             Self::Silence => "silent host",
+            Self::ShortPause => "short pause",
+            Self::ShortCut => "short cut",
             Self::Split => "split",
             Self::CutLink => "cut link",
             Self::OneWay => "one-way cut",
@@ -71,6 +96,15 @@ pub struct Fault {
     other: u8,
 }
 
+/// The deaths that a fault explains, by the ids of the nodes.
+#[derive(Default)]
+pub struct Expected {
+    pub may_die: BTreeSet<u64>,
+    pub must_die: BTreeSet<u64>,
+    /// A short pause or cut took longer than [`MOMENT`], because this machine was busy.
+    pub is_overlong: bool,
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes: Vec<String> = self.nodes.iter().map(u8::to_string).collect();
@@ -84,12 +118,17 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    pub fn draw(nodes: u8, dice: &mut Dice) -> Self {
-        let class = *dice.pick(&Class::ALL);
+    /// The fault with this `number`, counted from 1. Two of three are unannounced.
+    pub fn draw(number: usize, nodes: u8, dice: &mut Dice) -> Self {
+        let class = if number.is_multiple_of(3) {
+            *dice.pick(&Class::OTHERS)
+        } else {
+            *dice.pick(&Class::UNANNOUNCED)
+        };
         let minority = u64::from((nodes - 1) / 2);
         let count = match class {
             Class::MajorityLost => minority + 1,
-            Class::OneWay | Class::Membership | Class::Drain => 1,
+            Class::OneWay | Class::ShortCut | Class::Membership | Class::Drain => 1,
             _ => dice.between(1, minority),
         };
         let mut left: Vec<u8> = (1..=nodes).collect();
@@ -102,7 +141,10 @@ impl Fault {
         let other = draw();
         let ms = match class {
             Class::Silence => dice.between(200, 6_000),
-            Class::Kill | Class::Membership => dice.between(200, 4_000),
+            // The rest of a `MOMENT` is for waking up, and for the commands that mend the link.
+            Class::ShortPause => dice.between(120, 195),
+            Class::ShortCut => dice.between(120, 180),
+            Class::Kill | Class::Vanished | Class::Membership => dice.between(200, 4_000),
             Class::MajorityLost => dice.between(1_000, 4_000),
             _ => dice.between(300, 5_000),
         };
@@ -119,7 +161,33 @@ impl Fault {
     }
 
     /// Lets the fault happen and pass, while the load goes on.
-    pub fn befall(&self, cluster: &mut Apart, load: &mut Load) {
+    pub fn befall(&self, cluster: &mut Apart, load: &mut Load) -> Expected {
+        let mut touched: BTreeSet<u64> = self.nodes.iter().map(|node| cluster.id(*node)).collect();
+        let mut expected = Expected::default();
+        let began = Instant::now();
+        self.happen(cluster, load);
+        match self.class {
+            Class::ShortPause | Class::ShortCut if began.elapsed() > MOMENT => {
+                expected.is_overlong = true;
+            }
+            Class::ShortPause | Class::ShortCut | Class::Resets | Class::Drain => touched.clear(),
+            Class::OneWay => touched.extend([cluster.id(self.other)]),
+            Class::Vanished if self.lasts >= NOTICED => expected.must_die.clone_from(&touched),
+            Class::Kill
+            | Class::Restart
+            | Class::Vanished
+            | Class::Silence
+            | Class::Split
+            | Class::CutLink
+            | Class::Flapping
+            | Class::Membership
+            | Class::MajorityLost => {}
+        }
+        expected.may_die = touched;
+        expected
+    }
+
+    fn happen(&self, cluster: &mut Apart, load: &mut Load) {
         let nodes = self.nodes.as_slice();
         match self.class {
             Class::Kill | Class::MajorityLost => {
@@ -134,14 +202,22 @@ impl Fault {
                 load.goes_on(self.lasts);
                 cluster.run_all(nodes);
             }
-            Class::Silence => {
+            Class::Vanished => {
+                for node in nodes {
+                    cluster.pull_plug(*node);
+                }
+                load.goes_on(self.lasts);
+                nodes.iter().for_each(|node| cluster.plug_in(*node));
+            }
+            Class::Silence | Class::ShortPause => {
                 nodes.iter().for_each(|node| cluster.freeze(*node));
                 load.goes_on(self.lasts);
                 nodes.iter().for_each(|node| cluster.thaw(*node));
             }
-            Class::Split => {
+            Class::Split | Class::ShortCut => {
+                let began = Instant::now();
                 self.split(cluster, true);
-                load.goes_on(self.lasts);
+                load.goes_on(self.lasts.saturating_sub(began.elapsed()));
                 self.split(cluster, false);
             }
             Class::CutLink => {
