@@ -52,7 +52,7 @@ test-long:
 	    --no-fail-fast -- --ignored --nocapture --test-threads=1 --skip a_fresh_clone --skip a_million \
 	    --skip a_thousand_seeds --skip a_day_with_a_kill --skip a_hundred_thousand_calls \
 	    --skip bugs_put_back --skip under_many_faults --skip an_hour_of_kills --skip of_another_build \
-	    --skip gigabytes_are_backed_up --skip ten_million
+	    --skip gigabytes_are_backed_up --skip ten_million --skip size::
 
 # The exchange under simulated faults: SEEDS of them, or one SEED with the end of its trace.
 # HOURS makes it a long run with a kill every five minutes, and CUSTOMERS=1 an hour with campaigns,
@@ -120,11 +120,15 @@ else
 endif
 
 # Cost of calls, packets, commits and idle state; written to docs/FIGURES.md. ONLY measures one part
-# again and keeps the tables of the others: signalling, saturation, queue, state, takeover, gap, or
-# sound (three minutes), which alone needs no daemon.
-bench: $(if $(filter-out sound,$(or $(ONLY),all)),build)
+# again and keeps the tables of the others: compare, signalling, saturation, queue, state, takeover,
+# gap, or sound (three minutes), which alone needs no daemon. The part compare (six minutes) gives the
+# same phones to Asterisk, Kamailio and rtpengine, and PAIRS times (3) to the programs of commit FROM.
+bench:
 	@packaging/setup.sh bench
-	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) cargo bench --locked -p strowger-tests --bench figures \
+	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
+	$(if $(filter-out sound,$(or $(ONLY),all)),$(RUN) cargo build --locked --release -p strowger-node -p strowger &&) \
+	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
+	    $(RUN) cargo bench --locked -p strowger-tests --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 
 # What a reader sees before any test runs: format, lints, documentation.

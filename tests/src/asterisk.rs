@@ -55,6 +55,15 @@ pub struct Asterisk {
 impl Asterisk {
     /// Starts the one of `package` with these configuration files, by name.
     pub fn start(package: Unpacked, files: &[(&str, String)]) -> Self {
+        Self::running(package, files, &["-vvv"])
+    }
+
+    /// The same without a line in the log for each step of a call, which takes processor time.
+    pub fn start_quiet(package: Unpacked, files: &[(&str, String)]) -> Self {
+        Self::running(package, files, &[])
+    }
+
+    fn running(package: Unpacked, files: &[(&str, String)], options: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let own = folder.path().display();
         let data = package.folder().join("usr/share/asterisk");
@@ -82,7 +91,8 @@ impl Asterisk {
         files.iter().for_each(|(name, text)| write(name, text));
         let log = File::create(folder.path().join("log")).expect("a temporary folder");
         let child = command(&package, &folder)
-            .args(["-f", "-n", "-vvv"])
+            .args(["-f", "-n"])
+            .args(options)
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("a file handle can be copied"))
             .stderr(log)
@@ -100,6 +110,11 @@ impl Asterisk {
         let booted = within_time(START_MAX, booted).is_some();
         assert!(booted, "Asterisk does not start: {}", asterisk.log());
         asterisk
+    }
+
+    /// The id of its process.
+    pub fn process(&self) -> u32 {
+        self.child.id()
     }
 
     /// Runs a command of its console. Returns what it printed.

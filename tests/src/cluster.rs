@@ -21,6 +21,7 @@ use crate::network::Network;
 use crate::poll::{eventually, within_time};
 use crate::programs;
 use crate::tone;
+use crate::usage;
 
 /// After this time all nodes serve, even on a busy machine.
 const START_MAX: Duration = Duration::from_secs(90);
@@ -90,32 +91,37 @@ impl Cluster {
 
     /// The same. The variables that `prepare` returns are in the environment of the nodes.
     pub fn start_in(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+        Self::start_from(&programs::folder(), site, prepare)
+    }
+
+    /// The same with the daemon in the folder `programs`. Commands and restarts use the programs under test.
+    pub fn start_from(
+        programs: &Path,
+        site: &str,
+        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
+    ) -> Self {
+        let mut daemon = Command::new(programs::path_in(programs, "strowgerd"));
         let network = Network::own();
         let folder = tempfile::tempdir().expect("a temporary folder");
         let site_folder = folder.path().join("site");
         copy_folder(&programs::fixture("sites"), &site_folder);
         tone::write_wav(&site_folder.join("hello.wav"), GREETING_HZ, 1);
         tone::write_wav(&site_folder.join("hold.wav"), MUSIC_HZ, 3);
-        let environment = prepare(&site_folder);
+        daemon.envs(prepare(&site_folder));
         let site = site_folder.join(site);
-        Self::running(network, folder, Some(&site), environment)
+        Self::running(network, folder, Some(&site), daemon)
     }
 
     /// The demonstration as it comes, with its sample site and customers, but without phones of its own.
     pub fn sample() -> Self {
         let network = Network::own();
         let folder = tempfile::tempdir().expect("a temporary folder");
-        Self::running(network, folder, None, Vec::new())
+        Self::running(network, folder, None, programs::strowgerd())
     }
 
-    fn running(
-        network: Network,
-        folder: TempDir,
-        site: Option<&Path>,
-        environment: Vec<(String, String)>,
-    ) -> Self {
+    fn running(network: Network, folder: TempDir, site: Option<&Path>, daemon: Command) -> Self {
         let dir = folder.path().join("demo");
-        let (demo, ready) = spawn_demo(&dir, site, environment);
+        let (demo, ready) = spawn_demo(&dir, site, daemon);
         let token = std::fs::read_to_string(dir.join("admin.token"))
             .expect("the demo writes admin.token before it is ready");
         Self {
@@ -234,14 +240,7 @@ impl Cluster {
 
     /// Processor time that all nodes have used so far, in ms. The kernel counts it in steps of 10 ms.
     pub fn cpu_ms(&self) -> f64 {
-        let of_node = |number: u64| {
-            let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid(number)));
-            let stat = stat.expect("the node runs");
-            let (_, after) = stat.rsplit_once(')').expect("the name is in parentheses");
-            let steps = after.split_whitespace().skip(11).take(2);
-            let steps = steps.map(|field| field.parse::<f64>().expect("a number"));
-            steps.sum::<f64>() * 10.0
-        };
+        let of_node = |number: u64| usage::cpu_ms(self.pid(number));
         (1..=self.ready.nodes).map(of_node).sum()
     }
 
@@ -483,13 +482,7 @@ pub fn node_number(id: &Value) -> Option<u64> {
         .or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
 }
 
-fn spawn_demo(
-    dir: &Path,
-    site: Option<&Path>,
-    environment: Vec<(String, String)>,
-) -> (Child, Ready) {
-    let mut command = programs::strowgerd();
-    command.envs(environment);
+fn spawn_demo(dir: &Path, site: Option<&Path>, mut command: Command) -> (Child, Ready) {
     command
         .args(["demo", "--headless", "--no-traffic", "--dir"])
         .arg(dir);

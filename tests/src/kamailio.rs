@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -19,19 +19,24 @@ const START_MAX: Duration = Duration::from_secs(20);
 const END_MAX: Duration = Duration::from_secs(10);
 
 /// A running Kamailio, ended when dropped.
-pub struct Kamailio<'f> {
-    folder: &'f Path,
+pub struct Kamailio {
+    log: PathBuf,
     child: Child,
 }
 
-impl<'f> Kamailio<'f> {
+impl Kamailio {
     /// Starts the one of `package`, which then listens at this address. `folder` has its certificate and key, and
     /// the certificate of the authority that it trusts, as `tls.cfg` names them.
-    pub fn start(package: &Unpacked, folder: &'f Path, listens: SocketAddr) -> Self {
+    pub fn start(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         for name in ["proxy.cfg", "tls.cfg"] {
             let from = programs::fixture(&format!("machines/{name}"));
             std::fs::copy(from, folder.join(name)).expect("a temporary folder");
         }
+        Self::start_as_written(package, folder, listens)
+    }
+
+    /// The same with the `proxy.cfg` that is in `folder` already.
+    pub fn start_as_written(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         let modules = "usr/lib/x86_64-linux-gnu/kamailio/modules";
         let program = package.command("usr/sbin/kamailio");
         let log = File::create(folder.join("log")).expect("a temporary folder");
@@ -46,13 +51,16 @@ impl<'f> Kamailio<'f> {
             .arg(package.folder().join(modules))
             .arg("-Y")
             .arg(folder)
-            .args(["-DD", "-E", "-m", "64", "-M", "8"])
+            .args(["-DD", "-E", "-m", "512", "-M", "8"])
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("a file handle can be copied"))
             .stderr(log)
             .spawn()
             .expect("it was unpacked");
-        let kamailio = Self { folder, child };
+        let kamailio = Self {
+            log: folder.join("log"),
+            child,
+        };
         let started = within_time(START_MAX, || TcpStream::connect(listens).ok());
         assert!(
             started.is_some(),
@@ -62,13 +70,18 @@ impl<'f> Kamailio<'f> {
         kamailio
     }
 
+    /// The id of its first process, which has started the others.
+    pub fn process(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Everything that it has logged.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.join("log")).unwrap_or_default()
+        std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 }
 
-impl Drop for Kamailio<'_> {
+impl Drop for Kamailio {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("{}", self.log());

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use nix::unistd::Pid;
+
+use crate::cluster::is_gone;
 use crate::poll::within_time;
 use crate::programs;
 
@@ -221,6 +224,12 @@ impl Sipp {
 }
 
 impl Running {
+    /// False once SIPp has ended.
+    pub fn runs(&self) -> bool {
+        let process = i32::try_from(self.child.id()).expect("a pid fits");
+        !is_gone(Pid::from_raw(process))
+    }
+
     /// The counts up to about a second ago.
     pub fn counts(&self) -> Counts {
         read_counts(&self.folder.path().join("counts")).unwrap_or_default()

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use crate::programs;
 
 /// An unpacked package and everything that it needs.
+#[derive(Clone)]
 pub struct Unpacked(PathBuf);
 
 impl Unpacked {
@@ -43,9 +44,11 @@ impl Unpacked {
     pub fn command(&self, program: &str) -> Command {
         let libraries = self.0.join("usr/lib/x86_64-linux-gnu");
         let mut command = Command::new(libraries.join("ld-linux-x86-64.so.2"));
+        // The modules of a program may need libraries in a folder of its name.
+        let own = libraries.join(program.rsplit('/').next().unwrap_or_default());
         command
             .arg("--library-path")
-            .arg(libraries)
+            .arg(format!("{}:{}", libraries.display(), own.display()))
             .arg(self.0.join(program));
         command
     }

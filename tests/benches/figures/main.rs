@@ -5,6 +5,7 @@
 //! the kernel's figures for the processes. Commits and packets are measured by the benches of
 //! their crates, whose output is copied unchanged.
 
+mod compare;
 mod gap;
 mod queue;
 mod saturation;
@@ -51,6 +52,8 @@ fn main() {
         0,
         "# Figures\n\nMeasured by `make bench`; rewritten by each run.\n\n",
     );
+    // This must be first: it may have to fetch the peers, and every cluster takes this thread off the network.
+    compare::measure(&mut text);
     signalling(&mut text);
     saturation::measure(&mut text);
     queue::measure(&mut text);
@@ -86,6 +89,7 @@ fn replace(names: &[String], machine: &str) {
     let mut text = String::new();
     for name in names {
         match name.as_str() {
+            "compare" => compare::measure(&mut text),
             "signalling" => signalling(&mut text),
             "queue" => queue::measure(&mut text),
             "state" => state::measure(&mut text),
@@ -94,10 +98,13 @@ fn replace(names: &[String], machine: &str) {
             "gap" => gap::measure(&mut text),
             "sound" => sound(&mut text),
             name => panic!(
-                "no part is called {name}; there are signalling, saturation, queue, state, \
-                 takeover, gap and sound"
+                "no part is called {name}; there are compare, signalling, saturation, queue, \
+                 state, takeover, gap and sound"
             ),
         }
+    }
+    if std::env::var_os("SCALE").is_some() {
+        return println!("{machine}{text}\nnot written to {DOCUMENT}: SCALE was set");
     }
     let old = std::fs::read_to_string(repository().join(DOCUMENT)).expect("it is there");
     write_document(&replace_sections(&old, &text, machine));

@@ -68,6 +68,7 @@ mod recover;
 mod redial;
 mod renewal;
 mod secure_trunks;
+mod size;
 mod sound_hosts;
 mod splits;
 mod steps;

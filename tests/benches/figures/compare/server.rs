@@ -1,0 +1,278 @@
+//! The servers that are compared. All have the same extensions, and the password of each is `p` and its number.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use strowger_tests::asterisk::Asterisk;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::kamailio::Kamailio;
+use strowger_tests::network::Network;
+use strowger_tests::poll::eventually;
+use strowger_tests::programs::{fixture, run};
+use strowger_tests::unpacked::Unpacked;
+use strowger_tests::usage;
+
+use crate::{REGISTRATIONS, extension, write_users};
+
+/// The address of a peer, as `machines/figures.cfg` has it.
+const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41)), 5_060);
+/// jemalloc prints its sums, without details, each time another MiB was allocated. Any build of the daemon does so.
+const MALLOC_CONF: &str = "stats_interval:1048576,stats_interval_opts:gdablxeh";
+
+/// A program that is measured.
+pub enum Subject {
+    /// Three nodes with the programs in this folder.
+    Strowger(PathBuf),
+    Asterisk(Unpacked),
+    Kamailio(Unpacked),
+    KamailioWithRtpengine(Unpacked),
+}
+
+/// Counting allocations takes time, so a turn does either that or measures time.
+#[derive(Clone, Copy)]
+pub enum Allocations {
+    Counted,
+    Ignored,
+}
+
+/// A running subject, ended when dropped.
+pub enum Server {
+    Strowger(Cluster),
+    Asterisk {
+        asterisk: Asterisk,
+        _network: Network,
+    },
+    Kamailio {
+        kamailio: Kamailio,
+        rtpengine: Option<Rtpengine>,
+        _folder: tempfile::TempDir,
+        _network: Network,
+    },
+}
+
+/// A running rtpengine, killed when dropped.
+pub struct Rtpengine(Child);
+
+/// The counters of a server at one moment. NaN stands for one that it does not have.
+pub struct Reading {
+    cpu_ms: f64,
+    /// By thread: the count of a thread is gone when the thread ends.
+    switches: Option<BTreeMap<String, f64>>,
+    syncs: f64,
+    allocations: f64,
+}
+
+/// The resources that one piece of work has used, over all processes of a server.
+#[derive(Clone, Copy)]
+pub struct Used {
+    pub cpu_ms: f64,
+    pub switches: f64,
+    pub syncs: f64,
+    pub allocations: f64,
+}
+
+impl Subject {
+    /// The peers that can be had on this machine, and the names of the others.
+    pub fn peers() -> (Vec<Self>, Vec<&'static str>) {
+        let (mut peers, mut missing) = (Vec::new(), Vec::new());
+        match Unpacked::new("asterisk") {
+            Some(package) => peers.push(Self::Asterisk(package)),
+            None => missing.push("Asterisk"),
+        }
+        let has_rtpengine = Command::new("rtpengine").arg("--version").output().is_ok();
+        match Unpacked::of_release("kamailio-tls-modules", "bookworm") {
+            Some(package) if has_rtpengine => peers.push(Self::KamailioWithRtpengine(package)),
+            Some(package) => peers.push(Self::Kamailio(package)),
+            None => missing.push("Kamailio"),
+        }
+        missing.extend((!has_rtpengine).then_some("rtpengine"));
+        (peers, missing)
+    }
+
+    pub fn name(&self) -> String {
+        let name = match self {
+            Self::Strowger(_) => "Strowger",
+            Self::Asterisk(_) => "Asterisk",
+            Self::Kamailio(_) => "Kamailio",
+            Self::KamailioWithRtpengine(_) => "Kamailio + rtpengine",
+        };
+        name.to_owned()
+    }
+
+    /// False if the sound of its calls goes from phone to phone.
+    pub fn relays(&self) -> bool {
+        !matches!(self, Self::Kamailio(_))
+    }
+
+    /// Starts it in a new network, which is that of this thread from now on.
+    pub fn start(&self, allocations: Allocations) -> Server {
+        match self {
+            Self::Strowger(programs) => {
+                Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
+                    write_users(folder);
+                    match allocations {
+                        Allocations::Counted => vec![("MALLOC_CONF".into(), MALLOC_CONF.into())],
+                        Allocations::Ignored => Vec::new(),
+                    }
+                }))
+            }
+            Self::Asterisk(package) => Server::Asterisk {
+                _network: Network::own(),
+                asterisk: asterisk(package),
+            },
+            Self::Kamailio(package) => kamailio(package, Network::own(), None),
+            Self::KamailioWithRtpengine(package) => {
+                kamailio(package, Network::own(), Some(Rtpengine::start()))
+            }
+        }
+    }
+}
+
+impl Server {
+    pub fn address(&self) -> SocketAddr {
+        match self {
+            Self::Strowger(cluster) => cluster.service(0),
+            Self::Asterisk { .. } | Self::Kamailio { .. } => PEER,
+        }
+    }
+
+    pub fn reading(&self) -> Reading {
+        let processes = match self {
+            Self::Strowger(cluster) => return reading_of(cluster),
+            Self::Asterisk { asterisk, .. } => vec![asterisk.process().to_string()],
+            Self::Kamailio {
+                kamailio,
+                rtpengine,
+                ..
+            } => {
+                let first = kamailio.process().to_string();
+                let (_, workers, _) = run(Command::new("pgrep").args(["-P", &first]));
+                let relay = rtpengine.iter().map(|one| one.0.id().to_string());
+                let workers = workers.lines().map(str::to_owned);
+                workers.chain([first]).chain(relay).collect()
+            }
+        };
+        Reading {
+            cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
+            // Asterisk has threads for each call, whose counts are gone with the call.
+            switches: None,
+            syncs: f64::NAN,
+            allocations: f64::NAN,
+        }
+    }
+}
+
+impl Reading {
+    /// The resources for each of `count` pieces of work that were done since `before`.
+    pub fn since(&self, before: &Self, count: f64) -> Used {
+        let switches = self.switches.as_ref().zip(before.switches.as_ref());
+        let switches = switches.map_or(f64::NAN, |(now, before)| {
+            let more = |(thread, sum): (&String, &f64)| sum - before.get(thread).unwrap_or(&0.0);
+            now.iter().map(more).sum()
+        });
+        Used {
+            cpu_ms: (self.cpu_ms - before.cpu_ms) / count,
+            switches: switches / count,
+            syncs: (self.syncs - before.syncs) / count,
+            allocations: (self.allocations - before.allocations) / count,
+        }
+    }
+}
+
+impl Rtpengine {
+    /// It works in user space and with one thread, and frees the ports of a call at its end.
+    fn start() -> Self {
+        let host = PEER.ip();
+        let child = Command::new("setpriv")
+            .args(["--pdeathsig", "TERM", "rtpengine", "--config-file=none"])
+            .args(["--foreground", "--log-stderr", "--log-level=1"])
+            .args(["--table=-1", "--num-threads=1", "--delete-delay=0"])
+            .arg(format!("--interface={host}"))
+            .arg(format!("--listen-ng={host}:2223"))
+            .arg(format!("--listen-cli={host}:2224"))
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        let rtpengine = Self(child.expect("it is installed"));
+        eventually(Duration::from_secs(10), "rtpengine listens", || {
+            TcpStream::connect((host, 2_224)).ok()
+        });
+        rtpengine
+    }
+}
+
+impl Drop for Rtpengine {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn reading_of(cluster: &Cluster) -> Reading {
+    let syncs = |node| cluster.api(node).metric("strowger_raft_syncs_total", &[]);
+    let sum =
+        |of: &dyn Fn(u64) -> Option<f64>| (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN);
+    let switches = (1..=3).flat_map(|node| usage::switches(cluster.pid(node)));
+    Reading {
+        cpu_ms: cluster.cpu_ms(),
+        switches: Some(switches.collect()),
+        syncs: sum(&syncs),
+        allocations: sum(&|node| allocations(cluster, node)),
+    }
+}
+
+/// The column `nrequests` in the last sums that jemalloc has printed.
+fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
+    let path = cluster.dir().join(format!("n{node}/log/start.log"));
+    let printed = std::fs::read_to_string(path).ok()?;
+    let (_, sums) = printed.rsplit_once("\ntotal:")?;
+    sums.split_whitespace().nth(5)?.parse().ok()
+}
+
+fn kamailio(package: &Unpacked, network: Network, rtpengine: Option<Rtpengine>) -> Server {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let text = std::fs::read_to_string(fixture("machines/figures.cfg"));
+    let mut text = text.expect("the repository has it");
+    if rtpengine.is_some() {
+        text = text.replacen('\n', "\n#!define RTPENGINE\n", 1);
+    }
+    std::fs::write(folder.path().join("proxy.cfg"), text).expect("a temporary folder");
+    Server::Kamailio {
+        kamailio: Kamailio::start_as_written(package, folder.path(), PEER),
+        rtpengine,
+        _folder: folder,
+        _network: network,
+    }
+}
+
+fn asterisk(package: &Unpacked) -> Asterisk {
+    let phones = (0..REGISTRATIONS).map(extension).map(|own| {
+        format!(
+            "[{own}]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\nauth = {own}\naors = {own}\n\
+             [{own}]\ntype = auth\nusername = {own}\npassword = p{own}\n\
+             [{own}]\ntype = aor\nmax_contacts = 1\nremove_existing = yes\n"
+        )
+    });
+    let phones = format!(
+        "[global]\ntype = global\ntaskprocessor_overload_trigger = none\n\
+         [udp]\ntype = transport\nprotocol = udp\nbind = {PEER}\n{}",
+        phones.collect::<String>()
+    );
+    let files = [
+        ("pjsip.conf", phones.as_str()),
+        (
+            "extensions.conf",
+            "[phones]\nexten => _X.,1,Dial(PJSIP/${EXTEN})\n",
+        ),
+        ("rtp.conf", "[general]\nrtpstart = 20000\nrtpend = 29999\n"),
+    ];
+    let files = files.map(|(name, text)| (name, text.to_owned()));
+    let asterisk = Asterisk::start_quiet(package.clone(), &files);
+    // This is its cheapest way to relay sound.
+    asterisk.command("module load bridge_native_rtp.so");
+    asterisk
+}

@@ -1,0 +1,319 @@
+//! A thousand calls with sound in both directions, for little processor time: all phones share one socket for SIP
+//! and one for RTP, with one thread each.
+//!
+//! The phones register, call, answer and hang up, and say yes to every other request. They decode nothing, send no
+//! RTCP, and do not follow a call to another address. For those things there is [`crate::talks`].
+
+mod sound;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+pub use self::sound::Heard;
+use self::sound::Order;
+use crate::phone::Login;
+use crate::phone::message::{
+    Algorithm, Message, audio_of, authorization, description, response_to, uri_of,
+};
+use crate::poll::eventually;
+
+/// The demonstration trusts this address, so that it may send as much as many hosts.
+const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+/// These ports are below all that SIPp names in its SDP.
+const SIP: SocketAddr = SocketAddr::new(HOST, 5_190);
+const RTP: SocketAddr = SocketAddr::new(HOST, 5_200);
+/// Requests under way at once.
+const TOGETHER: usize = 20;
+/// A request without a final response is repeated after this time.
+const T1: Duration = Duration::from_millis(500);
+/// After this time things have happened, even on a busy machine.
+const SOON: Duration = Duration::from_secs(32);
+
+/// A call that is to be made.
+#[derive(Clone, Debug)]
+pub struct Pair {
+    /// The server at which one phone registers, and the other one calls.
+    pub server: SocketAddr,
+    /// The phone that calls.
+    pub caller: Login,
+    /// The phone that answers.
+    pub called: Login,
+}
+
+/// Calls that talk. The phones fall silent when this is dropped.
+pub struct LightTalks {
+    socket: UdpSocket,
+    finals: Receiver<Message>,
+    sound: Sender<Order>,
+    shared: Arc<Shared>,
+    /// The answer to each call, and its server.
+    calls: Vec<(Message, SocketAddr)>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+#[derive(Default)]
+struct Shared {
+    stop: AtomicBool,
+    /// Dialogs in which a BYE has come.
+    ended: AtomicUsize,
+}
+
+/// A request of one of the phones.
+struct Request<'l> {
+    message: Message,
+    server: SocketAddr,
+    login: Option<&'l Login>,
+}
+
+impl LightTalks {
+    /// Makes the calls. When this returns, every end is heard, and the counts are reset.
+    pub fn begin(pairs: &[Pair]) -> Self {
+        let socket = UdpSocket::bind(SIP).expect("the port is free");
+        let (sound, carrying) = sound::start(RTP);
+        let (tell, finals) = channel();
+        let shared = Arc::new(Shared::default());
+        let reading = {
+            let socket = socket.try_clone().expect("a socket can be copied");
+            let (sound, shared) = (sound.clone(), Arc::clone(&shared));
+            std::thread::spawn(move || read(&socket, &tell, &sound, &shared))
+        };
+        let mut talks = Self {
+            socket,
+            finals,
+            sound,
+            shared,
+            calls: Vec::new(),
+            threads: vec![reading, carrying],
+        };
+        for some in pairs.chunks(TOGETHER) {
+            talks.ask(some.iter().map(register));
+            for (answer, server) in talks.ask(some.iter().map(invite)) {
+                let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
+                let _ = talks.sound.send(Order::Add(to));
+                talks.calls.push((answer, server));
+            }
+        }
+        eventually(SOON, "every end is heard", || {
+            std::thread::sleep(Duration::from_millis(200));
+            (talks.heard().pauses_ms.len() == 2 * pairs.len()).then_some(())
+        });
+        talks
+    }
+
+    /// The sound that has come since the last call of this.
+    pub fn heard(&self) -> Heard {
+        let (tell, told) = channel();
+        let _ = self.sound.send(Order::Report(tell));
+        told.recv().expect("the thread of the sound runs")
+    }
+
+    /// The number of ends to which the exchange has sent a BYE.
+    pub fn ended(&self) -> usize {
+        self.shared.ended.load(Ordering::Relaxed)
+    }
+
+    /// All callers hang up. Checks that the called ends are told.
+    pub fn end(self) {
+        for some in self.calls.chunks(TOGETHER) {
+            self.ask(some.iter().map(|(answer, server)| Request {
+                message: in_dialog(answer, "BYE", 3),
+                server: *server,
+                login: None,
+            }));
+        }
+        eventually(SOON, "all called ends are told", || {
+            (self.ended() >= self.calls.len()).then_some(())
+        });
+    }
+
+    /// Sends requests until each has its 200, and answers challenges. Returns these responses with their servers.
+    fn ask<'l>(&self, requests: impl Iterator<Item = Request<'l>>) -> Vec<(Message, SocketAddr)> {
+        let mut open: BTreeMap<String, Request<'l>> =
+            requests.map(|one| (one.message.call_id(), one)).collect();
+        let send = |one: &Request<'_>| {
+            let sent = self.socket.send_to(&one.message.bytes(), one.server);
+            sent.expect("loopback takes it");
+        };
+        open.values().for_each(send);
+        let (mut answers, began) = (Vec::new(), Instant::now());
+        while !open.is_empty() {
+            assert!(began.elapsed() < SOON, "no answer to {:?}", open.keys());
+            let Ok(response) = self.finals.recv_timeout(T1) else {
+                open.values().for_each(send);
+                continue;
+            };
+            let id = response.call_id();
+            let fits = |one: &&mut Request<'_>| one.message.cseq() == response.cseq();
+            let Some(request) = open.get_mut(&id).filter(fits) else {
+                continue;
+            };
+            match (response.status(), request.login.take()) {
+                (Some(200), _) => {
+                    answers.push((response, request.server));
+                    open.remove(&id);
+                }
+                (Some(401), Some(login)) => {
+                    prove(&mut request.message, &response, login);
+                    send(request);
+                }
+                _ => panic!("{} was refused: {response:?}", request.message.start),
+            }
+        }
+        answers
+    }
+}
+
+impl Drop for LightTalks {
+    fn drop(&mut self) {
+        self.shared.stop.store(true, Ordering::Relaxed);
+        let _ = self.sound.send(Order::Stop);
+        for thread in self.threads.drain(..) {
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Answers requests, acknowledges responses to INVITE, and passes final responses on.
+fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, shared: &Shared) {
+    let wait = Some(Duration::from_millis(100));
+    socket.set_read_timeout(wait).expect("it is not zero");
+    let (mut answered, mut ended) = (BTreeSet::new(), BTreeSet::new());
+    let mut bytes = [0; 8_192];
+    while !shared.stop.load(Ordering::Relaxed) {
+        let Ok((length, from)) = socket.recv_from(&mut bytes) else {
+            continue;
+        };
+        let Some(message) = Message::parse(&bytes[..length]) else {
+            continue;
+        };
+        // A message that is not sent counts as lost, and the other side repeats its own.
+        let send = |reply: Message| drop(socket.send_to(&reply.bytes(), from));
+        if let Some(status) = message.status() {
+            if status >= 200 {
+                if let Some((number, "INVITE")) = message.cseq() {
+                    send(acknowledgement(&message, number));
+                }
+                let _ = finals.send(message);
+            }
+            continue;
+        }
+        match message.method() {
+            Some("ACK") => continue,
+            Some("INVITE") if message.tag("To").is_none() && answered.insert(message.call_id()) => {
+                let (to, _) = audio_of(&message.body).expect("the INVITE has an SDP");
+                let _ = sound.send(Order::Add(to));
+            }
+            Some("BYE") => {
+                ended.insert(message.call_id());
+                shared.ended.store(ended.len(), Ordering::Relaxed);
+            }
+            _ => {}
+        }
+        send(accept(&message));
+    }
+}
+
+fn accept(request: &Message) -> Message {
+    let mut response = response_to(request, 200).with("Contact", format!("<sip:{SIP}>"));
+    if let (None, Some(to)) = (request.tag("To"), request.header("To")) {
+        set(&mut response, "To", format!("{to};tag=called"));
+    }
+    if request.method() == Some("INVITE") {
+        return response.with_sdp(sdp());
+    }
+    response
+}
+
+fn register(pair: &Pair) -> Request<'_> {
+    let (uri, login) = (format!("sip:{}", pair.server.ip()), &pair.called);
+    let message = first("REGISTER", &uri, login, pair).with("Expires", "3600");
+    Request {
+        message,
+        server: pair.server,
+        login: Some(login),
+    }
+}
+
+fn invite(pair: &Pair) -> Request<'_> {
+    let uri = format!("sip:{}@{}", pair.called.name, pair.server.ip());
+    Request {
+        message: first("INVITE", &uri, &pair.caller, pair).with_sdp(sdp()),
+        server: pair.server,
+        login: Some(&pair.caller),
+    }
+}
+
+/// A request outside of a dialog. Its To names the called phone of the pair.
+fn first(method: &str, uri: &str, from: &Login, pair: &Pair) -> Message {
+    let (user, called, host) = (&from.name, &pair.called.name, pair.server.ip());
+    let id = format!("{method}-{called}");
+    Message::new(format!("{method} {uri} SIP/2.0"))
+        .with("Via", via(&id, "first"))
+        .with("From", format!("<sip:{user}@{host}>;tag={id}"))
+        .with("To", format!("<sip:{called}@{host}>"))
+        .with("Call-ID", id)
+        .with("CSeq", format!("1 {method}"))
+        .with("Contact", format!("<sip:{user}@{SIP}>"))
+        .with("Max-Forwards", "70")
+}
+
+/// Makes a request into the one that answers its challenge.
+fn prove(request: &mut Message, challenge: &Message, login: &Login) {
+    let start = request.start.clone();
+    let mut words = start.split(' ');
+    let target = words.next().zip(words.next()).expect("a method and a URI");
+    let proof = challenge
+        .all("WWW-Authenticate")
+        .find_map(|one| authorization(one, &[Algorithm::Md5], target, login.pair()));
+    let via = via(&request.call_id(), "proved");
+    set(request, "Via", via);
+    set(request, "CSeq", format!("2 {}", target.0));
+    let proof = proof.expect("the server takes MD5");
+    request.headers.push(("Authorization".to_owned(), proof));
+}
+
+/// The ACK of a refusal belongs to the transaction of its INVITE (RFC 3261 §17.1.1.3).
+fn acknowledgement(response: &Message, number: u32) -> Message {
+    let mut ack = in_dialog(response, "ACK", number);
+    if response.status() != Some(200) {
+        let header = |name: &str| response.header(name).unwrap_or_default();
+        ack.start = format!("ACK {} SIP/2.0", uri_of(header("To")));
+        set(&mut ack, "Via", header("Via").to_owned());
+    }
+    ack
+}
+
+/// A request of the caller in the dialog that `answer` has made. There is at most one proxy on the way.
+fn in_dialog(answer: &Message, method: &str, number: u32) -> Message {
+    let header = |name: &str| answer.header(name).unwrap_or_default();
+    let request = Message::new(format!("{method} {} SIP/2.0", uri_of(header("Contact"))))
+        .with("Via", via(&answer.call_id(), method))
+        .with("From", header("From"))
+        .with("To", header("To"))
+        .with("Call-ID", answer.call_id())
+        .with("CSeq", format!("{number} {method}"))
+        .with("Max-Forwards", "70");
+    match answer.header("Record-Route") {
+        Some(route) => request.with("Route", route),
+        None => request,
+    }
+}
+
+fn via(call_id: &str, step: &str) -> String {
+    format!("SIP/2.0/UDP {SIP};branch=z9hG4bK{call_id}-{step};rport")
+}
+
+fn sdp() -> String {
+    description(HOST, RTP.port(), "sendrecv", 1)
+}
+
+fn set(message: &mut Message, name: &str, value: String) {
+    if let Some(header) = message.headers.iter_mut().find(|(own, _)| own == name) {
+        header.1 = value;
+    }
+}

@@ -1,0 +1,165 @@
+//! The sound of all ends, on one thread and one socket. Each millisecond the thread sends the packets of a
+//! twentieth of the ends, and reads all that have come.
+//!
+//! The first bytes of the G.711 in a packet name the end that sent it, and number its packets. So no table of
+//! addresses is searched, and only sound that has passed through the exchange counts.
+
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use nix::sys::socket::{setsockopt, sockopt};
+
+use crate::{g711, tone};
+
+const TICK: Duration = Duration::from_millis(1);
+/// Ticks from one packet of an end to the next.
+const TICKS: usize = 20;
+const SAMPLES: u32 = 160;
+const HEADER: usize = 12;
+/// The first two bytes of our sound. The number of the end and that of the packet follow, with two bytes each.
+const OURS: u16 = 0xfe7d;
+/// Room for the packets that come while the thread waits for a processor.
+const BUFFER_BYTES: usize = 64 << 20;
+/// A thread that is later than this does not catch up: it would send a flood.
+const LATE_MAX: Duration = Duration::from_millis(500);
+
+/// The sound that came within some time.
+#[derive(Clone, Debug, Default)]
+pub struct Heard {
+    /// For each end that was heard, the longest time between two of its packets. It is 20 at best.
+    pub pauses_ms: Vec<f64>,
+    /// Packets that came.
+    pub packets: u64,
+    /// Packets that were missing between those.
+    pub lost: u64,
+    /// The longest time by which the phones themselves were late. That much of a pause may be theirs.
+    pub late: Duration,
+}
+
+pub(super) enum Order {
+    /// One more end sends, to this address.
+    Add(SocketAddr),
+    Report(Sender<Heard>),
+    Stop,
+}
+
+struct End {
+    to: SocketAddr,
+    sent: u32,
+    /// The last of its packets that came back: its number, and when, in ms since the start.
+    last: Option<(u16, u64)>,
+    /// The longest pause since the last report, if a packet has come.
+    pause_ms: Option<u64>,
+}
+
+struct Sound {
+    socket: UdpSocket,
+    packet: Vec<u8>,
+    ends: Vec<End>,
+    heard: Heard,
+}
+
+/// Starts the thread, with its socket at this address.
+pub(super) fn start(address: SocketAddr) -> (Sender<Order>, JoinHandle<()>) {
+    let socket = UdpSocket::bind(address).expect("the port is free");
+    socket.set_nonblocking(true).expect("any socket can");
+    // Only root may exceed the limit of the machine.
+    setsockopt(&socket, sockopt::RcvBufForce, &BUFFER_BYTES)
+        .or_else(|_| setsockopt(&socket, sockopt::RcvBuf, &BUFFER_BYTES))
+        .expect("the kernel gives as much as it may");
+    let mut packet = vec![0; HEADER];
+    packet[0] = 0x80;
+    packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(400, u64::from(n)))));
+    packet[HEADER..HEADER + 2].copy_from_slice(&OURS.to_be_bytes());
+    let sound = Sound {
+        socket,
+        packet,
+        ends: Vec::new(),
+        heard: Heard::default(),
+    };
+    let (sender, orders) = channel();
+    (sender, std::thread::spawn(move || sound.run(&orders)))
+}
+
+impl Sound {
+    fn run(mut self, orders: &Receiver<Order>) {
+        let began = Instant::now();
+        let mut due = began;
+        for tick in (0..TICKS).cycle() {
+            due += TICK;
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            let late = due.elapsed();
+            self.heard.late = self.heard.late.max(late);
+            if late > LATE_MAX {
+                due += late;
+            }
+            self.receive(began.elapsed().as_millis() as u64);
+            for index in (tick..self.ends.len()).step_by(TICKS) {
+                self.send(index);
+            }
+            for order in orders.try_iter() {
+                match order {
+                    Order::Add(to) => self.ends.push(End {
+                        to,
+                        sent: 0,
+                        last: None,
+                        pause_ms: None,
+                    }),
+                    Order::Report(to) => drop(to.send(self.report())),
+                    Order::Stop => return,
+                }
+            }
+        }
+    }
+
+    fn send(&mut self, index: usize) {
+        let (end, packet) = (&mut self.ends[index], self.packet.as_mut_slice());
+        end.sent += 1;
+        // Byte by byte, since copying slices takes many times as long in a program that is not optimised.
+        let time = end.sent.wrapping_mul(SAMPLES);
+        [_, _, packet[2], packet[3]] = end.sent.to_be_bytes();
+        [packet[4], packet[5], packet[6], packet[7]] = time.to_be_bytes();
+        [packet[10], packet[11]] = (index as u16 + 1).to_be_bytes();
+        [packet[HEADER + 2], packet[HEADER + 3]] = (index as u16).to_be_bytes();
+        [packet[HEADER + 4], packet[HEADER + 5]] = [packet[2], packet[3]];
+        // A packet that is not sent counts as lost.
+        let _ = self.socket.send_to(packet, end.to);
+    }
+
+    fn receive(&mut self, now_ms: u64) {
+        let mut bytes = [0; 256];
+        let ends = self.ends.as_mut_slice();
+        while let Ok(length) = self.socket.recv(&mut bytes) {
+            let word = |at: usize| u16::from_be_bytes([bytes[HEADER + at], bytes[HEADER + at + 1]]);
+            let (index, number) = (word(2) as usize, word(4));
+            if length != HEADER + SAMPLES as usize || word(0) != OURS || index >= ends.len() {
+                continue;
+            }
+            let end = &mut ends[index];
+            self.heard.packets += 1;
+            if let Some((last, at_ms)) = end.last {
+                let missing = number.wrapping_sub(last).wrapping_sub(1);
+                if missing > u16::MAX / 2 {
+                    // It was doubled or overtaken.
+                    continue;
+                }
+                self.heard.lost += u64::from(missing);
+                let pause = now_ms - at_ms;
+                if !matches!(end.pause_ms, Some(longest) if longest >= pause) {
+                    end.pause_ms = Some(pause);
+                }
+            }
+            end.last = Some((number, now_ms));
+        }
+    }
+
+    fn report(&mut self) -> Heard {
+        let pauses = self.ends.iter_mut().filter_map(|end| end.pause_ms.take());
+        Heard {
+            pauses_ms: pauses.map(|pause| pause as f64).collect(),
+            ..std::mem::take(&mut self.heard)
+        }
+    }
+}

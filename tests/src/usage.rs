@@ -1,0 +1,57 @@
+//! The resources that a process uses, as the kernel counts them.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+/// Processor time of all its threads so far, in ms. The kernel counts it in steps of 10 ms.
+pub fn cpu_ms(process: impl Display) -> f64 {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"));
+    let stat = stat.expect("the process runs");
+    let (_, after) = stat.rsplit_once(')').expect("the name is in parentheses");
+    let steps = after.split_whitespace().skip(11).take(2);
+    let steps = steps.map(|field| field.parse::<f64>().expect("a number"));
+    steps.sum::<f64>() * 10.0
+}
+
+/// Its resident memory, in KiB.
+pub fn resident_kib(process: impl Display) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"));
+    field(&status.expect("the process runs"), "VmRSS:").expect("the kernel tells")
+}
+
+/// The context switches of each of its threads so far, by the id of the thread.
+pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process runs");
+    let of_thread = |thread: std::fs::DirEntry| {
+        let status = std::fs::read_to_string(thread.path().join("status")).ok()?;
+        let sum = field(&status, "voluntary_ctxt_switches:")?
+            + field(&status, "nonvoluntary_ctxt_switches:")?;
+        Some((thread.file_name().to_string_lossy().into_owned(), sum))
+    };
+    threads.flatten().filter_map(of_thread).collect()
+}
+
+/// The open descriptors of a process.
+#[derive(Clone, Copy, Debug)]
+pub struct Descriptors {
+    /// Files. A store has as many as its data needs.
+    pub files: usize,
+    /// Sockets, pipes and the like.
+    pub others: usize,
+}
+
+/// Counts its open descriptors.
+pub fn descriptors(process: impl Display) -> Descriptors {
+    let open = std::fs::read_dir(format!("/proc/{process}/fd")).expect("the process runs");
+    let targets = open.flatten().filter_map(|one| one.path().read_link().ok());
+    let (files, others): (Vec<_>, Vec<_>) = targets.partition(|target| target.starts_with("/"));
+    Descriptors {
+        files: files.len(),
+        others: others.len(),
+    }
+}
+
+fn field(status: &str, name: &str) -> Option<f64> {
+    let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
+    rest.split_whitespace().next()?.parse().ok()
+}

@@ -1,0 +1,127 @@
+//! Phones that call or register, with one SIPp for each node.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::sipp::{Counts, Running, Sipp};
+
+use super::share;
+
+/// SIPp writes its counts once a second.
+const LOOK: Duration = Duration::from_secs(1);
+/// If no count changes for this long, the calls that are left hang.
+const STUCK: Duration = Duration::from_secs(60);
+
+/// The running SIPps. They end when this is dropped.
+pub struct Crowd {
+    name: &'static str,
+    /// Each SIPp, and how many of its responses were reported.
+    sipps: Vec<(Running, usize)>,
+    /// The 99th percentile of each part, ms.
+    p99_ms: Vec<f64>,
+    began: Instant,
+}
+
+impl Crowd {
+    /// Starts one SIPp for each server. `make` gets the position of the server, and its share of `rate`.
+    pub fn start(
+        name: &'static str,
+        servers: &[SocketAddr],
+        rate: u32,
+        make: impl Fn(u32, u32) -> Sipp,
+    ) -> Self {
+        let one = |node: u32| (make(node, share(rate, node).len() as u32).start(), 0);
+        Self {
+            name,
+            sipps: (0..servers.len() as u32).map(one).collect(),
+            p99_ms: Vec::new(),
+            began: Instant::now(),
+        }
+    }
+
+    /// Waits until so many have begun, or until no further one does.
+    pub fn wait_for(&self, begun: u64) {
+        self.wait(|counts| counts.created >= begun);
+    }
+
+    /// Prints how long the answers since the last report took.
+    pub fn report(&mut self) {
+        let mut took_ms = Vec::new();
+        for (sipp, reported) in &mut self.sipps {
+            let all = sipp.responses();
+            took_ms.extend(all.iter().skip(*reported).map(|one| one.took_ms));
+            *reported = all.len();
+        }
+        let [p50, p99, most] = [0.5, 0.99, 1.0].map(|share| quantile(&took_ms, share));
+        self.p99_ms.push(p99);
+        println!(
+            "  {}: {} answered, after p50 {p50:.0}, p99 {p99:.0}, at most {most:.0} ms; {} have failed so far",
+            self.name,
+            took_ms.len(),
+            self.counts().failed
+        );
+    }
+
+    /// Waits until all are over. Returns how many there were.
+    pub fn finish(self, wrong: &mut Vec<String>) -> u64 {
+        let runs = || self.sipps.iter().any(|(sipp, _)| sipp.runs());
+        self.wait(|_| !runs());
+        let counts = self.counts();
+        let left = counts.created - counts.successful - counts.failed;
+        if runs() || left > 0 {
+            wrong.push(format!("{}: {left} did not come to an end", self.name));
+        }
+        self.stop(wrong);
+        counts.created
+    }
+
+    /// Ends the SIPps, and prints the sums.
+    pub fn stop(self, wrong: &mut Vec<String>) {
+        let (name, counts) = (self.name, self.counts());
+        println!(
+            "{name}: {} in {:.0?}, {} failed, {} messages repeated",
+            counts.created,
+            self.began.elapsed(),
+            counts.failed,
+            counts.retransmissions
+        );
+        if let [first, .., last] = self.p99_ms[..] {
+            println!("{name}: p99 {first:.0} ms in the first part, {last:.0} ms in the last");
+        }
+        if counts.failed > 0 || counts.successful == 0 {
+            let sipps = self.sipps.iter();
+            let reasons: Vec<_> = sipps
+                .flat_map(|(sipp, _)| sipp.given_up())
+                .take(5)
+                .collect();
+            wrong.push(format!("{name}: {} failed: {reasons:?}", counts.failed));
+        }
+    }
+
+    fn wait(&self, is_done: impl Fn(&Counts) -> bool) {
+        let (mut last, mut since) = (0, Instant::now());
+        loop {
+            let counts = self.counts();
+            let progress = counts.created + counts.successful + counts.failed;
+            if progress != last {
+                (last, since) = (progress, Instant::now());
+            }
+            if is_done(&counts) || since.elapsed() > STUCK {
+                return;
+            }
+            std::thread::sleep(LOOK);
+        }
+    }
+
+    fn counts(&self) -> Counts {
+        let mut sum = Counts::default();
+        for counts in self.sipps.iter().map(|(sipp, _)| sipp.counts()) {
+            sum.created += counts.created;
+            sum.successful += counts.successful;
+            sum.failed += counts.failed;
+            sum.retransmissions += counts.retransmissions;
+        }
+        sum
+    }
+}

@@ -1,0 +1,210 @@
+//! The resources of the three nodes in each part of a long run, and what is left of them afterwards.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::programs::run;
+use strowger_tests::usage;
+
+const NODES: [u64; 3] = [1, 2, 3];
+const MIB: f64 = 1_048_576.0;
+/// After this time everything is released: legs stay for 64 · T1.
+const SETTLES: Duration = Duration::from_secs(90);
+/// In a shorter run the first parts pass before the tables of transactions are full, so memory is not judged.
+const JUDGED_AFTER: Duration = Duration::from_secs(180);
+/// Memory at the end may exceed that in the middle by this factor, and by this much. More counts as a leak.
+const GROWTH: f64 = 1.1;
+const GROWTH_MIB: f64 = 8.0;
+/// Connections that a node may have beyond those at its start: ours, and those to other nodes.
+const CONNECTIONS: usize = 8;
+
+/// The nodes of a cluster, and what they used so far.
+pub struct Nodes<'c> {
+    cluster: &'c Cluster,
+    nodes: Vec<Node>,
+    began: Instant,
+    reported: Instant,
+    /// Processor time of this program at the last report.
+    own_cpu_ms: f64,
+}
+
+struct Node {
+    number: u64,
+    sockets_at_first: usize,
+    /// Processor time at the last report.
+    cpu_ms: f64,
+    /// At the end of each part: allocated memory without the buffers and caches of the store and the messages
+    /// for ladders. These two have limits of their own, and may take hours to fill.
+    memory_mib: Vec<f64>,
+}
+
+impl<'c> Nodes<'c> {
+    /// The nodes before any load.
+    pub fn of(cluster: &'c Cluster) -> Self {
+        let node = |number| Node {
+            number,
+            sockets_at_first: usage::descriptors(cluster.pid(number)).others,
+            cpu_ms: 0.0,
+            memory_mib: Vec::new(),
+        };
+        Self {
+            cluster,
+            nodes: NODES.map(node).into(),
+            began: Instant::now(),
+            reported: Instant::now(),
+            own_cpu_ms: 0.0,
+        }
+    }
+
+    /// The first part begins now.
+    pub fn begin(&mut self) {
+        (self.began, self.reported) = (Instant::now(), Instant::now());
+        self.own_cpu_ms = usage::cpu_ms("self");
+        for node in &mut self.nodes {
+            node.cpu_ms = usage::cpu_ms(self.cluster.pid(node.number));
+        }
+    }
+
+    /// Prints the resources at the end of a part.
+    pub fn report(&mut self, part: u32) {
+        let took = std::mem::replace(&mut self.reported, Instant::now()).elapsed();
+        let percent = |last: &mut f64, now: f64| {
+            (now - std::mem::replace(last, now)) / took.as_secs_f64() / 10.0
+        };
+        let (cluster, own) = (
+            self.cluster,
+            percent(&mut self.own_cpu_ms, usage::cpu_ms("self")),
+        );
+        let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+        println!(
+            "part {part}, until {:.0?}: {} live calls, {} deaths declared, term {}; this test uses {own:.0} % of \
+             a core, the machine's load is {}",
+            self.began.elapsed(),
+            metric(cluster, 1, "strowger_calls"),
+            self.deaths(),
+            metric(cluster, 1, "strowger_raft_term"),
+            load.split(' ').next().unwrap_or_default()
+        );
+        for node in &mut self.nodes {
+            let (number, process) = (node.number, cluster.pid(node.number));
+            let mib = |name: &str| metric(cluster, number, name) / MIB;
+            let [all, store, ladders] = ["memory_allocated", "store_memory", "ladder_memory"]
+                .map(|name| mib(&format!("strowger_{name}_bytes")));
+            let rest = all - store - ladders;
+            node.memory_mib.push(rest);
+            let (open, folder) = (
+                usage::descriptors(process),
+                cluster.dir().join(format!("n{number}")),
+            );
+            println!(
+                "  node {number}: {:.0} % of a core; {:.0} MiB resident (in use: store {store:.0}, ladders \
+                 {ladders:.0}, all else {rest:.1}); {} sockets, {} files; disk {} MiB of data, {} of logs",
+                percent(&mut node.cpu_ms, usage::cpu_ms(process)),
+                usage::resident_kib(process) / 1_024.0,
+                open.others,
+                open.files,
+                disk_mib(&folder.join("data")),
+                disk_mib(&folder.join("log"))
+            );
+        }
+    }
+
+    /// Checks, after all `calls` are over, that each has its record and that nothing else is left of them.
+    pub fn finish(self, calls: u64, wrong: &mut Vec<String>) {
+        if self.began.elapsed() < JUDGED_AFTER {
+            println!("the run is too short to judge whether memory grows");
+        } else {
+            wrong.extend(self.nodes.iter().filter_map(Node::growth));
+        }
+        let give_up = Instant::now() + SETTLES;
+        while !self.left().is_empty() && Instant::now() < give_up {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        let left = self.left();
+        println!("calls, actors, ports and sockets that are left: {left:?}");
+        wrong.extend(left);
+        let (records, answered) = self.records();
+        let (deaths, panics) = (self.deaths(), self.logged("\"panic\""));
+        let sums = format!(
+            "{calls} calls, {records} records, {answered} of them answered; {deaths} deaths declared, {panics} panics"
+        );
+        println!("{sums}");
+        if (records, answered, deaths, panics) != (calls, calls, 0, 0) {
+            wrong.push(sums);
+        }
+    }
+
+    /// The things that nodes still have, and do not need without calls.
+    fn left(&self) -> Vec<String> {
+        let mut left = Vec::new();
+        for node in &self.nodes {
+            let number = node.number;
+            for name in ["calls", "call_actors", "rtp_ports_in_use"] {
+                let count = metric(self.cluster, number, &format!("strowger_{name}"));
+                if count != 0.0 {
+                    left.push(format!("node {number}: {count} {name}"));
+                }
+            }
+            let now = usage::descriptors(self.cluster.pid(number)).others;
+            let before = node.sockets_at_first;
+            if now > before + CONNECTIONS {
+                left.push(format!("node {number}: {now} sockets, at first {before}"));
+            }
+        }
+        left
+    }
+
+    /// Counts all call records, and those of answered calls. One page at a time is in memory.
+    fn records(&self) -> (u64, u64) {
+        let api = self.cluster.api(1);
+        let (mut all, mut answered, mut after) = (0, 0, String::new());
+        loop {
+            let page = api.list(&format!("/v1/cdrs?limit=500{after}"));
+            let page = page.expect("the node lists its records");
+            let Some(cursor) = page.last().and_then(|last| last["cursor"].as_str()) else {
+                return (all, answered);
+            };
+            after = format!("&after={cursor}");
+            all += page.len() as u64;
+            answered += page
+                .iter()
+                .filter(|one| one["disposition"] == "answered")
+                .count() as u64;
+        }
+    }
+
+    fn deaths(&self) -> usize {
+        self.logged("declaring a node down")
+    }
+
+    /// Lines with this text in the logs of all nodes, rotated ones included. To parse them would take seconds.
+    fn logged(&self, text: &str) -> usize {
+        let logs = NODES.map(|number| self.cluster.dir().join(format!("n{number}/log")));
+        let (_, lines, _) = run(Command::new("grep").args(["-rhF", text]).args(logs));
+        lines.lines().count()
+    }
+}
+
+impl Node {
+    /// Compares the least memory of the last three parts with the most of the third to fifth, since it varies.
+    fn growth(&self) -> Option<String> {
+        let middle = self.memory_mib[2..5].iter().copied().fold(0.0, f64::max);
+        let last = self.memory_mib.iter().rev().take(3).copied();
+        let end = last.fold(f64::INFINITY, f64::min);
+        let number = self.number;
+        (end > middle * GROWTH + GROWTH_MIB)
+            .then(|| format!("node {number}: memory has grown from {middle:.1} to {end:.1} MiB"))
+    }
+}
+
+/// NaN if the node does not answer.
+fn metric(cluster: &Cluster, node: u64, name: &str) -> f64 {
+    cluster.api(node).metric(name, &[]).unwrap_or(f64::NAN)
+}
+
+fn disk_mib(folder: &Path) -> String {
+    let (_, out, _) = run(Command::new("du").arg("-sm").arg(folder));
+    out.split('\t').next().unwrap_or_default().to_owned()
+}
