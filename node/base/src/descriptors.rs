@@ -5,10 +5,12 @@
 //! open is limited to its share, and the store's share is never given to them.
 
 use std::fs::File;
+use std::os::fd::OwnedFd;
 use std::sync::OnceLock;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use rustix::io::fcntl_dupfd_cloexec;
+use parking_lot::Mutex;
+use rustix::io::{DupFlags, dup3, fcntl_dupfd_cloexec};
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
 use crate::alarms::{Conditions, Severity};
@@ -26,6 +28,8 @@ const AMPLE: usize = 65_536;
 const OWN: usize = 224;
 /// Files the store writes and locks, besides those it keeps open for reading.
 const STORE_WRITES: usize = 32;
+/// Descriptors that can be closed last: those of the sockets for neighbours, in IPv4 and IPv6.
+const CLOSED_LAST: usize = 2;
 
 /// How many descriptors each part may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +71,8 @@ impl Shares {
 }
 
 static SHARES: OnceLock<Shares> = OnceLock::new();
+/// Files that only keep low numbers free for [`closed_last`].
+static LOW: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
 /// The shares of this process; before [`raise`] was called, those of an ample limit.
 pub fn shares() -> Shares {
@@ -89,6 +95,8 @@ pub fn raise() -> Result<Shares, Fault> {
             "this process may open {limit} files, and needs {LEAST} at least"
         )));
     }
+    let low = (0..CLOSED_LAST).filter_map(|_| File::open("/").ok());
+    *LOW.lock() = low.map(OwnedFd::from).collect();
     make_room(limit.min(AMPLE));
     let shares = *SHARES.get_or_init(|| Shares::of(limit));
     let Shares { sip, rtp_pairs, .. } = shares;
@@ -108,6 +116,19 @@ fn make_room(count: usize) {
     let last = i32::try_from(count - 1).unwrap_or(0);
     // The table keeps its size when the copy is closed. A failure only costs time later.
     let _ = File::open("/").map(|any| fcntl_dupfd_cloexec(any, last));
+}
+
+/// Gives a descriptor a number below those of the cluster's sockets, if one is left. When a process dies,
+/// the kernel closes its descriptors from the highest number down, and a packet socket takes it more than
+/// 10 ms. The other nodes learn of the death by the end of their connections, which must not wait for that.
+pub fn closed_last(descriptor: OwnedFd) -> OwnedFd {
+    let Some(mut low) = LOW.lock().pop() else {
+        return descriptor;
+    };
+    match dup3(&descriptor, &mut low, DupFlags::CLOEXEC) {
+        Ok(()) => low,
+        Err(_) => descriptor,
+    }
 }
 
 /// Raises an alarm if this process may open few files.
@@ -159,5 +180,9 @@ mod tests {
         let size = status.lines().find_map(|line| line.strip_prefix("FDSize:"));
         let size: u64 = size.expect("it is told").trim().parse().expect("a number");
         assert!(size >= hard.min(FEW as u64), "the table holds only {size}");
+        let any = File::open("/").expect("readable");
+        let high = fcntl_dupfd_cloexec(any, 400).expect("a descriptor");
+        let low = closed_last(high);
+        assert!(std::os::fd::AsRawFd::as_raw_fd(&low) < 400, "{low:?}");
     }
 }

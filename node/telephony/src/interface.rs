@@ -34,6 +34,7 @@ use rtnetlink::packet_route::address::{
     AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo,
 };
 use socket2::{Domain, Protocol, Socket, Type};
+use strowger_base::descriptors::closed_last;
 use strowger_core::centre::host::Bar;
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
@@ -159,7 +160,7 @@ pub struct Interfaces {
 struct Kernel {
     handle: Handle,
     /// Takes whole frames.
-    wire: Socket,
+    wire: Arc<Socket>,
 }
 
 impl Default for Interfaces {
@@ -355,7 +356,10 @@ impl Interfaces {
     async fn announce(self: Arc<Self>, address: IpAddr) {
         let began = tokio::time::Instant::now();
         for after in ANNOUNCED {
-            tokio::time::sleep_until(began + after).await;
+            // Even a timer that is due would keep the calls silent for a millisecond or two.
+            if !after.is_zero() {
+                tokio::time::sleep_until(began + after).await;
+            }
             let Some(nic) = self.lifted.lock().get(&address).copied() else {
                 return;
             };
@@ -384,12 +388,14 @@ impl Interfaces {
             let socket = |kind: u16| {
                 let protocol = Protocol::from(i32::from(kind.to_be()));
                 let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol));
+                let socket = socket.map(|socket| Socket::from(closed_last(socket.into())));
+                let socket = socket.map(Arc::new);
                 socket.map_err(refused("a socket for neighbours"))
             };
             let (four, six) = (socket(ARP)?, socket(IPV6)?);
             six.attach_filter(&only_neighbours())
                 .map_err(refused("listening to neighbours"))?;
-            let wire = four.try_clone().map_err(refused("ARP"))?;
+            let wire = Arc::clone(&four);
             // Their own threads: tokio waits for no sockets of this kind.
             for (name, ear) in [("arp", four), ("neighbours", six)] {
                 let (heard, asked) = (self.heard.clone(), Arc::clone(&self.asked));
