@@ -15,7 +15,7 @@ use tracing::error;
 
 use crate::call::{CallActor, CallContext, CallMessage, CallStart};
 use crate::call_limiter::CallPermit;
-use crate::ports::LegEvent;
+use crate::ports::{LegEvent, Legs};
 
 type Calls = Arc<RwLock<BTreeMap<CallId, ActorRef<CallMessage>>>>;
 
@@ -187,6 +187,11 @@ impl CallRegistry {
             // The actor may be stopping just now; then there is nothing to wake.
             let _ = actor.cast(CallMessage::Look);
         }
+    }
+
+    /// The legs of this node.
+    pub(crate) fn legs(&self) -> &dyn Legs {
+        &*self.context.legs
     }
 
     /// True when a call has an actor here.

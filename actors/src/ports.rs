@@ -181,9 +181,20 @@ impl Answer {
 /// An answer to come, from a place where flows look something up.
 pub type LookingUp = Pin<Box<dyn Future<Output = MenuAnswer> + Send>>;
 
+/// Ends when the talks of a takeover are connected.
+pub type Connecting = Pin<Box<dyn Future<Output = ()> + Send>>;
+
 /// The legs of this node: signalling and media by leg id. Every method returns at once; results
 /// arrive as [`LegEvent`]s. A method does nothing if its leg is gone.
 pub trait Legs: Send + Sync + 'static {
+    /// These calls are about to get actors. Parties whose talk was taken over may be connected before, so
+    /// that they do not wait for the rest. The actors resume and bridge their legs all the same. `None` if
+    /// there is nothing to wait for.
+    fn connect_talks(&self, calls: &[CallId]) -> Option<Connecting> {
+        let _ = calls;
+        None
+    }
+
     /// Resumes a leg from its checkpoint, unless it is here already. False when that has to wait
     /// because the leg's old owner still holds its ports. If `patient` is false, the leg does not
     /// wait: it gets other ports, and a re-INVITE tells the far end. A leg that cannot be resumed

@@ -35,7 +35,9 @@ impl WakeDispatcher {
     pub async fn dispatch(self, wakes: WakeHub) {
         let mut reader = wakes.calls();
         loop {
-            for wake in reader.next().await {
+            let wakes = reader.next().await;
+            self.connect_talks(&wakes).await;
+            for wake in wakes {
                 if let Wake::Call(call) = wake
                     && !self.call_registry.has(call)
                     && self.is_to_open(call)
@@ -44,6 +46,23 @@ impl WakeDispatcher {
                 }
                 self.call_registry.wake(&wake);
             }
+        }
+    }
+
+    /// Lets the talks that were taken over go on before any of them gets an actor.
+    async fn connect_talks(&self, wakes: &BTreeSet<Wake>) {
+        let calls = wakes.iter().filter_map(|wake| match wake {
+            Wake::Call(call) if !self.call_registry.has(*call) => Some(*call),
+            _ => None,
+        });
+        let calls: Vec<CallId> = calls.filter(|call| self.is_to_open(*call)).collect();
+        if calls.is_empty() {
+            return;
+        }
+        if let Some(connecting) = self.call_registry.legs().connect_talks(&calls) {
+            // Calls that have their actor do not wait for this.
+            wakes.iter().for_each(|wake| self.call_registry.wake(wake));
+            connecting.await;
         }
     }
 

@@ -211,10 +211,12 @@ impl Engine {
     /// # Errors
     /// As [`Engine::open`], and `PortInUse` or `PortOutOfRange`.
     pub fn open_at(&self, leg: LegKey, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
-        let mut directory = self.inner.directory.lock();
-        let worker = directory.place(leg)?;
+        self.inner.directory.lock().place(leg)?;
+        // Without the lock, so that several threads can open the legs of a takeover.
         let lease = self.inner.pool.take_port(local, port)?;
         let sockets = socket::bind_pair(local, port)?;
+        let mut directory = self.inner.directory.lock();
+        let worker = directory.place(leg)?;
         self.inner
             .adopt(&mut directory, worker, leg, lease, sockets)
     }

@@ -66,10 +66,9 @@ fn bind(local: IpAddr, port: u16) -> Result<UdpSocket, BindFailure> {
     let open = || {
         let socket = Socket::new(
             Domain::for_address(address),
-            Type::DGRAM,
+            Type::DGRAM.nonblocking(),
             Some(Protocol::UDP),
         )?;
-        socket.set_nonblocking(true)?;
         // The marking is optional: where it is not permitted, audio works without it.
         let _ = match local {
             IpAddr::V4(_) => socket.set_tos_v4(TOS_VOICE),

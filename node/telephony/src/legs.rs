@@ -4,6 +4,7 @@
 //! at [`run`], which may call methods of the leg. Call actors use [`NodeLegs`], which never
 //! waits. An event for a call whose actor is just being started is stored until the actor runs.
 
+mod ahead;
 mod callers;
 mod card;
 mod change;
@@ -35,7 +36,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_actors::ports::{Answer, KeysFor, LegEvent, Legs, LookingUp};
+use strowger_actors::ports::{Answer, Connecting, KeysFor, LegEvent, Legs, LookingUp};
 use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
 use strowger_core::mailbox::Spoken;
@@ -50,14 +51,13 @@ use strowger_sip::endpoint::retry_after;
 use strowger_sip::leg::Leg;
 use strowger_sip::message::{HeaderName, ReasonValue};
 use tokio::sync::oneshot;
-use tracing::{debug, info, warn};
+use tracing::{debug, info};
 
 pub use self::callers::watch_callers;
 pub(super) use self::change::ask_for_call;
 pub use self::events::{pass_on_stored, run};
 pub(super) use self::heard::comes_from;
 pub(super) use self::outgoing::{flow_of, flows_to, is_trunk_host, route_of};
-use self::resume::Unresumed;
 pub use self::secure::watch_keys;
 use super::Shared;
 use super::admission::Places;
@@ -72,10 +72,6 @@ use super::session::{Offer, Session, SessionError};
 use super::sound::key_of;
 use super::strangers::{Place, Refused};
 use crate::secrets::Vault;
-
-/// For this long after a service address has moved here, its old holder may still have the RTP
-/// ports of its calls.
-const PORTS_FOLLOW: Duration = Duration::from_millis(500);
 
 /// The legs of this node.
 #[derive(Default)]
@@ -159,6 +155,8 @@ pub(super) struct Entry {
     changes: Bucket,
     /// When this node took the leg up from another one.
     resumed_at: Option<Instant>,
+    /// It was resumed before the actor of its call ran.
+    ahead: Option<ahead::Ahead>,
     /// The far end may have hung up during an outage or when its node died, and nobody heard it.
     doubted: bool,
     /// When the far end was asked last whether it knows the call, and the Call-IDs under which its
@@ -194,6 +192,12 @@ impl LegTable {
 
     pub(super) fn with<T>(&self, leg: LegId, act: impl FnOnce(&mut Entry) -> T) -> Option<T> {
         self.legs.lock().get_mut(&leg).map(act)
+    }
+
+    /// Takes a leg out of the table if `goes` is true for it.
+    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut Entry) -> bool) -> Option<Entry> {
+        let mut legs = self.legs.lock();
+        goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
 
     /// The call a leg belongs to.
@@ -271,6 +275,7 @@ impl Entry {
             common: fax::Common::default(),
             changes: Bucket::default(),
             resumed_at: None,
+            ahead: None,
             doubted: false,
             questioned: None,
             denies: false,
@@ -518,6 +523,19 @@ impl NodeLegs {
         Self { shared }
     }
 
+    /// Closes a leg that was taken out of the table, without any message.
+    fn close(&self, leg: LegId, entry: Option<Entry>) {
+        let Some(entry) = entry else { return };
+        if entry.session.is_some() {
+            // The engine is stopping and has closed the leg already.
+            let _ = self.shared.engine.close(key_of(leg));
+        }
+        if let Some(sip) = entry.sip.filter(|_| !entry.ended) {
+            // Another node signals for this leg now.
+            sip.forget();
+        }
+    }
+
     /// Makes the caller's session: our SDP answer, or our offer if the INVITE had none.
     fn make_answer(&self, leg: LegId) -> Result<(), SessionError> {
         let engine = &self.shared.engine;
@@ -546,31 +564,12 @@ impl NodeLegs {
 }
 
 impl Legs for NodeLegs {
+    fn connect_talks(&self, calls: &[CallId]) -> Option<Connecting> {
+        self.connect_ahead(calls)
+    }
+
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
-            return self.adopt_ringing(call, row, patient);
-        }
-        let here = self.shared.legs.with(leg, |entry| !entry.ended);
-        if here == Some(true) {
-            self.adopt(call, leg);
-            return true;
-        }
-        // A paused process closes its SIP sockets first and its RTP ports shortly after. Give it
-        // time for both.
-        let endpoint = self.shared.endpoint();
-        let since = endpoint.and_then(|endpoint| endpoint.bound_for(call.address));
-        let patient = patient || since.is_some_and(|since| since < PORTS_FOLLOW);
-        match self.try_resume(call, leg, patient) {
-            Ok(()) => true,
-            Err(Unresumed::Occupied) => false,
-            Err(Unresumed::Unusable(why)) => {
-                warn!(code = "SW0302", %leg, %why, "what a leg has left behind cannot be resumed");
-                let entry = Entry::new(call.id, call.address, false, Offer::default());
-                self.shared.legs.legs.lock().insert(leg, entry);
-                report(&self.shared, leg, ended(Cause::FAILURE));
-                true
-            }
-        }
+        self.take_up(call, leg, patient)
     }
 
     fn invite(&self, call: &CallRow, leg: LegId) {
@@ -772,16 +771,7 @@ impl Legs for NodeLegs {
     }
 
     fn forget(&self, leg: LegId) {
-        let Some(entry) = self.shared.legs.legs.lock().remove(&leg) else {
-            return;
-        };
-        if entry.session.is_some() {
-            // The engine is stopping and has closed the leg already.
-            let _ = self.shared.engine.close(key_of(leg));
-        }
-        if let Some(sip) = entry.sip.filter(|_| !entry.ended) {
-            // Another node signals for this leg now.
-            sip.forget();
-        }
+        let entry = self.shared.legs.legs.lock().remove(&leg);
+        self.close(leg, entry);
     }
 }

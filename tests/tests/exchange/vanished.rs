@@ -62,6 +62,11 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
             "nobody waited for the end of the leader's lease"
         );
         talks.end();
+        let events = cluster.numbers().flat_map(|number| cluster.log(number));
+        let events = events.filter(|event| event["fields"]["message"] == "calls are taken over");
+        let ahead = events.filter_map(|event| event["fields"]["talks"].as_u64());
+        let all = u64::try_from(round * CALLS).expect("few");
+        assert_eq!(ahead.sum::<u64>(), all, "no talk waited for its actor");
         cluster.plug_in(victim);
         cluster.wait_at_home();
         let records = eventually(SOON, "each call has its record", || {

@@ -19,9 +19,9 @@ use strowger_sip::endpoint::Endpoint;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp;
 use strowger_sip::transport::{Flow, Protocol};
-use tracing::{debug, info, warn};
+use tracing::{debug, warn};
 
-use super::super::checkpoint::{Checkpoint, KeptInvite};
+use super::super::checkpoint::{Checkpoint, Encryption, KeptInvite};
 use super::super::far_end::{Contact, FarEnd, Proof};
 use super::super::quality::LegSound;
 use super::super::session::{Heard, Offer, Session, SessionError};
@@ -30,6 +30,9 @@ use super::super::terms::Terms;
 use super::super::{Shared, carrier, reports};
 use super::{Entry, NodeLegs, change, display, ended, fax, log_refusal, opened, report};
 
+/// For this long after a service address has moved here, its old holder may still have the RTP
+/// ports of its calls.
+const PORTS_FOLLOW: Duration = Duration::from_millis(500);
 /// How long after its commit our answer to a caller may still be without an ACK (64 · T1).
 const ANSWER_REPEATED_MS: u64 = 32_000;
 /// How long a far end may answer that it is busy with a re-INVITE of its own. It sent that to
@@ -54,13 +57,52 @@ fn unusable(why: impl std::fmt::Display) -> Unresumed {
     Unresumed::Unusable(why.to_string())
 }
 
+/// The part of a leg that is resumed after its sound.
+pub(super) struct StoredDialog {
+    checkpoint: Checkpoint,
+    /// The epoch under which this node signals for it.
+    epoch: u32,
+    /// The encryption that the row knows of.
+    encryption: Encryption,
+}
+
 /// The last SDP of both sides: ours, theirs.
 type Descriptions = (Option<String>, Option<String>);
 
 impl NodeLegs {
+    /// Carries out [`Legs::resume`].
+    pub(super) fn take_up(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
+        if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
+            return self.adopt_ringing(call, row, patient);
+        }
+        let resumed = self.take_ahead(call, leg).unwrap_or_else(|| {
+            if self.shared.legs.with(leg, |entry| !entry.ended) == Some(true) {
+                self.adopt(call, leg);
+                return Ok(());
+            }
+            // A paused process closes its SIP sockets first and its RTP ports shortly after. Give it
+            // time for both.
+            let endpoint = self.shared.endpoint();
+            let since = endpoint.and_then(|endpoint| endpoint.bound_for(call.address));
+            let patient = patient || since.is_some_and(|since| since < PORTS_FOLLOW);
+            self.try_resume(call, leg, patient)
+        });
+        match resumed {
+            Ok(()) => true,
+            Err(Unresumed::Occupied) => false,
+            Err(Unresumed::Unusable(why)) => {
+                warn!(code = "SW0302", %leg, %why, "what a leg has left behind cannot be resumed");
+                let entry = Entry::new(call.id, call.address, false, Offer::default());
+                self.shared.legs.legs.lock().insert(leg, entry);
+                report(&self.shared, leg, ended(Cause::FAILURE));
+                true
+            }
+        }
+    }
+
     /// Takes a leg from another call of this node into this one, as it is. Does nothing for a leg that
     /// is in this call already.
-    pub(super) fn adopt(&self, call: &CallRow, leg: LegId) {
+    fn adopt(&self, call: &CallRow, leg: LegId) {
         let adopted = self.shared.legs.with(leg, |entry| {
             let is_new = std::mem::replace(&mut entry.call, call.id) != call.id;
             is_new.then_some((entry.incoming, entry.answered))
@@ -84,7 +126,7 @@ impl NodeLegs {
 
     /// Takes a leg that rings from another call of this node into this one. False while that call may
     /// still send the INVITE, or commit the end of the leg.
-    pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
+    fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
         let (shared, leg) = (&self.shared, row.id);
         let is_sent = shared
             .legs
@@ -117,12 +159,20 @@ impl NodeLegs {
     }
 
     /// Resumes a leg from its checkpoint.
-    pub(super) fn try_resume(
+    fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), Unresumed> {
+        let (entry, dialog) = self.resume_sound(call, leg, patient)?;
+        self.shared.legs.legs.lock().insert(leg, entry);
+        self.resume_dialog(call, leg, dialog)
+    }
+
+    /// Opens the ports of a leg as its checkpoint says, and sends nothing. The entry is for the table
+    /// of legs.
+    pub(super) fn resume_sound(
         &self,
         call: &CallRow,
         leg: LegId,
         patient: bool,
-    ) -> Result<(), Unresumed> {
+    ) -> Result<(Entry, StoredDialog), Unresumed> {
         let shared = &self.shared;
         let row = call
             .leg(leg)
@@ -171,15 +221,34 @@ impl NodeLegs {
             entry.session = Some(session);
         }
         entry.stays_secured(leg, (row.media, encryption.rollovers), &shared.engine);
-        let answered = entry.answered;
         if row.role == LegRole::Caller && incoming && !call.from.is_proven() {
             let source = checkpoint.flow().remote.ip();
             let limited = !shared.trusts(source);
             entry.place = limited.then(|| shared.strangers.take_up(source, call.address));
         }
-        shared.legs.legs.lock().insert(leg, entry);
+        let dialog = StoredDialog {
+            checkpoint,
+            epoch,
+            encryption: entry.encryption(),
+        };
+        Ok((entry, dialog))
+    }
+
+    /// Resumes the signalling of a leg that is in the table of legs. After a failure the leg is gone.
+    pub(super) fn resume_dialog(
+        &self,
+        call: &CallRow,
+        leg: LegId,
+        stored: StoredDialog,
+    ) -> Result<(), Unresumed> {
+        let (shared, epoch) = (&self.shared, stored.epoch);
+        let Some(row) = call.leg(leg) else {
+            self.forget(leg);
+            return Err(unusable("its call has no such leg"));
+        };
+        let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
         let sink = reports::sink(shared, leg);
-        let sip = match checkpoint {
+        let sip = match stored.checkpoint {
             Checkpoint::Invite(kept) => {
                 endpoint.revive(&kept.raw, kept.flow, (kept.token(leg), epoch), sink)
             }
@@ -190,9 +259,17 @@ impl NodeLegs {
             unusable(why)
         })?;
         carrier::authenticate(shared, State::trunk_of(call, row).as_ref(), &sip);
-        shared.legs.with(leg, |entry| entry.sip = Some(sip.clone()));
-        if answered {
-            if incoming {
+        let renewed = shared.legs.with(leg, |entry| {
+            entry.sip = Some(sip.clone());
+            // The sound has gone on meanwhile, and without the dialog no checkpoint could be made.
+            let has_changed = entry.encryption() != stored.encryption;
+            has_changed.then(|| entry.renewal(&shared.vault))?
+        });
+        if let Some(renewed) = renewed.flatten() {
+            report(shared, leg, renewed);
+        }
+        if row.seen == Observed::Answered {
+            if row.target.is_none() {
                 display::tell_room(shared, leg);
             }
             self.stand_again(row, &sip);
@@ -305,7 +382,7 @@ impl NodeLegs {
             return;
         }
         if let Some((_, offer)) = moved {
-            info!(%leg, "a leg is not where it was; its far end is told");
+            debug!(%leg, "a leg is not where it was; its far end is told");
             log_refusal(leg, sip.reinvite(Some(offer)));
         } else {
             ask_when_unheard(shared, leg);

@@ -87,9 +87,10 @@ impl Entry {
         }
     }
 
-    /// The same session with a new checkpoint. `None` before it is up: its answer brings one.
-    fn renewal(&self, vault: &Vault) -> Option<LegEvent> {
-        let is_up = self.answered && !self.ended && self.has_agreed();
+    /// The same session with a new checkpoint. `None` before it is up: its answer brings one. Also while its
+    /// dialog is still to be resumed.
+    pub(super) fn renewal(&self, vault: &Vault) -> Option<LegEvent> {
+        let is_up = self.answered && !self.ended && self.has_agreed() && self.sip.is_some();
         let session = self.session.as_ref().filter(|_| is_up)?;
         Some(LegEvent::Renewed {
             held: session.is_held(),
