@@ -21,7 +21,7 @@ pub use message::Login;
 use message::Message;
 
 use crate::poll::within_time;
-use crate::rtp::Audio;
+use crate::rtp::{Audio, Light};
 
 /// A request without an answer is given up after this time. (Timer F of RFC 3261 is 32 s; tests
 /// should fail sooner.)
@@ -57,6 +57,13 @@ impl Phone {
         Self {
             core: Core::start((address, 0).into(), user, login, 440),
         }
+    }
+
+    /// The same phone, whose audio this thread serves for little processor time.
+    #[must_use]
+    pub fn served_by(self, light: &Light) -> Self {
+        self.core.stand_for_many(light);
+        self
     }
 
     /// The address and port at which the phone listens.

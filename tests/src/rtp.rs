@@ -1,6 +1,8 @@
 //! The audio of one test phone's call: sends a tone, and counts and analyses what arrives. In its place
 //! there may be fax, which is sent and kept byte for byte.
 
+mod light;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,6 +11,7 @@ use std::time::{Duration, Instant};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::{Decoder, Encoder};
 
+pub use self::light::Light;
 use crate::arrival::{self, Arrival};
 use crate::phone::message::{description, fax_description};
 use crate::stream::{Packet, Stream};
@@ -91,8 +94,13 @@ pub struct Audio {
 impl Audio {
     /// Binds a port on `address`. Sends a tone of `tone_hz` once a remote address is set.
     pub fn start(address: IpAddr, tone_hz: u32) -> Self {
+        Self::start_with(address, tone_hz, None)
+    }
+
+    /// The same. With `light`, that thread sends its own tone, and of the counts only `sent`, `received` and
+    /// `last` are kept.
+    pub fn start_with(address: IpAddr, tone_hz: u32, light: Option<&Light>) -> Self {
         let socket = UdpSocket::bind((address, 0)).expect("loopback has free ports");
-        arrival::note_times(&socket);
         let address = socket.local_addr().expect("bound");
         let shared = Arc::new(Mutex::new(Shared {
             remote: None,
@@ -112,7 +120,12 @@ impl Audio {
             watched: None,
         }));
         let own = Arc::clone(&shared);
-        std::thread::spawn(move || run(&socket, &own));
+        if let Some(light) = light {
+            light.serve(socket, own);
+        } else {
+            arrival::note_times(&socket);
+            std::thread::spawn(move || run(&socket, &own));
+        }
         Self { address, shared }
     }
 

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -18,11 +18,12 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
+use strowger_tests::rtp::Light;
 use strowger_tests::talks::Talks;
 
 /// Calls between phones of our own, two ends each.
-const CALLS: usize = 195;
-/// Pairs of baresip.
+const CALLS: usize = 200;
+/// Pairs of baresip. They show that calls of real phones last, and send no sound here.
 const PAIRS: u8 = 5;
 /// The port of the device that is called.
 const DEVICE_PORT: u16 = 6_060;
@@ -32,6 +33,15 @@ const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(6);
 /// Upper limits of the columns of the histogram, in ms.
 const COLUMNS: [u32; 9] = [60, 80, 100, 150, 200, 300, 500, 1_000, 2_500];
+
+/// The rounds of each mode.
+const ROUNDS: [(&str, Victim, Fault); 5] = [
+    ("follower killed", Victim::Follower, Fault::Killed),
+    ("leader killed", Victim::Leader, Fault::Killed),
+    ("follower without power", Victim::Follower, Fault::NoPower),
+    ("leader without power", Victim::Leader, Fault::NoPower),
+    ("leader's process stopped", Victim::Leader, Fault::Stopped),
+];
 
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
@@ -54,32 +64,50 @@ enum Victim {
     Leader,
 }
 
+/// The rounds that are to be measured, if not all: `ROUNDS="address follower killed,reinvite power"`. A
+/// round is measured once for each entry whose words are all in its name.
+pub fn rounds() -> Option<String> {
+    std::env::var("ROUNDS").ok()
+}
+
+/// How often a round is to be measured.
+fn times(mode: Mode, what: &str) -> usize {
+    let name = format!("{} {what}", name_of(mode));
+    let fits = |entry: &&str| entry.split_whitespace().all(|word| name.contains(word));
+    rounds().map_or(1, |rounds| rounds.split(',').filter(fits).count())
+}
+
 /// Measures and writes the tables.
 pub fn measure(text: &mut String) {
     let _ = write!(
         text,
         "## Silence when a node dies\n\nThree daemons and the phones in four network namespaces \
          on one bridge of this machine, all on the same 2 cores; {} calls talk by way of one \
-         node, {} ends of them at baresip. The longest pause between two RTP packets of each \
-         stream that reaches a phone, captured there by dumpcap. Packets are 20 ms apart.\n\n\
-         | mode | what happens | streams | p50 ms | p90 | p99 | max | detected | declared dead | \
-         half of the streams flow |\n|---|---|---|---|---|---|---|---|---|---|\n",
-        CALLS + usize::from(PAIRS),
-        2 * PAIRS,
+         node, and {PAIRS} more are between baresip phones without sound. The figure is \
+         the longest time from one RTP packet to \
+         the next of each stream that reaches a phone, captured there by dumpcap, from {} s before \
+         the fault to {} s after it. Packets are 20 ms apart, and that is not subtracted: a stream \
+         that loses nothing shows 20, one that loses two packets 60.\n\n\
+         | mode | what happens | busy % | streams | p50 ms | p90 | p99 | max | detected | \
+         declared dead | applied | connected | half of the streams flow |\n|{}\n",
+        CALLS,
+        BEFORE.as_secs(),
+        AFTER.as_secs(),
+        "---|".repeat(13),
     );
     let mut histogram = String::new();
     for mode in [Mode::Address, Mode::Reinvite] {
+        let chosen = ROUNDS.into_iter();
+        let chosen = chosen.flat_map(|one| std::iter::repeat_n(one, times(mode, one.0)));
+        let mut chosen = chosen.peekable();
+        if chosen.peek().is_none() {
+            continue;
+        }
         let Some(mut cluster) = Apart::start(site(mode).text(), &passwords()) else {
-            text.push_str("| – | not measured: no network namespaces here | | | | | | | | |\n");
+            text.push_str("| – | not measured: no network namespaces here |\n");
             return;
         };
-        for (what, victim, fault) in [
-            ("follower killed", Victim::Follower, Fault::Killed),
-            ("leader killed", Victim::Leader, Fault::Killed),
-            ("follower without power", Victim::Follower, Fault::NoPower),
-            ("leader without power", Victim::Leader, Fault::NoPower),
-            ("leader's process stopped", Victim::Leader, Fault::Stopped),
-        ] {
+        for (what, victim, fault) in chosen {
             round(
                 text,
                 &mut histogram,
@@ -94,8 +122,11 @@ pub fn measure(text: &mut String) {
     let columns: Vec<String> = COLUMNS.iter().map(|end| format!("< {end} ms")).collect();
     let _ = write!(
         text,
-        "\nDetected, declared dead (as the log of the node that did it says) and the moment from \
-         which half of the streams flow again are ms after the kill. Streams by their longest \
+        "\nBusy is the share of both cores that was in use before the fault, phones and capture \
+         included. The last five columns are ms after the fault, the first four of them as the logs \
+         say: a survivor knows that the process is gone; the leader proposes `NodeDown`; the first new \
+         owner has applied that; the last one has opened the ports of all its talks, bridged them, and \
+         sent their re-INVITEs. Streams by their longest \
          pause:\n\n| mode | what happens | {} | more |\n|---|---|{}---|\n{histogram}\n",
         columns.join(" | "),
         "---|".repeat(COLUMNS.len()),
@@ -140,21 +171,23 @@ fn round(
     };
     let records = cluster.any_api().cdrs().map_or(0, |rows| rows.len());
     let callers = ["1001", "1002", "1003"];
+    let light = Light::start();
     let callers = callers.map(|user| Phone::new(phones(), user, &secret(user), 440));
-    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620);
+    let callers = callers.map(|phone| phone.served_by(&light));
+    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(&light);
     let talks = Talks::begin(server, callers.into(), device, 3_001, CALLS);
     let mut pairs: Vec<(Baresip, Baresip)> = Vec::new();
     for pair in 0..PAIRS {
         pairs.push(talk(cluster, server, pair));
     }
     let capture = Capture::start();
-    std::thread::sleep(BEFORE);
+    let busy = busy_during(BEFORE);
     let killed = match fault {
         Fault::Killed => cluster.kill(victim),
         Fault::NoPower => cluster.pull_plug(victim),
         Fault::Stopped => {
             cluster.freeze(victim);
-            std::time::Instant::now()
+            Instant::now()
         }
     };
     let wall = SystemTime::now() - killed.elapsed();
@@ -162,7 +195,8 @@ fn round(
     let wall = wall.duration_since(SystemTime::UNIX_EPOCH);
     let wall = wall.expect("after 1970").as_secs_f64();
     let streams = capture.finish(wall);
-    let declared = moments(cluster, victim, wall);
+    let moments = moments(cluster, victim, wall).join(" | ");
+    assert!(streams.len() >= 2 * CALLS, "{} streams", streams.len());
     for (one, other) in &mut pairs {
         one.hang_up();
         assert!(
@@ -190,15 +224,13 @@ fn round(
     let back: Vec<f64> = streams.values().map(|stream| stream.back_ms).collect();
     let _ = writeln!(
         text,
-        "| {} | {what} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {} | {} | {:.0} |",
+        "| {} | {what} | {busy:.0} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {moments} | {:.0} |",
         name_of(mode),
         pauses.len(),
         quantile(&pauses, 0.5),
         quantile(&pauses, 0.9),
         quantile(&pauses, 0.99),
         quantile(&pauses, 1.0),
-        declared.0,
-        declared.1,
         quantile(&back, 0.5),
     );
     let mut counts = [0_usize; COLUMNS.len() + 1];
@@ -264,24 +296,45 @@ fn holder(cluster: &Apart, address: &str) -> Option<u8> {
     u8::try_from(node_number(&holds?["id"])?).ok()
 }
 
-/// When the other nodes noticed the death and when they proposed it, in ms after `killed`, from
-/// their logs; a dash if the logs do not say.
-fn moments(cluster: &Apart, victim: u8, killed: f64) -> (String, String) {
-    let first = |message: &str| {
-        let others = cluster.numbers().filter(|number| *number != victim);
-        let events = others.flat_map(|number| cluster.log(number));
-        let said = events.filter(|event| event["fields"]["message"] == message);
-        let times = said.filter_map(|event| after_1970(&event["timestamp"]));
-        let after = times
-            .map(|at| (at - killed) * 1_000.0)
-            .filter(|ms| *ms > -5.0);
-        let first = after.min_by(f64::total_cmp);
-        first.map_or("–".to_owned(), |ms| format!("{ms:.0}"))
+/// Waits, and returns how much of the time of all processors was used meanwhile, in percent.
+fn busy_during(time: Duration) -> f64 {
+    let idle = || {
+        let text = std::fs::read_to_string("/proc/uptime").expect("Linux has it");
+        let seconds = text.split_whitespace().nth(1);
+        let seconds = seconds.and_then(|seconds| seconds.parse::<f64>().ok());
+        seconds.expect("the idle time of all processors")
     };
-    (
+    let (began, before) = (Instant::now(), idle());
+    std::thread::sleep(time);
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let all = began.elapsed().as_secs_f64() * processors as f64;
+    100.0 * (1.0 - (idle() - before) / all)
+}
+
+/// When the other nodes noticed the death, proposed it, applied it, and had connected the talks, in ms
+/// after `killed`, from their logs; a dash if the logs do not say.
+fn moments(cluster: &Apart, victim: u8, killed: f64) -> [String; 4] {
+    let others = cluster.numbers().filter(|number| *number != victim);
+    let events: Vec<Value> = others.flat_map(|number| cluster.log(number)).collect();
+    // Each with the time at which it was logged, and at which its work began.
+    let said = |message: &'static str| {
+        let said = events.iter();
+        let said = said.filter(move |event| event["fields"]["message"] == message);
+        said.filter_map(|event| {
+            let at = (after_1970(&event["timestamp"])? - killed) * 1_000.0;
+            let took = event["fields"]["took_ms"].as_f64().unwrap_or(0.0);
+            (at > -5.0).then_some((at, at - took))
+        })
+    };
+    let first = |message| said(message).map(|(_, began)| began).reduce(f64::min);
+    let last = |message| said(message).map(|(at, _)| at).reduce(f64::max);
+    let moments = [
         first("a node has surely died"),
         first("declaring a node down"),
-    )
+        first("calls are taken over"),
+        last("calls are taken over"),
+    ];
+    moments.map(|ms| ms.map_or("–".to_owned(), |ms| format!("{ms:.0}")))
 }
 
 /// Seconds since 1970 of an RFC 3339 time.
@@ -311,12 +364,12 @@ struct Capture {
 impl Capture {
     fn start() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let file = folder.path().join("rtp.pcapng");
+        let file = folder.path().join("rtp.pcap");
         // Only the phones' network, and only packets of the size of audio.
         let filter = "udp and dst net 127.73.0.96/27 and len = 214";
         let dumpcap = Command::new("dumpcap")
             .args([
-                "-q", "-i", "bridge", "-s", "64", "-B", "64", "-f", filter, "-w",
+                "-q", "-P", "-i", "bridge", "-s", "64", "-B", "64", "-f", filter, "-w",
             ])
             .arg(&file)
             .stdin(Stdio::null())
@@ -331,47 +384,45 @@ impl Capture {
         Self { dumpcap, folder }
     }
 
-    fn finish(mut self, killed: f64) -> BTreeMap<String, Stream> {
+    fn finish(mut self, killed: f64) -> BTreeMap<SocketAddr, Stream> {
         let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
         kill(Pid::from_raw(pid), Signal::SIGINT).expect("it runs");
         self.dumpcap.wait().expect("our own child");
-        read(&self.folder.path().join("rtp.pcapng"), killed)
+        read(&self.folder.path().join("rtp.pcap"), killed)
     }
 }
 
-fn read(file: &Path, killed: f64) -> BTreeMap<String, Stream> {
-    let (code, out, err) =
-        strowger_tests::programs::run(Command::new("tshark").arg("-n").arg("-r").arg(file).args([
-            "-T",
-            "fields",
-            "-E",
-            "separator=|",
-            "-e",
-            "frame.time_epoch",
-            "-e",
-            "ip.dst",
-            "-e",
-            "udp.dstport",
-        ]));
-    assert_eq!(code, 0, "tshark: {err}");
-    let mut times: BTreeMap<String, Vec<f64>> = BTreeMap::new();
-    for line in out.lines() {
-        if let Some((time, to)) = line.split_once('|')
-            && let Ok(time) = time.parse()
-        {
-            times.entry(to.to_owned()).or_default().push(time);
-        }
+/// The streams in a capture that had begun before the kill.
+fn read(file: &Path, killed: f64) -> BTreeMap<SocketAddr, Stream> {
+    let bytes = std::fs::read(file).expect("dumpcap has written it");
+    let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
+    let parts_of_second = match word(0) {
+        0xa1b2_c3d4 => 1e6,
+        0xa1b2_3c4d => 1e9,
+        other => panic!("no pcap file begins with {other:x}"),
+    };
+    let mut times: BTreeMap<SocketAddr, Vec<f64>> = BTreeMap::new();
+    // The file has a header of 24 bytes, and each frame one of 16: Ethernet, IPv4 and UDP follow.
+    let (mut at, mut end) = (24, killed);
+    while at < bytes.len() {
+        end = f64::from(word(at)) + f64::from(word(at + 4)) / parts_of_second;
+        let frame = &bytes[at + 16..];
+        let host = [frame[30], frame[31], frame[32], frame[33]];
+        let port = u16::from_be_bytes([frame[36], frame[37]]);
+        times.entry((host, port).into()).or_default().push(end);
+        at += 16 + word(at + 8) as usize;
     }
-    let streams = times.into_iter().filter_map(|(to, times)| {
+    times.retain(|_, times| times[0] < killed);
+    let streams = times.into_iter().filter_map(|(to, mut times)| {
+        // A stream that does not come back is silent until the end.
+        times.push(end);
         let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
         let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;
-        // A short stream, or one that did not exist before the kill, is not a talk.
         let stream = Stream {
             pause_ms: pause * 1_000.0,
             back_ms: (back - killed) * 1_000.0,
         };
-        let talk = times.len() > 50 && times.first()? < &killed && times.last()? > &killed;
-        talk.then_some((to, stream))
+        Some((to, stream))
     });
     streams.collect()
 }

@@ -106,6 +106,9 @@ fn replace(names: &[String], machine: &str) {
     if std::env::var_os("SCALE").is_some() {
         return println!("{machine}{text}\nnot written to {DOCUMENT}: SCALE was set");
     }
+    if gap::rounds().is_some() {
+        return println!("{machine}{text}\nnot written to {DOCUMENT}: rounds were chosen");
+    }
     let old = std::fs::read_to_string(repository().join(DOCUMENT)).expect("it is there");
     write_document(&replace_sections(&old, &text, machine));
     println!("{machine}{text}\nwritten to {DOCUMENT}; its other tables stay");

@@ -13,7 +13,7 @@ use super::message::{
     Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of,
 };
 use crate::poll::within_time;
-use crate::rtp::Audio;
+use crate::rtp::{Audio, Light};
 
 /// How long the thread waits for a datagram before it checks its timers.
 const TICK: Duration = Duration::from_millis(10);
@@ -88,6 +88,7 @@ pub(super) struct Core {
     pub allows_update: AtomicBool,
     pub speaks_g722: AtomicBool,
     pub needs_g722: AtomicBool,
+    light: OnceLock<Light>,
     state: Mutex<State>,
 }
 
@@ -114,6 +115,7 @@ impl Core {
             allows_update: AtomicBool::new(false),
             speaks_g722: AtomicBool::new(false),
             needs_g722: AtomicBool::new(false),
+            light: OnceLock::new(),
             state: Mutex::new(State {
                 closed: false,
                 policy: Policy::Ring,
@@ -139,10 +141,6 @@ impl Core {
         let State { calls, order, .. } = &mut *state;
         calls.retain(|_, record| record.view.ended.is_none_or(|at| at.elapsed() < ago));
         order.retain(|call_id| calls.contains_key(call_id));
-    }
-
-    pub fn offer_late(&self) {
-        self.offers_late.store(true, Ordering::Relaxed);
     }
 
     pub fn withhold_acks(&self, withheld: bool) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::super::calls::{Record, Repeat};
 use super::super::message::{Message, fax_description, response_to};
 use super::Core;
-use crate::rtp::Audio;
+use crate::rtp::{Audio, Light};
 
 impl Core {
     /// Sends a REGISTER with these headers in the place of the phone's Contact, and once more with
@@ -104,9 +104,21 @@ impl Core {
         }
     }
 
+    /// The phone has the calls of hundreds of phones, so it needs room for as many messages at once.
+    pub fn stand_for_many(&self, light: &Light) {
+        self.light.get_or_init(|| light.clone());
+        let room = socket2::SockRef::from(&self.socket).set_recv_buffer_size(4 << 20);
+        room.expect("the system gives as much as it allows");
+    }
+
+    /// From now on calls begin without an offer.
+    pub fn offer_late(&self) {
+        self.offers_late.store(true, Ordering::Relaxed);
+    }
+
     /// The phone's side of the audio of a new call.
     pub fn audio_at(&self, host: IpAddr) -> Arc<Audio> {
-        let audio = Audio::start(host, self.tone_hz);
+        let audio = Audio::start_with(host, self.tone_hz, self.light.get());
         if self.speaks_g722.load(Ordering::Relaxed) {
             audio.speak_g722();
         }

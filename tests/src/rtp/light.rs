@@ -1,0 +1,104 @@
+//! The audio of hundreds of calls for little processor time, so that a measurement sees the exchange and
+//! not its phones.
+//!
+//! One thread sends for all calls, each at its own moment of the 20 ms. It sends the same sound again
+//! and again, and only counts what arrives: every 100 ms, so that times of arrival have to come from a capture.
+
+use std::net::UdpSocket;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use super::{PACKET_TIME, SAMPLES, Shared};
+use crate::{g711, tone};
+
+/// The moments of the 20 ms at which packets are sent.
+const MOMENTS: u32 = 10;
+/// A socket is read after this many packets were sent.
+const READ_EVERY: u16 = 5;
+/// A tone with whole periods in one packet.
+const TONE_HZ: u32 = 400;
+
+/// The thread that serves such calls. It ends when all clones are dropped, and its calls have ended.
+#[derive(Clone)]
+pub struct Light(Sender<End>);
+
+/// One end of a call.
+struct End {
+    socket: UdpSocket,
+    shared: Arc<Mutex<Shared>>,
+    packet: Vec<u8>,
+    sequence: u16,
+    timestamp: u32,
+}
+
+impl Light {
+    /// Starts the thread.
+    pub fn start() -> Self {
+        let (new, added) = channel();
+        std::thread::spawn(move || run(&added));
+        Self(new)
+    }
+
+    pub(super) fn serve(&self, socket: UdpSocket, shared: Arc<Mutex<Shared>>) {
+        socket.set_nonblocking(true).expect("a socket can be so");
+        let port = socket.local_addr().expect("bound").port();
+        let mut packet = vec![0x80, 0, 0, 0, 0, 0, 0, 0, 0x57, 0];
+        packet.extend(port.to_be_bytes());
+        packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(TONE_HZ, n))));
+        let end = End {
+            socket,
+            shared,
+            packet,
+            sequence: port,
+            timestamp: 0,
+        };
+        self.0.send(end).expect("the thread runs");
+    }
+}
+
+fn run(added: &Receiver<End>) {
+    let mut moments: Vec<Vec<End>> = (0..MOMENTS).map(|_| Vec::new()).collect();
+    let mut buffer = [0; 2_048];
+    let mut due = Instant::now();
+    for moment in (0..moments.len()).cycle() {
+        if moments.iter().all(Vec::is_empty) {
+            let Ok(first) = added.recv() else { return };
+            moments[moment].push(first);
+            due = Instant::now();
+        }
+        for end in added.try_iter() {
+            let fewest = moments.iter_mut().min_by_key(|ends| ends.len());
+            fewest.expect("there are moments").push(end);
+        }
+        moments[moment].retain_mut(|end| end.turn(&mut buffer));
+        due += PACKET_TIME / MOMENTS;
+        std::thread::sleep(due.saturating_duration_since(Instant::now()));
+    }
+}
+
+impl End {
+    /// Sends a packet, and sometimes counts those that have come. False when the audio was dropped.
+    fn turn(&mut self, buffer: &mut [u8]) -> bool {
+        let mut state = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        self.sequence = self.sequence.wrapping_add(1);
+        self.timestamp = self.timestamp.wrapping_add(SAMPLES as u32);
+        self.packet[2..4].copy_from_slice(&self.sequence.to_be_bytes());
+        self.packet[4..8].copy_from_slice(&self.timestamp.to_be_bytes());
+        if let Some(remote) = state.remote.filter(|_| state.sending && !state.muted)
+            && self.socket.send_to(&self.packet, remote).is_ok()
+        {
+            state.counts.sent += 1;
+        }
+        if self.sequence.is_multiple_of(READ_EVERY) {
+            let before = state.counts.received;
+            while self.socket.recv(buffer).is_ok() {
+                state.counts.received += 1;
+            }
+            if state.counts.received > before {
+                state.counts.last = Some(Instant::now());
+            }
+        }
+        !state.stop
+    }
+}
