@@ -298,7 +298,7 @@ pub struct LegRow {
     pub late: bool,
     /// A new owner resumes the leg from this: the caller's INVITE until it is answered, then the
     /// dialog. `None` while nothing of the leg can be resumed.
-    #[serde(serialize_with = "crate::encoding::optional_bytes")]
+    #[serde(with = "crate::encoding::optional_bytes")]
     pub checkpoint: Option<Vec<u8>>,
     /// The forward that led to this leg; `None` for a party that was dialled.
     pub forwarded: Option<Forwarded>,

@@ -239,7 +239,7 @@ pub struct Proposal {
     /// The id of the request; for a repeated one, the machine returns the reply it has kept.
     pub request: RequestId,
     /// The encoded command.
-    #[serde(serialize_with = "crate::encoding::bytes")]
+    #[serde(with = "crate::encoding::bytes")]
     pub command: Vec<u8>,
 }
 

@@ -139,7 +139,7 @@ pub struct RecordingRow {
     #[serde(
         default,
         skip_serializing_if = "crate::encoding::is_default",
-        serialize_with = "crate::encoding::bytes"
+        with = "crate::encoding::bytes"
     )]
     pub key: Vec<u8>,
     /// The nodes that have noted that all of its sound is on their disks. Nodes that were removed since
@@ -166,7 +166,7 @@ pub struct SealedKey {
     /// The recording.
     pub recording: RecordingId,
     /// The key, drawn by the node that proposes it, and sealed with a key of the cluster.
-    #[serde(serialize_with = "crate::encoding::bytes")]
+    #[serde(with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
 }
 

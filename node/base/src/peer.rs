@@ -60,7 +60,7 @@ pub struct Recorded {
     /// The recording.
     pub recording: RecordingId,
     /// The passage, as it is written (`recordings::passage`).
-    #[serde(serialize_with = "encoding::bytes")]
+    #[serde(with = "encoding::bytes")]
     pub passage: Vec<u8>,
 }
 

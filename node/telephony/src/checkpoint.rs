@@ -34,6 +34,7 @@ const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct KeptInvite {
     /// The message as it arrived, without the proof that the caller knows a password.
+    #[serde(with = "strowger_core::encoding::bytes")]
     pub raw: Vec<u8>,
     /// The path it arrived on.
     pub flow: Flow,

@@ -155,6 +155,11 @@ pub fn imbalance(
             return Some((from, to));
         }
     }
+    // Every command asks this, and nearly always the load is even.
+    let least = open().map(count).min()?;
+    if open().all(|node| count(node) <= least + 1) {
+        return None;
+    }
     let pairs = open().flat_map(|to| open().map(move |from| (from, to)));
     let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && takes(*from, *to));
     // Among equals, the node with the highest number gives and the one with the lowest takes.

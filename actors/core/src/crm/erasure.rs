@@ -33,7 +33,7 @@ pub struct EraseWish {
     #[serde(
         default,
         skip_serializing_if = "crate::encoding::is_default",
-        serialize_with = "crate::encoding::bytes"
+        with = "crate::encoding::bytes"
     )]
     pub key: Vec<u8>,
 }
@@ -44,7 +44,7 @@ pub struct FoundRow {
     /// The number of its table.
     pub table: u8,
     /// Its key.
-    #[serde(serialize_with = "crate::encoding::bytes")]
+    #[serde(with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
 }
 

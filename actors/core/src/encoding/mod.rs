@@ -8,19 +8,27 @@
 //! - Damaged or hostile bytes give an error. They cannot cause a panic, deep recursion, or memory
 //!   taken for a length that only claims to be there.
 
+pub mod bytes;
+pub mod optional_bytes;
 mod texts;
 
+use std::cell::Cell;
 use std::io::{Cursor, ErrorKind};
 
 use rmp_serde::config::BytesMode;
 use rmp_serde::decode::Error;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 pub use self::texts::retold;
 
-/// Most records have fewer bytes, so that writing one takes memory once.
-const USUAL_BYTES: usize = 1_024;
+/// A draft that has grown beyond this is not kept for the next record.
+const DRAFT_BYTES_MAX: usize = 128 << 10;
+
+thread_local! {
+    /// Memory in which records are written before their length is known.
+    static DRAFT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
 
 /// Records inside records. The deepest of ours hold a site with rules for skills, whose brackets
 /// are bounded (`limits::SKILL_RULE_DEPTH`).
@@ -40,8 +48,20 @@ pub enum EncodingError {
 
 /// The bytes of `value`.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(USUAL_BYTES);
-    encode_into(value, &mut bytes);
+    let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
+    encode_into(value, &mut draft);
+    finish(draft)
+}
+
+/// The content of `draft`, in no more memory than it needs.
+fn finish(mut draft: Vec<u8>) -> Vec<u8> {
+    if draft.capacity() > DRAFT_BYTES_MAX {
+        return draft;
+    }
+    let bytes = draft.clone();
+    draft.clear();
+    // A thread that is ending needs no draft any more.
+    let _ = DRAFT.try_with(|kept| kept.set(draft));
     bytes
 }
 
@@ -93,39 +113,6 @@ fn trailing(bytes: &[u8]) -> Result<u64, EncodingError> {
     reader.set_max_depth(2 * DEPTH_MAX);
     IgnoredAny::deserialize(&mut reader)?;
     Ok(bytes.len() as u64 - reader.position())
-}
-
-/// Writes a field of bytes at once: `#[serde(serialize_with = "crate::encoding::bytes")]`. Without
-/// it the same is written byte by byte.
-///
-/// # Errors
-/// Those of `writer`.
-pub fn bytes<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Error> {
-    if field.is_empty() {
-        // MessagePack has two forms for no bytes. This one was always used.
-        return writer.collect_seq(field);
-    }
-    writer.serialize_bytes(field)
-}
-
-/// The same for a field that may be absent.
-///
-/// # Errors
-/// Those of `writer`.
-pub fn optional_bytes<W: Serializer>(
-    field: &Option<Vec<u8>>,
-    writer: W,
-) -> Result<W::Ok, W::Error> {
-    struct Whole<'a>(&'a [u8]);
-    impl Serialize for Whole<'_> {
-        fn serialize<W: Serializer>(&self, writer: W) -> Result<W::Ok, W::Error> {
-            bytes(self.0, writer)
-        }
-    }
-    match field {
-        Some(field) => writer.serialize_some(&Whole(field)),
-        None => writer.serialize_none(),
-    }
 }
 
 /// True if `value` is the default of its type. A field that comes later than the others of its

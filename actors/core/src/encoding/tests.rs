@@ -118,11 +118,11 @@ fn every_kind_of_value_returns() {
 
 #[test]
 fn fields_of_bytes_are_written_the_same_way_at_once() {
-    #[derive(Serialize)]
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Whole {
-        #[serde(serialize_with = "super::bytes")]
+        #[serde(with = "super::bytes")]
         some: Vec<u8>,
-        #[serde(serialize_with = "super::optional_bytes")]
+        #[serde(with = "super::optional_bytes")]
         perhaps: Option<Vec<u8>>,
     }
     #[derive(Serialize)]
@@ -139,6 +139,7 @@ fn fields_of_bytes_are_written_the_same_way_at_once() {
             };
             let some = some.clone();
             assert_eq!(encode(&whole), encode(&ByteByByte { some, perhaps }));
+            assert_eq!(decode::<Whole>(&encode(&whole)).ok(), Some(whole));
         }
     }
 }

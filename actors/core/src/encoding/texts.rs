@@ -175,7 +175,7 @@ mod tests {
     struct Whole {
         number: i64,
         share: f64,
-        #[serde(serialize_with = "crate::encoding::bytes")]
+        #[serde(with = "crate::encoding::bytes")]
         key: Vec<u8>,
         parts: Vec<Part>,
         texts: BTreeMap<String, String>,

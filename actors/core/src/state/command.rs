@@ -623,7 +623,7 @@ pub struct CallArrived {
     pub called: Option<E164>,
     /// The INVITE from which a new owner of the call resumes it; `None` when it is too large to be
     /// kept.
-    #[serde(serialize_with = "crate::encoding::optional_bytes")]
+    #[serde(with = "crate::encoding::optional_bytes")]
     pub checkpoint: Option<Vec<u8>>,
     /// The leg whose place the caller wants (Replaces, RFC 3891).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

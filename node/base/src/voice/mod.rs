@@ -186,7 +186,7 @@ pub struct Spoken {
     /// The text.
     pub speech: SpeechId,
     /// Its sound, as a WAV file.
-    #[serde(serialize_with = "encoding::bytes")]
+    #[serde(with = "encoding::bytes")]
     pub sound: Vec<u8>,
 }
 

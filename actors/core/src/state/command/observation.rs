@@ -35,7 +35,7 @@ pub enum Observation {
         /// Agreed codec.
         codec: Codec,
         /// The exported dialog.
-        #[serde(serialize_with = "crate::encoding::bytes")]
+        #[serde(with = "crate::encoding::bytes")]
         checkpoint: Vec<u8>,
         /// Its signalling is encrypted.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -68,7 +68,7 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         codec: Option<Codec>,
         /// The exported dialog.
-        #[serde(serialize_with = "crate::encoding::bytes")]
+        #[serde(with = "crate::encoding::bytes")]
         checkpoint: Vec<u8>,
     },
     /// The confirmation tone of a feature code, or the announcement that ends a call, has been

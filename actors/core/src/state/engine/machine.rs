@@ -521,10 +521,7 @@ impl State {
 }
 
 fn reply_key(node: NodeNumber, incarnation: IncarnationNumber, sequence: u64) -> Vec<u8> {
-    [node, incarnation, sequence]
-        .iter()
-        .flat_map(|part| part.to_be_bytes())
-        .collect()
+    [node, incarnation, sequence].map(u64::to_be_bytes).concat()
 }
 
 fn read_reply_key(key: &[u8]) -> Option<(NodeNumber, IncarnationNumber, u64)> {

@@ -1,0 +1,45 @@
+//! Writes and reads a field of bytes at once: `#[serde(with = "crate::encoding::bytes")]`. Without it
+//! the same is done byte by byte.
+
+use std::fmt;
+
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserializer, Serializer};
+
+/// Writes the field.
+///
+/// # Errors
+/// Those of `writer`.
+pub fn serialize<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Error> {
+    if field.is_empty() {
+        // MessagePack has two forms for no bytes. This one was always used.
+        return writer.collect_seq(field);
+    }
+    writer.serialize_bytes(field)
+}
+
+/// Reads the field.
+///
+/// # Errors
+/// Those of `reader`.
+pub fn deserialize<'de, R: Deserializer<'de>>(reader: R) -> Result<Vec<u8>, R::Error> {
+    reader.deserialize_bytes(Whole)
+}
+
+struct Whole;
+
+impl<'de> Visitor<'de> for Whole {
+    type Value = Vec<u8>;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("bytes")
+    }
+
+    fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Vec<u8>, E> {
+        Ok(bytes.to_vec())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Vec<u8>, A::Error> {
+        std::iter::from_fn(|| list.next_element().transpose()).collect()
+    }
+}

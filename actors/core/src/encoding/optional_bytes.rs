@@ -1,0 +1,27 @@
+//! As [`super::bytes`], for a field that may be absent.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::bytes;
+
+/// Writes the field.
+///
+/// # Errors
+/// Those of `writer`.
+pub fn serialize<W: Serializer>(field: &Option<Vec<u8>>, writer: W) -> Result<W::Ok, W::Error> {
+    #[derive(Serialize)]
+    #[serde(transparent)]
+    struct Whole<'a>(#[serde(with = "bytes")] &'a [u8]);
+    field.as_deref().map(Whole).serialize(writer)
+}
+
+/// Reads the field.
+///
+/// # Errors
+/// Those of `reader`.
+pub fn deserialize<'de, R: Deserializer<'de>>(reader: R) -> Result<Option<Vec<u8>>, R::Error> {
+    #[derive(Deserialize)]
+    #[serde(transparent)]
+    struct Whole(#[serde(with = "bytes")] Vec<u8>);
+    Ok(Option::<Whole>::deserialize(reader)?.map(|whole| whole.0))
+}
