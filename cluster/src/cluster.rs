@@ -27,6 +27,7 @@ use crate::core::{self, Core};
 use crate::error::{CallError, MemberError, OpenError, StoreError};
 use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member};
 use crate::identity::{self, ClusterId, Identity, Token};
+use crate::intake::Intake;
 use crate::limits;
 use crate::liveness::{Peers, death, election, silence};
 use crate::propose::{Haste, Origin};
@@ -228,30 +229,7 @@ impl Cluster {
     /// Like [`Proposer::propose`], with the log index of the entry (0 unless committed).
     pub async fn propose_indexed(&self, command: Vec<u8>, deadline: Duration) -> (Outcome, u64) {
         let origin = Origin::Here(Haste::Now);
-        self.propose_with(command, origin, deadline).await
-    }
-
-    async fn propose_with(
-        &self,
-        command: Vec<u8>,
-        origin: Origin,
-        deadline: Duration,
-    ) -> (Outcome, u64) {
-        let core = self.core.clone();
-        let task = self
-            .owner
-            .handle
-            .spawn(async move { core.propose(command, origin, deadline).await });
-        // Tasks are dropped only when the node closes. Then nobody knows whether the entry was
-        // appended.
-        task.await.unwrap_or_else(|_| {
-            let request = RequestId {
-                node: self.core.node,
-                incarnation: self.core.incarnation,
-                sequence: 0,
-            };
-            (Outcome::Unknown(request), 0)
-        })
+        self.core.propose(command, origin, deadline).await
     }
 
     /// The clock that this node would stamp an entry with, in ms since 1970 UTC. It is the
@@ -521,12 +499,14 @@ impl Proposer for Cluster {
     }
 
     fn propose_patiently(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self.propose_with(command, Origin::Here(Haste::InCompany), deadline);
+        let proposed = self
+            .core
+            .propose(command, Origin::Here(Haste::InCompany), deadline);
         Box::pin(async move { proposed.await.0 })
     }
 
     fn propose_at_once(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self.propose_with(command, Origin::Urgent, deadline);
+        let proposed = self.core.propose(command, Origin::Urgent, deadline);
         Box::pin(async move { proposed.await.0 })
     }
 
@@ -536,12 +516,7 @@ impl Proposer for Cluster {
         command: Vec<u8>,
         deadline: Duration,
     ) -> ProposeFuture<'_> {
-        let core = self.core.clone();
-        Box::pin(async move {
-            let again =
-                self.run(async move { core.propose_again(request, command, deadline).await });
-            again.await.unwrap_or(Outcome::Unknown(request))
-        })
+        Box::pin(self.core.propose_again(request, command, deadline))
     }
 }
 
@@ -648,7 +623,6 @@ async fn start(
         None => OpenError::Agreement(error.to_string()),
     })?;
     let (events, _) = broadcast::channel(limits::EVENTS_QUEUED_MAX);
-    let (pump, queue) = mpsc::channel(limits::PROPOSALS_WAITING_MAX);
     let core = Arc::new(Core {
         node: identity.node,
         incarnation,
@@ -667,7 +641,7 @@ async fn start(
         clock: SteadyClock::default(),
         events,
         handler: arc_swap::ArcSwapOption::empty(),
-        pump,
+        intake: Intake::default(),
         sequence: AtomicU64::new(0),
         commits: CommitTimes::default(),
         forced_elections: AtomicU64::new(0),
@@ -688,7 +662,7 @@ async fn start(
         config,
     });
     found(&core).await?;
-    run(&core, listener, queue);
+    run(&core, listener);
     Ok(core)
 }
 
@@ -730,7 +704,7 @@ async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
         .map_err(|error| failed(&error))
 }
 
-fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<propose::Waiting>) {
+fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     let (deaths, mut died) = mpsc::channel(limits::MEMBERS_MAX);
     let (silent, mut fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
     let watcher = death::Watcher {
@@ -753,7 +727,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener, queue: mpsc::Receiver<
     tokio::spawn(membership::introduce(core.clone()));
     tokio::spawn(amnesia::check(core.clone()));
     tokio::spawn(amnesia::report_regularly(core.clone()));
-    tokio::spawn(propose::pump(core.clone(), queue));
+    tokio::spawn(propose::pump(core.clone()));
     let core = core.clone();
     tokio::spawn(async move {
         loop {

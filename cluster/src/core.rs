@@ -11,7 +11,7 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use strowger_core::ports::{IncarnationNumber, NodeNumber};
 use strowger_lease::{LeaseAnswer, LeaseRequest, Leases, Pulses};
-use tokio::sync::{broadcast, mpsc};
+use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 
 use crate::beat;
@@ -21,12 +21,12 @@ use crate::commits::CommitTimes;
 use crate::config::ClusterConfig;
 use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness};
 use crate::identity::Identity;
+use crate::intake::Intake;
 use crate::limits;
 use crate::liveness::clocks::Clocks;
 use crate::liveness::death::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, silence, succession};
-use crate::propose::Waiting;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::{Raft, StoredMembership, wall_clock_ms};
@@ -59,7 +59,7 @@ pub struct Core {
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
     /// Proposals wait here until they go into an entry or to the leader.
-    pub pump: mpsc::Sender<Waiting>,
+    pub intake: Intake,
     pub sequence: AtomicU64,
     pub commits: CommitTimes,
     pub forced_elections: AtomicU64,

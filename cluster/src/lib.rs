@@ -38,6 +38,7 @@ pub mod event;
 #[cfg(test)]
 mod frozen;
 pub mod identity;
+mod intake;
 pub mod limits;
 mod liveness;
 mod lobby;

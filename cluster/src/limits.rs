@@ -36,6 +36,11 @@ pub const ENTRY_GAP: Duration = Duration::from_millis(30);
 /// then somebody sends one command after the other, and waits for each.
 pub const SPACING_VAIN: u32 = 4;
 
+/// While enough proposals wait and the next follows within this time, they are a burst and share an entry,
+pub const BURST_PAUSE: Duration = Duration::from_millis(1);
+/// which waits for the end of the burst no longer than this.
+pub const BURST_MAX: Duration = Duration::from_millis(20);
+
 /// After a pause of this length there is so little to do that no proposal waits for another.
 pub const LULL: Duration = Duration::from_millis(50);
 
@@ -92,6 +97,9 @@ pub const LOG_GATHER_MAX: usize = 1_024;
 /// Operations waiting for the log thread; appends wait when it is full.
 pub const LOG_QUEUE_MAX: usize = 4_096;
 
+/// Memory that a write batch begins with, so that it seldom has to be copied while it grows.
+pub const BATCH_USUAL_BYTES: usize = 32 << 10;
+
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
@@ -123,6 +131,16 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_millis(3_000);
 
 /// How often a packet is sent to keep an idle QUIC connection open.
 pub const KEEP_ALIVE: Duration = Duration::from_millis(500);
+
+/// So many packets may arrive before they are acknowledged. An entry of the usual size has fewer, so that
+/// the answer to it carries the acknowledgement.
+pub const UNACKNOWLEDGED_PACKETS: u32 = 16;
+
+/// Bytes that a new connection may send without an acknowledgement: well above those packets.
+pub const FIRST_WINDOW_BYTES: u64 = 128 << 10;
+
+/// Pause before a datagram is sent again for which the kernel had no room.
+pub const SEND_AGAIN: Duration = Duration::from_millis(1);
 
 /// One-way streams a member may have open: messages that need no answer.
 pub const MESSAGE_STREAMS_MAX: u32 = 8;

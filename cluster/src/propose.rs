@@ -4,7 +4,7 @@
 //! leader on other nodes. An entry costs every node much the same whatever it holds. So the next
 //! one usually starts when the one before is done, and holds everything proposed meanwhile. Entries
 //! also keep a distance, which is longer the more of them there are (`Spacing`). In quiet times no
-//! proposal waits, and one that is urgent never does.
+//! proposal waits, and one that is urgent never does. Proposers stay on their own runtimes.
 //!
 //! A proposal is retried with the same request id until its deadline. The answer is `NoQuorum`
 //! only if no attempt can have been appended.
@@ -17,11 +17,13 @@ use std::time::Duration;
 use openraft::errors::{ClientWriteError, RaftError};
 use serde::{Deserialize, Serialize};
 use strowger_core::ports::{Outcome, Proposal, RequestId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 
 use crate::core::Core;
 use crate::error::CallError;
+use crate::intake::Intake;
 use crate::limits;
 use crate::raft::{Data, OwnCommand, OwnReply, Payload, Replies};
 use crate::transport::wire::Kind;
@@ -30,7 +32,10 @@ use crate::transport::wire::Kind;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// Applied at this index with this reply.
-    Applied(u64, Vec<u8>),
+    Applied(
+        u64,
+        #[serde(with = "strowger_core::encoding::bytes")] Vec<u8>,
+    ),
     /// Certainly not appended.
     NotAppended,
     /// Possibly appended.
@@ -59,7 +64,8 @@ pub enum Origin {
 }
 
 impl Origin {
-    fn haste(self) -> Haste {
+    /// How soon a proposal from there has to go on its way.
+    pub fn haste(self) -> Haste {
         match self {
             Self::Here(haste) | Self::Forwarded(haste) => haste,
             Self::Urgent => Haste::Now,
@@ -75,9 +81,37 @@ impl Origin {
 /// A proposal waiting for its turn.
 pub struct Waiting {
     proposal: Proposal,
-    origin: Origin,
+    /// Where it comes from.
+    pub origin: Origin,
     state: Arc<AtomicU8>,
+    asker: Asker,
+}
+
+/// A task that waits for the answer to its proposal.
+struct Asker {
     tell: oneshot::Sender<Answer>,
+    /// The runtime of that task.
+    home: Handle,
+}
+
+impl Waiting {
+    /// A proposal of the present task, and its answer.
+    pub fn new(proposal: Proposal, origin: Origin) -> (Self, oneshot::Receiver<Answer>) {
+        let (tell, answer) = oneshot::channel();
+        let home = Handle::current();
+        let waiting = Self {
+            proposal,
+            origin,
+            state: Arc::new(AtomicU8::new(QUEUED)),
+            asker: Asker { tell, home },
+        };
+        (waiting, answer)
+    }
+
+    /// Bytes of its command.
+    pub fn bytes(&self) -> usize {
+        self.proposal.command.len()
+    }
 }
 
 const QUEUED: u8 = 0;
@@ -164,15 +198,9 @@ impl Core {
 
     /// Sends a proposal through the pump once.
     async fn attempt(&self, proposal: Proposal, origin: Origin, until: Instant) -> Answer {
-        let (tell, answer) = oneshot::channel();
-        let state = Arc::new(AtomicU8::new(QUEUED));
-        let waiting = Waiting {
-            proposal,
-            origin,
-            state: state.clone(),
-            tell,
-        };
-        if self.pump.try_send(waiting).is_err() {
+        let (waiting, answer) = Waiting::new(proposal, origin);
+        let state = waiting.state.clone();
+        if !self.intake.push(waiting) {
             return Answer::NotAppended;
         }
         match tokio::time::timeout_at(until, answer).await {
@@ -244,22 +272,18 @@ impl Core {
 }
 
 /// Gathers waiting proposals and sends them, until the node closes.
-pub async fn pump(core: Arc<Core>, mut queue: mpsc::Receiver<Waiting>) {
+pub async fn pump(core: Arc<Core>) {
+    let _closing = Closing(&core.intake);
+    let intake = &core.intake;
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
     let mut began = Instant::now();
     let mut spacing = Spacing::default();
-    loop {
-        let first = tokio::select! {
-            () = core.stop.cancelled() => return,
-            first = queue.recv() => first,
-        };
-        let Some(first) = first else { return };
-        let mut batch = vec![first];
+    while core.stop.run_until_cancelled(intake.any()).await.is_some() {
         if began.elapsed() < limits::LULL {
             let until = Instant::now() + company_wait(&core);
-            find_company(&mut batch, &mut queue, until).await;
+            intake.find_company(until).await;
         }
-        let patience = if is_urgent(&batch) {
+        let patience = if intake.load().is_urgent() {
             Duration::ZERO
         } else {
             limits::HEADWAY
@@ -270,18 +294,24 @@ pub async fn pump(core: Arc<Core>, mut queue: mpsc::Receiver<Waiting>) {
         let leads = core.leader() == Some(core.node);
         let waits = spacing.next(Instant::now()).filter(|_| leads);
         if let Some(until) = waits {
-            fill(&mut batch, &mut queue, until).await;
+            intake.fill(until).await;
         }
-        gather(&mut batch, &mut queue, core.config.linger).await;
+        intake.outlast_burst().await;
+        intake.linger(core.config.linger).await;
+        let batch = intake.take();
         began = Instant::now();
         spacing.note(began, waits, batch.len());
         tokio::spawn(dispatch(core.clone(), batch, slot));
     }
 }
 
-/// True if calls are silent until one of these proposals is committed.
-fn is_urgent(batch: &[Waiting]) -> bool {
-    batch.iter().any(|one| one.origin == Origin::Urgent)
+/// Closes the intake when the pump ends, so that nobody waits for it in vain.
+struct Closing<'a>(&'a Intake);
+
+impl Drop for Closing<'_> {
+    fn drop(&mut self) {
+        self.0.close();
+    }
 }
 
 /// When the last entries began. The more there were lately, the longer the next one waits for
@@ -330,40 +360,6 @@ fn company_wait(core: &Core) -> Duration {
     }
 }
 
-/// Adds proposals until one is in haste, until there are enough of them, or until the time is over.
-async fn find_company(
-    batch: &mut Vec<Waiting>,
-    queue: &mut mpsc::Receiver<Waiting>,
-    until: Instant,
-) {
-    let waits = |one: &Waiting| one.origin.haste() == Haste::InCompany;
-    while batch.len() < limits::SPACING_ENOUGH && batch.iter().all(waits) {
-        match tokio::time::timeout_at(until, queue.recv()).await {
-            Ok(Some(next)) => batch.push(next),
-            _ => return,
-        }
-    }
-}
-
-/// Bytes of the commands in `batch`.
-fn bytes_of(batch: &[Waiting]) -> usize {
-    let bytes = batch.iter().map(|one| one.proposal.command.len());
-    bytes.sum()
-}
-
-/// Adds proposals until the entry may begin, until it holds enough of them, or until one is urgent.
-async fn fill(batch: &mut Vec<Waiting>, queue: &mut mpsc::Receiver<Waiting>, until: Instant) {
-    while batch.len() < limits::SPACING_ENOUGH
-        && bytes_of(batch) < limits::ENTRY_BYTES_MAX
-        && !is_urgent(batch)
-    {
-        match tokio::time::timeout_at(until, queue.recv()).await {
-            Ok(Some(next)) => batch.push(next),
-            _ => return,
-        }
-    }
-}
-
 /// Waits until the entries before this one are done, but not after `until` if there is room for
 /// another one beside them.
 async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
@@ -373,24 +369,6 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
         Ok(Ok(mut all)) => all.split(1),
         Ok(Err(_)) => None,
         Err(_) => slots.clone().acquire_owned().await.ok(),
-    }
-}
-
-/// Adds the proposals that wait already, and those that come within `linger`.
-async fn gather(batch: &mut Vec<Waiting>, queue: &mut mpsc::Receiver<Waiting>, linger: Duration) {
-    let mut bytes = bytes_of(batch);
-    let until = Instant::now() + linger;
-    while batch.len() < limits::PROPOSALS_PER_ENTRY_MAX && bytes < limits::ENTRY_BYTES_MAX {
-        let next = match queue.try_recv() {
-            Ok(next) => next,
-            Err(_) if linger.is_zero() => break,
-            Err(_) => match tokio::time::timeout_at(until, queue.recv()).await {
-                Ok(Some(next)) => next,
-                _ => break,
-            },
-        };
-        bytes += next.proposal.command.len();
-        batch.push(next);
     }
 }
 
@@ -408,7 +386,7 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
             continue;
         }
         if waiting.origin.stays_here() && !here {
-            drop(waiting.tell.send(Answer::NotAppended));
+            drop(waiting.asker.tell.send(Answer::NotAppended));
         } else {
             if waiting.origin.haste() == Haste::Now {
                 haste = Haste::Now;
@@ -416,9 +394,9 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
             sent.push(waiting);
         }
     }
-    let (proposals, tells): (Vec<Proposal>, Vec<_>) = sent
+    let (proposals, askers): (Vec<Proposal>, Vec<_>) = sent
         .into_iter()
-        .map(|waiting| (waiting.proposal, waiting.tell))
+        .map(|waiting| (waiting.proposal, waiting.asker))
         .unzip();
     if proposals.is_empty() {
         return;
@@ -431,9 +409,20 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
     };
     drop(slot);
     let answers = answers.unwrap_or_else(|all| vec![all; count]);
-    for (tell, answer) in tells.into_iter().zip(answers) {
-        // The proposer may have given up.
-        drop(tell.send(answer));
+    deliver(askers.into_iter().zip(answers).collect());
+}
+
+/// Hands each runtime all its answers at once, so that its thread is woken once and not for each.
+fn deliver(mut answers: Vec<(Asker, Answer)>) {
+    while let Some(home) = answers.first().map(|(asker, _)| asker.home.clone()) {
+        let is_there = |(asker, _): &mut (Asker, Answer)| asker.home.id() == home.id();
+        let there: Vec<_> = answers.extract_if(.., is_there).collect();
+        home.spawn(async move {
+            for (asker, answer) in there {
+                // The proposer may have given up.
+                drop(asker.tell.send(answer));
+            }
+        });
     }
 }
 
@@ -494,79 +483,6 @@ async fn forward(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn waiting(sequence: u64, bytes: usize) -> Waiting {
-        let request = RequestId {
-            node: 1,
-            incarnation: 1,
-            sequence,
-        };
-        let command = vec![0; bytes];
-        Waiting {
-            proposal: Proposal { request, command },
-            origin: Origin::Here(Haste::Now),
-            state: Arc::default(),
-            tell: oneshot::channel().0,
-        }
-    }
-
-    /// The proposals, by number, of an entry that may begin after `patience`, while 40 of this size
-    /// wait.
-    async fn filled(bytes: usize, patience: Duration) -> Vec<u64> {
-        let (sender, mut queue) = mpsc::channel(40);
-        for sequence in 1..=40 {
-            assert!(sender.try_send(waiting(sequence, bytes)).is_ok());
-        }
-        let mut batch = vec![waiting(0, bytes)];
-        fill(&mut batch, &mut queue, Instant::now() + patience).await;
-        let numbers = batch.iter().map(|one| one.proposal.request.sequence);
-        numbers.collect()
-    }
-
-    #[tokio::test]
-    async fn entry_with_company_enough_begins_at_once() {
-        let minute = Duration::from_secs(60);
-        let small = tokio::time::timeout(minute / 10, filled(100, minute)).await;
-        let small = small.expect("it waits for no more");
-        assert_eq!(small.len(), limits::SPACING_ENOUGH);
-        assert!(small.is_sorted(), "{small:?}");
-        let large = filled(limits::ENTRY_BYTES_MAX, minute).await;
-        assert_eq!(large, [0], "one large command fills an entry");
-    }
-
-    #[tokio::test]
-    async fn many_patient_proposals_wait_for_no_more() {
-        let patient = |sequence| Waiting {
-            origin: Origin::Here(Haste::InCompany),
-            ..waiting(sequence, 100)
-        };
-        let (sender, mut queue) = mpsc::channel(40);
-        for sequence in 1..=40 {
-            assert!(sender.try_send(patient(sequence)).is_ok());
-        }
-        let (mut batch, minute) = (vec![patient(0)], Duration::from_secs(60));
-        let finding = find_company(&mut batch, &mut queue, Instant::now() + minute);
-        assert!(tokio::time::timeout(minute / 10, finding).await.is_ok());
-        assert_eq!(batch.len(), limits::SPACING_ENOUGH);
-    }
-
-    #[tokio::test]
-    async fn an_urgent_proposal_takes_those_before_it_along() {
-        let (sender, mut queue) = mpsc::channel(4);
-        let urgent = Waiting {
-            origin: Origin::Urgent,
-            ..waiting(2, 100)
-        };
-        for one in [waiting(1, 100), urgent, waiting(3, 100)] {
-            assert!(sender.try_send(one).is_ok());
-        }
-        let mut batch = vec![waiting(0, 100)];
-        let minute = Duration::from_secs(60);
-        let filling = fill(&mut batch, &mut queue, Instant::now() + minute);
-        let filled = tokio::time::timeout(minute / 10, filling).await;
-        assert!(filled.is_ok(), "it waits for no more");
-        assert_eq!(batch.len(), 3);
-    }
 
     #[test]
     fn the_more_entries_there_are_the_longer_the_next_one_waits() {

@@ -215,7 +215,7 @@ impl Shared {
     /// Writes the gathered operations as one batch, syncs it if any of them needs that, and
     /// answers the callers.
     fn write(&self, operations: Vec<Operation>) {
-        let mut batch = WriteBatch::default();
+        let mut batch = WriteBatch::with_capacity_bytes(limits::BATCH_USUAL_BYTES);
         let mut sync = false;
         let mut flushed = 0;
         for operation in &operations {

@@ -100,11 +100,14 @@ impl Default for ApplyOutputs {
     }
 }
 
+/// Replies of applied entries. They go back to the library's thread together, which wakes it once.
+type Answers = Vec<(ApplyResponder<Types>, Replies)>;
+
 enum Ask {
     Position(oneshot::Sender<Applied>),
     Apply {
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
-        done: oneshot::Sender<io::Result<()>>,
+        done: oneshot::Sender<(Answers, io::Result<()>)>,
     },
     Install {
         meta: SnapshotMeta,
@@ -200,9 +203,10 @@ impl Worker {
             match ask {
                 Ask::Position(tell) => drop(tell.send(self.applied.clone())),
                 Ask::Apply { entries, done } => {
-                    let result = self.apply(entries);
+                    let mut answers = Answers::new();
+                    let result = self.apply(entries, &mut answers);
                     self.note_fault(result.as_ref().err());
-                    drop(done.send(result.map_err(io::Error::other)));
+                    drop(done.send((answers, result.map_err(io::Error::other))));
                 }
                 Ask::Install { meta, rows, done } => {
                     let result = self.receive(meta, rows);
@@ -270,12 +274,14 @@ impl Worker {
         }
     }
 
+    /// Applies and writes entries. Only replies of those that were written go into `written`.
     fn apply(
         &mut self,
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
+        written: &mut Answers,
     ) -> Result<(), StoreError> {
         self.check_fault()?;
-        let mut batch = WriteBatch::default();
+        let mut batch = WriteBatch::with_capacity_bytes(limits::BATCH_USUAL_BYTES);
         let mut answers = Vec::new();
         let mut count = 0;
         let mut ended = Ok(());
@@ -309,9 +315,7 @@ impl Worker {
             .fetch_add(count, Ordering::Relaxed);
         self.tell_applied();
         self.machine.published(index);
-        for (responder, replies) in answers {
-            responder.send(replies);
-        }
+        *written = answers;
         ended
     }
 
@@ -510,11 +514,15 @@ impl RaftStateMachine<Types> for Applier {
                 }
             }
             if !gathered.is_empty() {
-                self.ask(|done| Ask::Apply {
+                let applying = self.ask(|done| Ask::Apply {
                     entries: gathered,
                     done,
-                })
-                .await??;
+                });
+                let (answers, result) = applying.await?;
+                for (responder, replies) in answers {
+                    responder.send(replies);
+                }
+                result?;
             }
         }
         Ok(())

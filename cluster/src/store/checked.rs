@@ -9,9 +9,15 @@ const SUM: usize = 8;
 /// Appends the checksum to `value`.
 pub fn seal(family: Family, key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut sealed = Vec::with_capacity(value.len() + SUM);
+    seal_into(family, key, value, &mut sealed);
+    sealed
+}
+
+/// The same, in the memory of `sealed`, whose content is replaced.
+pub fn seal_into(family: Family, key: &[u8], value: &[u8], sealed: &mut Vec<u8>) {
+    sealed.clear();
     sealed.extend_from_slice(value);
     sealed.extend_from_slice(&sum(family, key, value));
-    sealed
 }
 
 /// Removes and compares the checksum of `sealed`.

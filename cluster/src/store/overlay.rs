@@ -6,8 +6,9 @@ use std::ops::Bound;
 use rocksdb::WriteBatch;
 use strowger_core::ports::{Row, Rows, RowsRead, Table};
 
+use super::checked::seal_into;
 use super::rows::StoredRows;
-use super::{Family, keys, seal};
+use super::{Family, keys};
 
 /// The writes of one batch (`None` means deleted), in front of the stored rows.
 pub struct Overlay {
@@ -30,12 +31,14 @@ impl Overlay {
     /// Moves the writes into `batch`, with the notes about what is to leave the disk.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
         let store = self.stored.store();
+        let mut sealed = Vec::new();
         for ((table, key), value) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
             let full = keys::row(self.stored.group(), table, &key);
             match value {
                 Some(value) => {
-                    batch.put_cf(store.family(family), &full, seal(family, &full, &value));
+                    seal_into(family, &full, &value, &mut sealed);
+                    batch.put_cf(store.family(family), &full, &sealed);
                 }
                 None => batch.delete_cf(store.family(family), &full),
             }

@@ -7,6 +7,7 @@
 //! Invariant: a stream is served only after the peer's certificate was found to name a node of
 //! our cluster that was not removed.
 
+mod socket;
 pub mod tls;
 pub mod told;
 pub mod wire;
@@ -19,7 +20,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quinn::{Connection, ConnectionError, Endpoint, RecvStream, SendStream};
+use quinn::{
+    Connection, ConnectionError, Endpoint, EndpointConfig, RecvStream, SendStream, TokioRuntime,
+};
 use rustls_pki_types::CertificateDer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -177,7 +180,11 @@ impl Transport {
             |error: Box<dyn std::error::Error + Send + Sync>| OpenError::Tls(error.to_string());
         let server = tls::server(&identity).map_err(tls)?;
         let client = tls::client(&identity).map_err(tls)?;
-        let endpoint = Endpoint::server(server, listen).map_err(|source| OpenError::Bind {
+        let endpoint = socket::Socket::bind(listen).and_then(|socket| {
+            let (settings, runtime) = (EndpointConfig::default(), Arc::new(TokioRuntime));
+            Endpoint::new_with_abstract_socket(settings, Some(server), Arc::new(socket), runtime)
+        });
+        let endpoint = endpoint.map_err(|source| OpenError::Bind {
             address: listen,
             source,
         })?;

@@ -60,6 +60,12 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
     settings.max_concurrent_bidi_streams(1u32.into());
     settings.max_concurrent_uni_streams(0u32.into());
     settings.datagram_receive_buffer_size(Some(limits::NOTICES_BYTES_MAX));
+    let mut acknowledging = quinn::AckFrequencyConfig::default();
+    acknowledging.ack_eliciting_threshold(limits::UNACKNOWLEDGED_PACKETS.into());
+    settings.ack_frequency_config(Some(acknowledging));
+    let mut congestion = quinn::congestion::CubicConfig::default();
+    congestion.initial_window(limits::FIRST_WINDOW_BYTES);
+    settings.congestion_controller_factory(Arc::new(congestion));
     Arc::new(settings)
 }
 

@@ -1,0 +1,291 @@
+//! The proposals of one node that wait for their entry.
+//!
+//! Proposers run on other threads than the pump that sends their proposals, and waking a thread costs
+//! more than a proposal does. So the pump says what it waits for, and is woken only by the proposal that
+//! makes this true.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::limits;
+use crate::propose::{Haste, Origin, Waiting};
+
+/// Waiting proposals in the order of their arrival. Many add to it, and one pump takes from it.
+#[derive(Default)]
+pub struct Intake {
+    queue: Mutex<Queue>,
+    ready: Notify,
+}
+
+#[derive(Default)]
+struct Queue {
+    waiting: VecDeque<Waiting>,
+    load: Load,
+    /// The pump sleeps until this is true.
+    awaited: Option<fn(&Load) -> bool>,
+    is_closed: bool,
+}
+
+/// A summary of the waiting proposals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    proposals: usize,
+    /// Bytes of their commands.
+    bytes: usize,
+    hasty: usize,
+    urgent: usize,
+}
+
+impl Load {
+    fn add(&mut self, one: &Waiting) {
+        self.proposals += 1;
+        self.bytes += one.bytes();
+        self.hasty += usize::from(one.origin.haste() == Haste::Now);
+        self.urgent += usize::from(one.origin == Origin::Urgent);
+    }
+
+    fn remove(&mut self, one: &Waiting) {
+        self.proposals -= 1;
+        self.bytes -= one.bytes();
+        self.hasty -= usize::from(one.origin.haste() == Haste::Now);
+        self.urgent -= usize::from(one.origin == Origin::Urgent);
+    }
+
+    /// True if calls are silent until one of these proposals is committed.
+    pub fn is_urgent(&self) -> bool {
+        self.urgent > 0
+    }
+
+    fn is_full(&self) -> bool {
+        self.proposals >= limits::PROPOSALS_PER_ENTRY_MAX || self.bytes >= limits::ENTRY_BYTES_MAX
+    }
+
+    fn must_go(&self) -> bool {
+        self.is_urgent() || self.is_full()
+    }
+
+    fn is_enough(&self) -> bool {
+        self.must_go() || self.proposals >= limits::SPACING_ENOUGH
+    }
+}
+
+impl Intake {
+    /// Adds a proposal. False if too many wait, or if the node has closed.
+    pub fn push(&self, one: Waiting) -> bool {
+        let mut queue = self.queue.lock();
+        if queue.is_closed || queue.waiting.len() >= limits::PROPOSALS_WAITING_MAX {
+            return false;
+        }
+        queue.load.add(&one);
+        queue.waiting.push_back(one);
+        let load = queue.load;
+        if queue.awaited.take_if(|awaited| awaited(&load)).is_some() {
+            drop(queue);
+            self.ready.notify_one();
+        }
+        true
+    }
+
+    /// The proposals that wait now.
+    pub fn load(&self) -> Load {
+        self.queue.lock().load
+    }
+
+    /// Waits until there is a proposal.
+    pub async fn any(&self) {
+        self.wait(|load| load.proposals > 0).await;
+    }
+
+    /// Waits until a proposal is in haste, until there are enough of them, or until the time is over.
+    pub async fn find_company(&self, until: Instant) {
+        let found = self.wait(|load| load.hasty > 0 || load.is_enough());
+        let _ = tokio::time::timeout_at(until, found).await;
+    }
+
+    /// Waits until there are enough proposals, until one is urgent, or until the time is over.
+    pub async fn fill(&self, until: Instant) {
+        let _ = tokio::time::timeout_at(until, self.wait(Load::is_enough)).await;
+    }
+
+    /// Waits for this time, unless a proposal is urgent or an entry is full.
+    pub async fn linger(&self, time: Duration) {
+        if !time.is_zero() {
+            let _ = tokio::time::timeout(time, self.wait(Load::must_go)).await;
+        }
+    }
+
+    /// If many proposals wait and more keep coming, waits for the end of that burst, at most
+    /// [`limits::BURST_MAX`]. Those who propose are busy meanwhile, and could not use a reply.
+    pub async fn outlast_burst(&self) {
+        let until = Instant::now() + limits::BURST_MAX;
+        let mut before = Load::default();
+        loop {
+            let load = self.load();
+            if !load.is_enough() || load.must_go() || load == before || Instant::now() >= until {
+                return;
+            }
+            before = load;
+            self.linger(limits::BURST_PAUSE).await;
+        }
+    }
+
+    /// Takes the oldest proposals, as many as one entry holds.
+    pub fn take(&self) -> Vec<Waiting> {
+        let mut queue = self.queue.lock();
+        let mut batch =
+            Vec::with_capacity(queue.waiting.len().min(limits::PROPOSALS_PER_ENTRY_MAX));
+        let mut taken = Load::default();
+        while !taken.is_full()
+            && let Some(one) = queue.waiting.pop_front()
+        {
+            queue.load.remove(&one);
+            taken.add(&one);
+            batch.push(one);
+        }
+        batch
+    }
+
+    /// Drops the waiting proposals, and refuses all later ones.
+    pub fn close(&self) {
+        let closed = Queue {
+            is_closed: true,
+            ..Queue::default()
+        };
+        let before = std::mem::replace(&mut *self.queue.lock(), closed);
+        drop(before);
+    }
+
+    async fn wait(&self, is_ready: fn(&Load) -> bool) {
+        loop {
+            {
+                let mut queue = self.queue.lock();
+                if is_ready(&queue.load) {
+                    queue.awaited = None;
+                    return;
+                }
+                queue.awaited = Some(is_ready);
+            }
+            self.ready.notified().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use strowger_core::ports::{Proposal, RequestId};
+
+    use super::*;
+
+    const HASTY: Origin = Origin::Here(Haste::Now);
+    const PATIENT: Origin = Origin::Here(Haste::InCompany);
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    fn waiting(origin: Origin, bytes: usize) -> Waiting {
+        let request = RequestId {
+            node: 1,
+            incarnation: 1,
+            sequence: 1,
+        };
+        let command = vec![0; bytes];
+        Waiting::new(Proposal { request, command }, origin).0
+    }
+
+    /// An intake with `count` proposals. The `later` ones follow, each so many ms after the one before.
+    fn intake(count: usize, origin: Origin, later: Vec<(u64, Origin)>) -> Arc<Intake> {
+        let intake = Arc::new(Intake::default());
+        (0..count).for_each(|n| assert!(intake.push(waiting(origin, n))));
+        let adding = intake.clone();
+        tokio::spawn(async move {
+            for (ms, origin) in later {
+                tokio::time::sleep(Duration::from_millis(ms)).await;
+                assert!(adding.push(waiting(origin, 1)));
+            }
+        });
+        intake
+    }
+
+    async fn ms_of(wait: impl Future<Output = ()>) -> u128 {
+        let began = Instant::now();
+        wait.await;
+        began.elapsed().as_millis()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn entry_begins_with_company_enough_or_an_urgent_proposal() {
+        let almost = limits::SPACING_ENOUGH - 1;
+        for (count, later, ms) in [
+            (almost + 1, vec![], 0),
+            (almost, vec![(5, PATIENT)], 5),
+            (1, vec![(5, HASTY), (5, Origin::Urgent)], 10),
+            (1, vec![(5, HASTY)], MINUTE.as_millis()),
+        ] {
+            let intake = intake(count, HASTY, later);
+            assert_eq!(ms_of(intake.fill(Instant::now() + MINUTE)).await, ms);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patient_proposals_wait_for_a_hasty_one_or_for_many() {
+        for (count, later, ms) in [
+            (limits::SPACING_ENOUGH, vec![], 0),
+            (1, vec![(5, PATIENT), (5, HASTY)], 10),
+        ] {
+            let intake = intake(count, PATIENT, later);
+            let finding = intake.find_company(Instant::now() + MINUTE);
+            assert_eq!(ms_of(finding).await, ms);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn burst_is_awaited_only_if_many_wait_and_not_for_long() {
+        let (many, pause) = (limits::SPACING_ENOUGH, limits::BURST_PAUSE.as_millis());
+        for (count, origin, ms) in [
+            (1, HASTY, 0),
+            (many, HASTY, pause),
+            (many, Origin::Urgent, 0),
+        ] {
+            let intake = intake(count, origin, vec![]);
+            assert_eq!(ms_of(intake.outlast_burst()).await, ms);
+        }
+        let endless = intake(many, HASTY, vec![]);
+        let mut burst = std::pin::pin!(endless.outlast_burst());
+        let began = Instant::now();
+        while futures_util::poll!(&mut burst).is_pending() {
+            assert!(endless.push(waiting(HASTY, 1)));
+            tokio::time::advance(limits::BURST_PAUSE).await;
+        }
+        assert_eq!(began.elapsed(), limits::BURST_MAX);
+    }
+
+    #[tokio::test]
+    async fn entries_take_the_oldest_proposals_up_to_their_limits() {
+        let intake = intake(limits::PROPOSALS_PER_ENTRY_MAX + 1, HASTY, vec![]);
+        for bytes in [limits::ENTRY_BYTES_MAX, 7] {
+            assert!(intake.push(waiting(PATIENT, bytes)));
+        }
+        let taken = || -> Vec<usize> { intake.take().iter().map(Waiting::bytes).collect() };
+        assert_eq!(taken(), Vec::from_iter(0..limits::PROPOSALS_PER_ENTRY_MAX));
+        assert_eq!(
+            taken(),
+            [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]
+        );
+        assert_eq!(taken(), [7]);
+        assert_eq!(intake.load(), Load::default());
+    }
+
+    #[tokio::test]
+    async fn full_or_closed_intake_refuses() {
+        let intake = Intake::default();
+        let pushed = std::iter::repeat_with(|| intake.push(waiting(HASTY, 1)));
+        let taken = pushed.take_while(|is_taken| *is_taken).count();
+        assert_eq!(taken, limits::PROPOSALS_WAITING_MAX);
+        intake.close();
+        assert!(intake.take().is_empty() && !intake.push(waiting(HASTY, 1)));
+    }
+}

@@ -1,0 +1,130 @@
+//! The UDP socket of the cluster port.
+//!
+//! The library's own socket asks the kernel to report room for sending. Then each datagram that has left
+//! wakes the thread once more, for nothing. This one asks only for datagrams that arrive. If the kernel has
+//! no room, which is rare, sending is tried again after [`limits::SEND_AGAIN`].
+
+use std::io::{self, IoSliceMut};
+use std::net::{SocketAddr, UdpSocket};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, ready};
+
+use quinn::udp::{RecvMeta, Transmit, UdpSocketState};
+use quinn::{AsyncUdpSocket, UdpPoller};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::time::Sleep;
+
+use crate::limits;
+
+/// A socket for QUIC.
+#[derive(Debug)]
+pub struct Socket {
+    io: AsyncFd<UdpSocket>,
+    state: UdpSocketState,
+    /// The last datagram found no room.
+    is_full: AtomicBool,
+}
+
+impl Socket {
+    /// Binds `address`, within a runtime.
+    ///
+    /// # Errors
+    /// Those of the system.
+    #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
+    pub fn bind(address: SocketAddr) -> io::Result<Self> {
+        let socket = UdpSocket::bind(address)?;
+        Ok(Self {
+            state: UdpSocketState::new((&socket).into())?,
+            io: AsyncFd::with_interest(socket, Interest::READABLE)?,
+            is_full: AtomicBool::new(false),
+        })
+    }
+}
+
+impl AsyncUdpSocket for Socket {
+    fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
+        Box::pin(Room {
+            socket: self,
+            pause: None,
+        })
+    }
+
+    fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
+        // Its only error is the lack of room.
+        let sent = self.state.send(self.io.get_ref().into(), transmit);
+        self.is_full.store(sent.is_err(), Ordering::Relaxed);
+        sent
+    }
+
+    fn poll_recv(
+        &self,
+        context: &mut Context<'_>,
+        buffers: &mut [IoSliceMut<'_>],
+        meta: &mut [RecvMeta],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            let mut readable = ready!(self.io.poll_read_ready(context))?;
+            let read = readable.try_io(|io| self.state.recv(io.get_ref().into(), buffers, meta));
+            if let Ok(Ok(count)) = read {
+                return Poll::Ready(Ok(count));
+            }
+        }
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.io.get_ref().local_addr()
+    }
+
+    fn may_fragment(&self) -> bool {
+        self.state.may_fragment()
+    }
+
+    fn max_transmit_segments(&self) -> usize {
+        self.state.max_gso_segments()
+    }
+
+    fn max_receive_segments(&self) -> usize {
+        self.state.gro_segments()
+    }
+}
+
+/// Tells one connection when it may send.
+#[derive(Debug)]
+struct Room {
+    socket: Arc<Socket>,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl UdpPoller for Room {
+    fn poll_writable(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.socket.is_full.swap(false, Ordering::Relaxed) {
+            self.pause = Some(Box::pin(tokio::time::sleep(limits::SEND_AGAIN)));
+        }
+        if let Some(pause) = &mut self.pause {
+            ready!(pause.as_mut().poll(context));
+            self.pause = None;
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn sending_pauses_only_after_a_datagram_without_room() {
+        let socket = Arc::new(Socket::bind(([127, 0, 0, 1], 0).into()).expect("bound"));
+        let mut room = socket.clone().create_io_poller();
+        for (is_full, pause) in [(true, limits::SEND_AGAIN), (false, Default::default())] {
+            socket.is_full.fetch_or(is_full, Ordering::Relaxed);
+            let began = tokio::time::Instant::now();
+            let waiting = std::future::poll_fn(|context| room.as_mut().poll_writable(context));
+            waiting.await.expect("room");
+            assert_eq!(began.elapsed(), pause);
+        }
+    }
+}
