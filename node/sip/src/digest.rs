@@ -191,7 +191,8 @@ impl Answer {
 
 /// Makes nonces, verifies answers, and remembers which counts (`nc`) of each nonce were used.
 pub struct Verifier {
-    key: [u8; 32],
+    /// Has taken in the key of the nonces.
+    keyed: Hmac<Sha256>,
     used: Mutex<Used>,
 }
 
@@ -236,8 +237,9 @@ impl Verifier {
     /// A verifier that knows no nonce yet. Nonces made before this process started are not valid.
     #[must_use]
     pub fn new() -> Self {
+        let keyed = Hmac::new_from_slice(&rand::random::<[u8; 32]>());
         Self {
-            key: rand::random(),
+            keyed: keyed.expect("HMAC takes a key of any length"),
             used: Mutex::default(),
         }
     }
@@ -300,9 +302,8 @@ impl Verifier {
     }
 
     fn mac(&self, signed: &str, realm: &str, source: IpAddr) -> String {
-        let mut mac =
-            Hmac::<Sha256>::new_from_slice(&self.key).expect("HMAC takes a key of any length");
-        let covered = format!("{signed}|{}|{realm}", source.to_canonical());
+        let mut mac = self.keyed.clone();
+        let covered = [signed, &source.to_canonical().to_string(), realm].join("|");
         mac.update(covered.as_bytes());
         let full = mac.finalize().into_bytes();
         hex::encode(full.get(..12).unwrap_or_default())
@@ -359,14 +360,14 @@ impl Used {
 
 fn response_hash(answer: &Answer, method: &str, ha1: &str) -> String {
     let algorithm = answer.algorithm;
-    let ha2 = algorithm.hash(&format!("{method}:{}", answer.uri));
+    let ha2 = algorithm.hash(&[method, &answer.uri].join(":"));
     let nonce = &answer.nonce;
     match &answer.qop {
         Some(qop) => {
             let (nc, cnonce) = (&answer.nc, &answer.cnonce);
-            algorithm.hash(&format!("{ha1}:{nonce}:{nc}:{cnonce}:{qop}:{ha2}"))
+            algorithm.hash(&[ha1, nonce, nc, cnonce, qop, &ha2].join(":"))
         }
-        None => algorithm.hash(&format!("{ha1}:{nonce}:{ha2}")),
+        None => algorithm.hash(&[ha1, nonce, &ha2].join(":")),
     }
 }
 

@@ -217,7 +217,9 @@ fn is_of_call(method: &Method) -> bool {
 /// Call-ID and method of a message of ours: we write the names of headers in full.
 fn heads(bytes: &[u8]) -> Option<(&str, &str)> {
     let (mut call_id, mut method) = (None, None);
-    for line in bytes.split(|byte| *byte == b'\n') {
+    let mut start = 0;
+    for end in memchr::memchr_iter(b'\n', bytes) {
+        let line = bytes.get(std::mem::replace(&mut start, end + 1)..end)?;
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         if let Some(value) = line.strip_prefix(b"Call-ID: ") {
             call_id = std::str::from_utf8(value).ok();

@@ -139,11 +139,28 @@ impl Ord for Entry {
 struct Queue {
     heap: BinaryHeap<Entry>,
     wakes_at: Option<Instant>,
+    /// When the first timer was armed.
+    first: Option<Instant>,
 }
 
 /// Timers that fire within this time are fired together, so that a busy endpoint wakes at most
 /// this often.
 const GRAIN: Duration = Duration::from_millis(10);
+
+/// A timer may fire late by this part of its time, at most by [`LATE_MAX_MS`]. So long timers share their moments.
+const LATE_PART: u32 = 12;
+const LATE_MAX_MS: u128 = 128;
+
+/// The first moment after `now + after` that timers of about this length share. Moments are counted from `first`.
+fn shared_moment(first: Instant, now: Instant, after: Duration) -> Instant {
+    let late_ms = (after / LATE_PART).as_millis().min(LATE_MAX_MS);
+    let Some(power) = late_ms.checked_ilog2() else {
+        return now + after;
+    };
+    let due_ns = (now + after).saturating_duration_since(first).as_nanos();
+    let shared_ns = due_ns.next_multiple_of(1_000_000 << power);
+    now + after + Duration::from_nanos(u64::try_from(shared_ns - due_ns).unwrap_or(0))
+}
 
 #[derive(Default)]
 pub(crate) struct Timers {
@@ -153,8 +170,9 @@ pub(crate) struct Timers {
 
 impl Timers {
     pub(crate) fn arm(&self, after: Duration, due: Due) {
-        let at = Instant::now() + after;
+        let now = Instant::now();
         let mut queue = self.queue.lock();
+        let at = shared_moment(*queue.first.get_or_insert(now), now, after);
         queue.heap.push(Entry { at, due });
         if queue.wakes_at.is_none_or(|wakes_at| at + GRAIN < wakes_at) {
             queue.wakes_at = Some(at);
@@ -187,6 +205,26 @@ impl Timers {
                 },
                 None => self.earlier.notified().await,
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_timers_share_moments_and_none_fires_early() {
+        let (first, ms) = (Instant::now(), Duration::from_millis);
+        for (now, after, due) in [
+            (3, 10, 13),
+            (3, 500, 512),
+            (12, 500, 512),
+            (13, 500, 544),
+            (3, 32_000, 32_128),
+        ] {
+            let moment = shared_moment(first, first + ms(now), ms(after));
+            assert_eq!(moment, first + ms(due), "{after} ms after {now}");
         }
     }
 }

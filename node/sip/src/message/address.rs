@@ -7,7 +7,7 @@ use super::uri::{Uri, UriRef, parse_hostport};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::fmt;
+use std::fmt::{self, Write};
 
 /// A display name, a URI and header parameters, as in From, To, Contact and Route.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -234,7 +234,7 @@ impl Via {
     /// it (RFC 3261 §18.2.1, RFC 3581 §4).
     pub fn mark_source(&mut self, source: std::net::SocketAddr) {
         let wants_port = self.param("rport").is_some();
-        let mut params = String::with_capacity(self.params.len() + 32);
+        let mut params = String::with_capacity(self.params.len() + 64);
         for (name, value) in params_iter(&self.params) {
             let replaced = ["received", "rport"]
                 .iter()
@@ -243,9 +243,10 @@ impl Via {
                 push_param(&mut params, name, value);
             }
         }
-        push_param(&mut params, "received", Some(&source.ip().to_string()));
+        // Writing to a string cannot fail.
+        let _ = write!(params, ";received={}", source.ip());
         if wants_port {
-            push_param(&mut params, "rport", Some(&source.port().to_string()));
+            let _ = write!(params, ";rport={}", source.port());
         }
         self.params = params;
     }
@@ -372,6 +373,9 @@ pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
 }
 
 fn list_end(text: &str) -> usize {
+    if !text.contains(',') {
+        return text.len();
+    }
     let (mut quoted, mut escaped, mut depth) = (false, false, 0_u32);
     for (at, byte) in text.bytes().enumerate() {
         match byte {
@@ -402,6 +406,9 @@ pub(crate) fn quoted_end(text: &str) -> Option<usize> {
 }
 
 pub(crate) fn unquote(inner: &str) -> String {
+    if !inner.contains('\\') {
+        return inner.to_owned();
+    }
     let mut out = String::with_capacity(inner.len());
     let mut escaped = false;
     for c in inner.chars() {

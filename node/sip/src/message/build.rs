@@ -16,7 +16,7 @@ pub fn response_to(request: &Request, status: u16, reason: &str, to_tag: Option<
             }
             HeaderName::To => match to_tag {
                 Some(tag) if request.headers.to_tag().is_none() => {
-                    headers.push(HeaderName::To, format!("{value};tag={tag}"));
+                    headers.push(HeaderName::To, [value, ";tag=", tag].concat());
                 }
                 _ => headers.push(HeaderName::To, value),
             },

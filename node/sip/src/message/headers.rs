@@ -272,7 +272,7 @@ impl Headers {
 }
 
 fn one_line(value: String) -> String {
-    if value.bytes().any(|b| matches!(b, b'\r' | b'\n')) {
+    if memchr::memchr2(b'\r', b'\n', value.as_bytes()).is_some() {
         value.replace(['\r', '\n'], " ")
     } else {
         value

@@ -164,7 +164,7 @@ impl Request {
     /// The bytes on the wire; Content-Length is written from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
-        let mut out = String::with_capacity(640);
+        let mut out = room_for(&self.headers, &self.body);
         out.push_str(self.method.as_str());
         out.push(' ');
         self.uri.write_to(&mut out);
@@ -184,7 +184,7 @@ impl Response {
     /// The bytes on the wire; Content-Length is written from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
-        let mut out = String::with_capacity(512);
+        let mut out = room_for(&self.headers, &self.body);
         out.push_str("SIP/2.0 ");
         out.push_str(&self.status.to_string());
         out.push(' ');
@@ -226,6 +226,15 @@ impl Response {
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
+}
+
+/// Memory for the text of a message, so that it need not be copied while it grows.
+fn room_for(headers: &Headers, body: &Bytes) -> String {
+    // A usual first line, and Content-Length.
+    const REST_BYTES: usize = 96;
+    let lines = headers.iter();
+    let lines = lines.map(|(name, value)| name.as_str().len() + value.len() + ": \r\n".len());
+    String::with_capacity(lines.sum::<usize>() + body.len() + REST_BYTES)
 }
 
 fn finish(mut out: String, headers: &Headers, body: &Bytes) -> Bytes {

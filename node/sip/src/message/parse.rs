@@ -60,8 +60,9 @@ pub fn parse(bytes: &[u8]) -> Result<Message, Rejected> {
     let (head, body) = end
         .and_then(|end| bytes.split_at_checked(end))
         .unwrap_or((bytes, &[]));
-    let head = String::from_utf8_lossy(head);
-    let (start, mut rest) = match head.split_once("\r\n") {
+    // The first way is much quicker, and nearly every message takes it.
+    let head = str::from_utf8(head).map_or_else(|_| String::from_utf8_lossy(head), Cow::Borrowed);
+    let (start, mut rest) = match first_line(&head) {
         Some((start, rest)) => (start, Cow::Borrowed(rest)),
         None => return Err(ParseError::new("no start line", None).into()),
     };
@@ -122,14 +123,9 @@ fn length_of(value: &str) -> Result<usize, ParseError> {
 
 /// Index right after the blank line.
 pub(crate) fn head_end(bytes: &[u8]) -> Option<usize> {
-    let mut from = 0;
-    loop {
-        let at = from + bytes.get(from..)?.iter().position(|b| *b == b'\r')?;
-        if bytes.get(at..at + 4)? == b"\r\n\r\n" {
-            return Some(at + 4);
-        }
-        from = at + 1;
-    }
+    let mut ends = memchr::memchr_iter(b'\r', bytes);
+    let at = ends.find(|at| bytes.get(*at..at + 4) == Some(b"\r\n\r\n"))?;
+    Some(at + 4)
 }
 
 /// The lines of a head. Only CRLF ends a line: a lone CR or LF stays in its value and becomes a
@@ -140,18 +136,17 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
         if rest.is_empty() {
             return None;
         }
-        let mut from = 0;
-        loop {
-            let found = rest.get(from..).and_then(|tail| tail.find('\n'));
-            let Some(at) = found.map(|at| from + at) else {
-                return Some(std::mem::take(&mut rest));
-            };
-            if let Some(line) = rest.get(..at).and_then(|line| line.strip_suffix('\r')) {
-                rest = rest.get(at + 1..).unwrap_or("");
-                return Some(line);
-            }
-            from = at + 1;
-        }
+        let (line, tail) = first_line(rest).unwrap_or((rest, ""));
+        rest = tail;
+        Some(line)
+    })
+}
+
+/// The text before the first CRLF, and that behind it.
+fn first_line(text: &str) -> Option<(&str, &str)> {
+    memchr::memchr_iter(b'\n', text.as_bytes()).find_map(|at| {
+        let line = text.get(..at)?.strip_suffix('\r')?;
+        Some((line, text.get(at + 1..)?))
     })
 }
 

@@ -256,7 +256,7 @@ impl Uri {
 
 impl fmt::Display for Uri {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::new();
+        let mut out = String::with_capacity(64);
         self.write_to(&mut out);
         f.write_str(&out)
     }
@@ -295,6 +295,9 @@ pub fn escape_user(text: &str) -> String {
 }
 
 pub(super) fn unescape(text: &str) -> String {
+    if !text.contains('%') {
+        return text.to_owned();
+    }
     let bytes = text.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
     let mut at = 0;

@@ -8,9 +8,13 @@
 use super::{Direction, Fax, Media, Origin, Payload, Protection, Sdp};
 use super::{WebRtc, WithBrowser, browser, crypto};
 use serde::{Deserialize, Serialize};
+use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
 use strowger_core::codec::Codec;
 use strowger_core::srtp::SrtpKeys;
+
+/// Most of our descriptions have fewer bytes, so that writing one takes memory once.
+const USUAL_BYTES: usize = 512;
 
 /// The codec of a payload, if it is one of ours.
 #[must_use]
@@ -474,7 +478,9 @@ fn write(local: &LocalMedia, media: Vec<Media>) -> String {
         },
         media,
     };
-    let text = sdp.to_string();
+    let mut text = String::with_capacity(USUAL_BYTES);
+    // Writing to a string cannot fail.
+    let _ = write!(text, "{sdp}");
     match &local.previous {
         Some(previous) if *previous != text => {
             sdp.origin.version = version.saturating_add(1);

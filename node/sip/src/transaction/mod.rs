@@ -18,6 +18,7 @@ use crate::timer::Due;
 use crate::token::BRANCH_COOKIE;
 use crate::transport::Flow;
 use bytes::Bytes;
+use std::fmt::Write;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,10 +79,10 @@ impl Key {
         let via = request.headers.via();
         let branch = via.as_ref().and_then(|via| via.branch()).unwrap_or("");
         let sent_by = via.as_ref().map_or(String::new(), |via| {
-            format!("{}:{}", via.host, via.port.unwrap_or(0))
+            [&via.host, ":", &via.port.unwrap_or(0).to_string()].concat()
         });
         let text = if branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE) {
-            format!("{branch}|{sent_by}|{method}")
+            [branch, "|", &sent_by, "|", method].concat()
         } else {
             // RFC 2543 peers: everything that stays the same between INVITE, its retransmission
             // and its ACK.
@@ -99,7 +100,7 @@ impl Key {
 
     /// The client transaction of a request we send.
     pub(crate) fn of_sent(branch: &str, method: &Method) -> Self {
-        Self(format!("{branch}|{method}").into())
+        Self([branch, "|", method.as_str()].concat().into())
     }
 }
 
@@ -160,21 +161,14 @@ pub(crate) fn response_flow(request: &mut Request, flow: Flow) -> Flow {
     let symmetric = behind_nat || via.param("rport").is_some();
     let port = via.port.unwrap_or(5060);
     via.mark_source(flow.remote);
-    let mut values: Vec<String> = request
-        .headers
-        .get(&HeaderName::Via)
-        .map(|first| {
-            crate::message::split_list(first)
-                .map(str::to_owned)
-                .collect()
-        })
-        .unwrap_or_default();
-    if let Some(first) = values.first_mut() {
-        *first = via.to_string();
+    let first = request.headers.get(&HeaderName::Via).unwrap_or("");
+    let mut marked = String::with_capacity(first.len() + 64);
+    // Writing to a string cannot fail.
+    let _ = write!(marked, "{via}");
+    for other in crate::message::split_list(first).skip(1) {
+        marked.extend([", ", other]);
     }
-    request
-        .headers
-        .replace_first(HeaderName::Via, values.join(", "));
+    request.headers.replace_first(HeaderName::Via, marked);
     if flow.protocol.is_reliable() || symmetric {
         return flow;
     }

@@ -181,7 +181,7 @@ struct Address {
 /// The sockets of one endpoint.
 pub(crate) struct Transport {
     addresses: Mutex<HashMap<IpAddr, Address>>,
-    sockets: RwLock<HashMap<SocketAddr, Arc<tokio::net::UdpSocket>>>,
+    sockets: RwLock<HashMap<SocketAddr, Arc<udp::Udp>>>,
     tcp: tcp::Connections,
     /// Accepts TLS; `None` without a certificate.
     acceptor: Option<TlsAcceptor>,
@@ -433,15 +433,7 @@ impl Transport {
         let Some(socket) = sockets.get(&flow.local) else {
             return Sent::Elsewhere;
         };
-        let sent = match socket.try_send_to(bytes, flow.remote) {
-            // The runtime does not know yet that a new socket is writable; ask the system
-            // directly.
-            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
-                socket2::SockRef::from(&**socket).send_to(bytes, &flow.remote.into())
-            }
-            sent => sent,
-        };
-        match sent {
+        match socket.get_ref().send_to(bytes, flow.remote) {
             Ok(_) => {
                 self.stats.sent();
                 Sent::Yes

@@ -12,12 +12,19 @@ use crate::stats::Drop;
 use nix::sys::socket::setsockopt;
 use nix::sys::socket::sockopt::RcvBufForce;
 use socket2::{Domain, Socket, Type};
-use std::net::SocketAddr;
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Instant;
-use tokio::net::UdpSocket;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 
-pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<UdpSocket>), BindError> {
+/// A socket of which the kernel reports only datagrams that arrive. If it also reported room for sending, each
+/// datagram that has left would wake the thread.
+pub(super) type Udp = AsyncFd<UdpSocket>;
+
+#[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
+pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindError> {
     let system = |source| BindError::System {
         protocol: "UDP",
         address,
@@ -35,8 +42,8 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<UdpSocket>), 
         }
         socket.set_send_buffer_size(SOCKET_BUFFER_BYTES)?;
         socket.bind(&address.into())?;
-        let socket = UdpSocket::from_std(socket.into())?;
-        Ok((socket.local_addr()?, Arc::new(socket)))
+        let socket = Udp::with_interest(socket.into(), Interest::READABLE)?;
+        Ok((socket.get_ref().local_addr()?, Arc::new(socket)))
     };
     open().map_err(system)
 }
@@ -44,7 +51,7 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<UdpSocket>), 
 pub(super) async fn run(
     transport: Arc<Transport>,
     receiver: Arc<dyn Receiver>,
-    socket: Arc<UdpSocket>,
+    socket: Arc<Udp>,
     local: SocketAddr,
 ) {
     let mut buffer = vec![0_u8; limits::MESSAGE_BYTES_MAX + 1];
@@ -61,10 +68,13 @@ pub(super) async fn run(
             limits::RECEIVE_BATCH_MAX
         };
         let (mut read, mut of_known, mut of_strangers) = (0, 0, 0);
+        let mut is_empty = false;
         while read < most {
             // An ICMP error for an earlier send appears here as an error. It only ends this
             // batch.
-            let Ok((length, remote)) = socket.try_recv_from(&mut buffer) else {
+            let next = socket.try_io(Interest::READABLE, |udp| udp.recv_from(&mut buffer));
+            let Ok((length, remote)) = next else {
+                is_empty = next.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
                 break;
             };
             read += 1;
@@ -94,7 +104,9 @@ pub(super) async fn run(
             receiver.received(bytes, flow);
         }
         backlog.note(read, most, now);
-        tokio::task::yield_now().await;
+        if !is_empty {
+            tokio::task::yield_now().await;
+        }
     }
 }
 
