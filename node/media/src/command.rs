@@ -52,3 +52,29 @@ pub(crate) struct Playback {
     pub(crate) samples_max: Option<u64>,
     pub(crate) token: PlayToken,
 }
+
+impl Command {
+    /// True if nobody hears the difference when a worker that has legs is not woken for this command. It looks for
+    /// commands before it reads or sends a packet, and at least once in each slow round. The sound of a new leg
+    /// begins with a command that wakes it.
+    pub(crate) fn may_wait(&self) -> bool {
+        match self {
+            Self::Adopt(_)
+            | Self::Configure(..)
+            | Self::Protect(..)
+            | Self::Recall(..)
+            | Self::HoldCodes(..)
+            | Self::Stop(_)
+            | Self::Close(_) => true,
+            Self::Release(..)
+            | Self::Browser(..)
+            | Self::Bridge(..)
+            | Self::Unbridge(_)
+            | Self::Mix(..)
+            | Self::KeepAudio(..)
+            | Self::Play(..)
+            | Self::SendDigit(..)
+            | Self::Stats(..) => false,
+        }
+    }
+}

@@ -80,6 +80,13 @@ struct WorkerHandle {
     totals: Arc<WorkerTotals>,
 }
 
+impl WorkerHandle {
+    /// True if the worker need not be woken for this command.
+    fn lets_wait(&self, command: &Command) -> bool {
+        command.may_wait() && self.commands.len() < limits::COMMANDS_WAITING_MAX
+    }
+}
+
 impl std::fmt::Debug for Engine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Engine")
@@ -608,7 +615,7 @@ impl Inner {
             audio: Weak::new(),
         };
         directory.legs.insert(leg, entry);
-        directory.load_of(worker, |load| load + 1);
+        self.count_leg(directory, worker);
         Ok(OpenLeg {
             rtp_port,
             rtcp_port: rtp_port + 1,
@@ -658,12 +665,24 @@ impl Inner {
         self.send_surely(target, Command::Adopt(released))?;
         directory.entry(leg)?.worker = target;
         directory.load_of(source, |load| load.saturating_sub(1));
-        directory.load_of(target, |load| load + 1);
+        self.count_leg(directory, target);
         Ok(())
+    }
+
+    /// Counts a leg that was sent to a worker. A worker without legs has no slow rounds, so it is woken for its
+    /// first.
+    fn count_leg(&self, directory: &mut Directory, worker: usize) {
+        directory.load_of(worker, |load| load + 1);
+        if directory.load.get(worker) == Some(&1)
+            && let Some(handle) = self.workers.get(worker)
+        {
+            handle.waker.wake();
+        }
     }
 
     fn send(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
+        let may_wait = handle.lets_wait(&command);
         handle
             .commands
             .try_send(command)
@@ -671,7 +690,9 @@ impl Inner {
                 TrySendError::Full(_) => MediaError::Overloaded,
                 TrySendError::Disconnected(_) => MediaError::Stopped,
             })?;
-        handle.waker.wake();
+        if !may_wait {
+            handle.waker.wake();
+        }
         Ok(())
     }
 
@@ -681,11 +702,14 @@ impl Inner {
     fn send_surely(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
         // A worker with a full queue was woken for what is in it.
+        let may_wait = handle.lets_wait(&command);
         handle
             .commands
             .send(command)
             .map_err(|_| MediaError::Stopped)?;
-        handle.waker.wake();
+        if !may_wait {
+            handle.waker.wake();
+        }
         Ok(())
     }
 

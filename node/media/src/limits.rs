@@ -16,6 +16,9 @@ pub const COMMAND_QUEUE: usize = 8_192;
 /// Commands a worker takes per round, so that a burst of signalling cannot delay audio.
 pub const COMMANDS_PER_ROUND: usize = 256;
 
+/// Commands that may wait for a worker's next round; a further one wakes the worker.
+pub const COMMANDS_WAITING_MAX: usize = 64;
+
 /// How long ports are kept for legs that will be taken over together with them. Afterwards any
 /// leg may get these ports.
 pub const PORTS_KEPT: Duration = Duration::from_secs(60);
