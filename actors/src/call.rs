@@ -131,6 +131,8 @@ pub struct CallState {
     typed: Typed,
     /// Keys of a caller in a menu, flow or mailbox.
     prompted: Prompted,
+    /// A copy of the row as it was last seen. Most messages find it unchanged.
+    row: Option<Arc<CallRow>>,
     /// This node has seen the row. From then on a missing row means that the call is over.
     seen: bool,
     looks: tokio::task::JoinHandle<()>,
@@ -177,6 +179,7 @@ impl Actor for CallActor {
             resuming_since: None,
             typed: Typed::default(),
             prompted: Prompted::default(),
+            row: None,
             seen: false,
             looks: myself.send_interval(limits::RECONCILE, || CallMessage::Look),
             _permit: start.permit,
@@ -534,24 +537,28 @@ impl CallState {
             let row = state.calls.get(&self.call);
             let pause_ms = row.and_then(|row| state.announce_every(row));
             let made = self.call.index() <= state.meta.index;
-            (row.cloned(), joined, pause_ms, made)
+            if self.row.as_deref() != row {
+                self.row = row.cloned().map(Arc::new);
+            }
+            (self.row.clone(), joined, pause_ms, made)
         };
+        let row = row.as_deref();
         self.hand_over(joined);
-        if let Some(row) = &row
+        if let Some(row) = row
             && !self.is_ours(row)
         {
             return true;
         }
         self.plan_announcement(pause_ms, myself);
-        self.follow_menu(row.as_ref(), myself);
+        self.follow_menu(row, myself);
         let waits = |row: &CallRow| row.is_waiting() || whispered(row, &self.observed).is_some();
-        if !row.as_ref().is_some_and(waits) {
+        if !row.is_some_and(waits) {
             self.observed.say = None;
         }
         if row.is_none() && self.was_taken_over() {
             return true;
         }
-        match &row {
+        match row {
             Some(_) => self.seen = true,
             // This node has not applied the entry yet that made the call.
             None if !self.seen && !made && self.started.elapsed() < limits::UNSEEN_MAX => {
@@ -559,13 +566,13 @@ impl CallState {
             }
             None => self.seen = true,
         }
-        self.tell_heard(row.as_ref());
+        self.tell_heard(row);
         // One step may make the next one due: a leg that was just answered can hear a prompt.
         for _ in 0..limits::ROUNDS {
-            let effects = reconcile_plan(row.as_ref(), &self.observed);
+            let effects = reconcile_plan(row, &self.observed);
             let done = effects
                 .into_iter()
-                .filter(|effect| self.carry_out(row.as_ref(), effect, myself));
+                .filter(|effect| self.carry_out(row, effect, myself));
             if done.count() == 0 {
                 break;
             }
