@@ -313,6 +313,7 @@ impl Node {
                 ..sip(config, vault.sip_key())
             },
             media: EngineConfig {
+                workers: runtime::sound_threads(),
                 ports: config.listen.rtp.clone(),
                 pairs_max: descriptors::shares().rtp_pairs,
                 ..EngineConfig::default()

@@ -54,6 +54,13 @@ impl Drop for SideRuntime {
     }
 }
 
+/// The number of threads for sound. Each is woken up to a thousand times a second, so a large machine has no more
+/// than the ports of its addresses can keep busy.
+pub fn sound_threads() -> usize {
+    const THREADS_MAX: usize = 16;
+    one_for(2).min(THREADS_MAX)
+}
+
 /// The number of threads if there is one for so many processors.
 fn one_for(processors: usize) -> usize {
     let all = available_parallelism().map_or(1, usize::from);

@@ -7,6 +7,7 @@
 //! in order; workers never take it.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -34,7 +35,7 @@ use crate::socket::{self, Waker};
 use crate::srtp::Protection;
 use crate::tone::Tone;
 use crate::types::{
-    Codec, Digit, EngineConfig, LegKey, LegMedia, Need, OpenLeg, PlayToken, Repeat,
+    Codec, Digit, EngineConfig, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Repeat,
 };
 use crate::worker::{self, WorkerTotals};
 
@@ -62,6 +63,8 @@ struct Directory {
     /// Legs per worker.
     load: Vec<usize>,
     stopped: bool,
+    /// Spreads calls over the workers.
+    hasher: RandomState,
 }
 
 struct Entry {
@@ -182,14 +185,14 @@ impl Engine {
     /// # Errors
     /// See [`OpenError`]; nothing is held after an error.
     pub fn open(&self, leg: LegKey, local: IpAddr) -> Result<OpenLeg, OpenError> {
-        self.open_for(leg, local, Need::Ordinary)
+        self.open_for(leg.into(), local, Need::Ordinary)
     }
 
     /// As [`Engine::open`]; a leg with an urgent need gets one of the last ports too.
     ///
     /// # Errors
     /// As [`Engine::open`].
-    pub fn open_for(&self, leg: LegKey, local: IpAddr, need: Need) -> Result<OpenLeg, OpenError> {
+    pub fn open_for(&self, leg: NewLeg, local: IpAddr, need: Need) -> Result<OpenLeg, OpenError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         let mut tries = 0;
@@ -203,7 +206,7 @@ impl Engine {
                 Ok(sockets) => {
                     return self
                         .inner
-                        .adopt(&mut directory, worker, leg, lease, sockets);
+                        .adopt(&mut directory, worker, leg.key, lease, sockets);
                 }
                 Err(failure) if failure.occupied() && tries < limits::BIND_TRIES => {
                     occupied.push(lease);
@@ -217,7 +220,7 @@ impl Engine {
     ///
     /// # Errors
     /// As [`Engine::open`], and `PortInUse` or `PortOutOfRange`.
-    pub fn open_at(&self, leg: LegKey, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
+    pub fn open_at(&self, leg: NewLeg, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
         self.inner.directory.lock().place(leg)?;
         // Without the lock, so that several threads can open the legs of a takeover.
         let lease = self.inner.pool.take_port(local, port)?;
@@ -225,7 +228,7 @@ impl Engine {
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         self.inner
-            .adopt(&mut directory, worker, leg, lease, sockets)
+            .adopt(&mut directory, worker, leg.key, lease, sockets)
     }
 
     /// Divides the ports among these addresses: each uses only its part, in their order. Without
@@ -563,19 +566,24 @@ impl Directory {
         self.legs.get_mut(&leg).ok_or(MediaError::UnknownLeg(leg))
     }
 
-    /// The worker for a new leg: the one with the fewest legs.
-    fn place(&self, leg: LegKey) -> Result<usize, OpenError> {
+    /// The worker for a new leg: that of its call, or else the one with the fewest legs.
+    fn place(&self, NewLeg { key: leg, call }: NewLeg) -> Result<usize, OpenError> {
         if self.stopped {
             return Err(OpenError::Stopped);
         }
         if self.legs.contains_key(&leg) {
             return Err(OpenError::AlreadyOpen(leg));
         }
-        let least = self.load.iter().enumerate().min_by_key(|(_, load)| **load);
-        match least {
-            Some((worker, load)) if *load < limits::LEGS_PER_WORKER_MAX => Ok(worker),
-            _ => Err(OpenError::TooManyLegs),
-        }
+        let workers = self.load.iter().enumerate();
+        let workers = workers.filter(|(_, load)| **load < limits::LEGS_PER_WORKER_MAX);
+        let chosen = match call {
+            // Rendezvous hashing: it spreads calls evenly, and needs no table.
+            Some(call) => workers.min_by_key(|(worker, _)| self.hasher.hash_one((call, *worker))),
+            None => workers.min_by_key(|(_, load)| **load),
+        };
+        chosen
+            .map(|(worker, _)| worker)
+            .ok_or(OpenError::TooManyLegs)
     }
 
     fn forget(&mut self, leg: LegKey) {
@@ -733,5 +741,26 @@ impl Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         self.stop();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn legs_of_a_call_share_a_worker_and_calls_use_all() {
+        let directory = Directory {
+            load: vec![7, 0, 3, limits::LEGS_PER_WORKER_MAX],
+            ..Directory::default()
+        };
+        let mut used = [false; 4];
+        for call in (0..1_000).map(|index| Some(index << 16)) {
+            let legs = [LegKey(1), LegKey(2)].map(|key| NewLeg { key, call });
+            let [one, other] = legs.map(|leg| directory.place(leg).expect("there is room"));
+            assert_eq!(one, other);
+            used[one] = true;
+        }
+        assert_eq!(used, [true, true, true, false], "the last one is full");
     }
 }

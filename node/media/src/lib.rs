@@ -87,6 +87,7 @@ pub use simulated::Simulated;
 pub use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;
 pub use types::{
-    Codec, Digit, EngineConfig, Keys, LegKey, LegMedia, Need, OpenLeg, PlayToken, Reach, Repeat,
+    Codec, Digit, EngineConfig, Keys, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Reach,
+    Repeat,
 };
 pub use wav::ClipError;

@@ -10,6 +10,22 @@ pub use strowger_core::codec::Codec;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LegKey(pub u128);
 
+/// A leg that is to be opened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NewLeg {
+    /// Its name.
+    pub key: LegKey,
+    /// Legs with the same number here go to the same worker, so that bridging them moves none. A leg without one
+    /// goes to the worker with the fewest legs.
+    pub call: Option<u64>,
+}
+
+impl From<LegKey> for NewLeg {
+    fn from(key: LegKey) -> Self {
+        Self { key, call: None }
+    }
+}
+
 impl fmt::Display for LegKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "media leg {:032x}", self.0)

@@ -100,22 +100,22 @@ fn a_given_port_is_opened_for_a_call_taken_over() {
     let (engine, events) = engine(30_320..=30_325, 1);
     assert_eq!(
         engine
-            .open_at(LegKey(1), local(2), 30_322)
+            .open_at(LegKey(1).into(), local(2), 30_322)
             .expect("free")
             .rtp_port,
         30_322
     );
-    let refused = engine.open_at(LegKey(2), local(2), 30_322);
+    let refused = engine.open_at(LegKey(2).into(), local(2), 30_322);
     assert!(matches!(
         refused,
         Err(OpenError::PortInUse { port: 30_322, .. })
     ));
-    let refused = engine.open_at(LegKey(2), local(2), 30_323);
+    let refused = engine.open_at(LegKey(2).into(), local(2), 30_323);
     assert!(matches!(refused, Err(OpenError::PortOutOfRange(30_323))));
     engine.close(LegKey(1)).expect("closes");
     closed(&events, LegKey(1));
     engine
-        .open_at(LegKey(2), local(2), 30_322)
+        .open_at(LegKey(2).into(), local(2), 30_322)
         .expect("free again");
 }
 

@@ -220,6 +220,7 @@ mod tests {
         for secure in Secure::ALL {
             let encrypts = secure != Secure::Off;
             let terms = |secure| Terms {
+                call: strowger_core::ids::CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
                 seen_as: Ipv4Addr::LOCALHOST.into(),
                 codecs: Vec::new(),

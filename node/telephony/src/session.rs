@@ -134,7 +134,7 @@ impl Session {
         far: FarEnd,
         codecs: Vec<Codec>,
     ) -> Result<Self, SessionError> {
-        let open = engine.open_for(key_of(leg), terms.address, need)?;
+        let open = engine.open_for(terms.leg(leg), terms.address, need)?;
         let local = LocalMedia {
             ip: terms.seen_as,
             port: open.rtp_port,
@@ -179,10 +179,10 @@ impl Session {
         // Behind a public address, only ports of this service address lead here.
         let leads_here = terms.seen_as == address || engine.has_port(address, stream.port);
         let stays = leads_here && stream.address.is_none_or(|old| old == terms.seen_as);
-        let open = match stays.then(|| engine.open_at(key_of(leg), address, stream.port)) {
+        let open = match stays.then(|| engine.open_at(terms.leg(leg), address, stream.port)) {
             Some(Ok(open)) => open,
             Some(Err(why)) if patient => return Err(why.into()),
-            Some(Err(_)) | None => engine.open_for(key_of(leg), address, Need::Urgent)?,
+            Some(Err(_)) | None => engine.open_for(terms.leg(leg), address, Need::Urgent)?,
         };
         // Keys go on travelling as agreed, even if the site has changed.
         let mut payloads = stream.payloads.iter();

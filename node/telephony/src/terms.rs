@@ -5,16 +5,20 @@
 use std::net::IpAddr;
 
 use strowger_core::call::{Caller, Codec};
-use strowger_core::ids::TrunkName;
+use strowger_core::ids::{CallId, LegId, TrunkName};
 use strowger_core::site::{KeysAs, Secure, Site};
 use strowger_core::state::Of;
+use strowger_media::NewLeg;
 
 use super::Shared;
 use super::session::Offer;
+use super::sound::key_of;
 
 /// The terms of a session.
 #[derive(Clone, Debug)]
 pub struct Terms {
+    /// The call of the leg.
+    pub call: CallId,
     /// The service address whose ports it has.
     pub address: IpAddr,
     /// That address as the far end knows it.
@@ -33,6 +37,7 @@ impl Terms {
     /// The terms for a far end at `host`, which is reached over this trunk or is a phone.
     pub fn new(
         shared: &Shared,
+        call: CallId,
         (address, host): (IpAddr, IpAddr),
         trunk: Option<&Of<TrunkName>>,
     ) -> Self {
@@ -42,6 +47,7 @@ impl Terms {
             spec.map_or_else(Default::default, |spec| (spec.codecs.clone(), spec.keys))
         };
         Self {
+            call,
             address: shared.face(address, host).unwrap_or(address),
             seen_as: shared.seen_from(host, address),
             codecs,
@@ -49,6 +55,12 @@ impl Terms {
             keys,
             secure: Secure::Off,
         }
+    }
+
+    /// A leg with these terms, as the RTP engine opens it.
+    pub fn leg(&self, leg: LegId) -> NewLeg {
+        let (key, call) = (key_of(leg), Some(self.call.0));
+        NewLeg { key, call }
     }
 
     /// The same terms with this wish of the site for encryption.
@@ -154,6 +166,7 @@ mod tests {
             (&[O, A], &[W, U], &[A], &[W, U, O, A]),
         ] {
             let terms = Terms {
+                call: CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
                 seen_as: Ipv4Addr::LOCALHOST.into(),
                 codecs: own.to_vec(),

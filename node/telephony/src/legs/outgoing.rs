@@ -169,7 +169,7 @@ impl NodeLegs {
             });
             (trunk, secure.unwrap_or_default())
         };
-        Some(Terms::new(shared, place, trunk.as_ref()).secured(secure))
+        Some(Terms::new(shared, call, place, trunk.as_ref()).secured(secure))
     }
 
     /// The codecs of a caller, as another party is offered them: those of the session or, before
@@ -286,7 +286,8 @@ impl NodeLegs {
         let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
         let ports = further_ports(shared, call, leg)?;
         let trunk = call.leg(leg).and_then(|row| State::trunk_of(call, row));
-        let terms = Terms::new(shared, (address, far.host), trunk.as_ref()).secured(secure);
+        let terms =
+            Terms::new(shared, call.id, (address, far.host), trunk.as_ref()).secured(secure);
         let session = Session::open(&shared.engine, leg, (&terms, need), far, codecs);
         let mut session = session.map_err(|why| {
             shared.legs.note_no_audio(leg, &why);

@@ -212,7 +212,12 @@ impl NodeLegs {
         if entry.answered {
             let trunk = State::trunk_of(call, row);
             let secure = shared.state.read().security_of(call, row);
-            let terms = Terms::new(shared, (call.address, entry.far.host), trunk.as_ref());
+            let terms = Terms::new(
+                shared,
+                call.id,
+                (call.address, entry.far.host),
+                trunk.as_ref(),
+            );
             let terms = terms.secured(secure);
             let place = (&terms, entry.far);
             let mut session = self.session_of(place, leg, &checkpoint, &said, patient)?;

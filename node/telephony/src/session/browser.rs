@@ -155,6 +155,7 @@ mod tests {
 
     fn terms() -> Terms {
         Terms {
+            call: strowger_core::ids::CallId(1),
             address: [127, 0, 0, 1].into(),
             seen_as: [127, 0, 0, 1].into(),
             codecs: Vec::new(),
