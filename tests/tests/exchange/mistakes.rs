@@ -111,11 +111,18 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     };
     let victim = cluster.leader() % 3 + 1;
     let other = victim % 3 + 1;
+    let are_all_up = |cluster: &Apart| {
+        let nodes = cluster.api(other).list("/v1/nodes")?;
+        Some(nodes.iter().all(|node| node["state"] == "up"))
+    };
     cluster.end(victim);
+    // Otherwise the node's earlier run might pass for the new one, and its start would count as the wait for the alarm.
+    eventually(SOON, "the node is down", || {
+        (!are_all_up(&cluster)?).then_some(())
+    });
     cluster.run_unprivileged(victim);
     eventually(SOON, "the node is up", || {
-        let nodes = cluster.api(other).list("/v1/nodes")?;
-        nodes.iter().all(|node| node["state"] == "up").then_some(())
+        are_all_up(&cluster)?.then_some(())
     });
     println!("{}", alarm(&cluster, other, "SW0120"));
     let began = Instant::now();
