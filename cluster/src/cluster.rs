@@ -607,6 +607,7 @@ async fn start(
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
+        log: log.clone(),
         is_own_affair: config.is_own_affair,
     };
     let raft = Raft::new(

@@ -68,7 +68,7 @@ pub struct ClusterConfig {
     /// True if learners that have caught up become voters by themselves.
     pub promote: bool,
     /// True for commands that only the node which proposes them has to act on at once. The others
-    /// may learn of their commit [`crate::limits::NEWS_LATE`] later, and then apply several entries
+    /// may learn of their commit up to [`crate::limits::NEWS_LATE_BUSY`] later, and then apply several entries
     /// together.
     pub is_own_affair: fn(&[u8]) -> bool,
 }

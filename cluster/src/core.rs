@@ -329,6 +329,8 @@ pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
     let mut check: Option<tokio::task::JoinHandle<()>> = None;
     let mut pause = beat::every(limits::LEASE_RENEWAL);
+    // The leader that has granted a long lease at the last turn.
+    let mut ample = None;
     while core.next_turn(&mut pause).await {
         // Read the clock regularly: if this node becomes leader, it must know of any recent leap.
         core.clock.now_ms();
@@ -338,6 +340,10 @@ pub async fn renew_leases(core: Arc<Core>) {
         let Some(leader) = core.leader().filter(|leader| *leader != core.node) else {
             continue;
         };
+        if ample.take() == Some(leader) && core.leases.left(BootTime::now()) >= limits::LEASE_AMPLE
+        {
+            continue;
+        }
         let offset_ms = core.leases.own_offset();
         let request = LeaseRequest {
             incarnation: core.incarnation,
@@ -375,6 +381,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         }
         let length = Duration::from_millis(answer.lease_ms);
         core.leases.heard(length);
+        ample = (!core.needs_check()).then_some(leader);
         let is_checking = check.as_ref().is_some_and(|check| !check.is_finished());
         if !remaining.is_zero() && !is_checking && core.needs_check() {
             let confirmed = sent.plus(remaining).minus(length);

@@ -4,6 +4,10 @@ use std::time::Duration;
 
 pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE};
 
+/// While this much of its lease is left, a node leaves out every second renewal. Only the long leases of machines
+/// with few processors have so much.
+pub const LEASE_AMPLE: Duration = Duration::from_millis(700);
+
 /// Proposals in one log entry. More wait for the next entry.
 pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
 
@@ -46,6 +50,17 @@ pub const LULL: Duration = Duration::from_millis(50);
 
 /// How late a follower may learn of the commit of an entry that it need not act on at once.
 pub const NEWS_LATE: Duration = Duration::from_millis(50);
+
+/// The same while the log is busy: after [`BUSY_ENTRIES`] entries of which each came within this time of
+/// the one before.
+pub const NEWS_LATE_BUSY: Duration = Duration::from_millis(100);
+/// See [`NEWS_LATE_BUSY`]. One call alone has fewer.
+pub const BUSY_ENTRIES: u32 = 12;
+
+/// If an entry is not committed within this time, the spare followers get it too.
+pub const SPARE_AWAITED: Duration = Duration::from_millis(10);
+/// Bytes of commands that are held back for a spare follower. With more they are sent.
+pub const BACKLOG_BYTES_MAX: usize = 512 << 10;
 
 /// A follower that was found again learns of every commit at once for this long: it may have been
 /// without a lease, and then acts again only when it has caught up.

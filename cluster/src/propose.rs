@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use crate::core::Core;
 use crate::error::CallError;
-use crate::intake::Intake;
+use crate::intake::{Intake, Load};
 use crate::limits;
 use crate::raft::{Data, OwnCommand, OwnReply, Payload, Replies};
 use crate::transport::wire::Kind;
@@ -278,8 +278,20 @@ pub async fn pump(core: Arc<Core>) {
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
     let mut began = Instant::now();
     let mut spacing = Spacing::default();
-    while core.stop.run_until_cancelled(intake.any()).await.is_some() {
-        if began.elapsed() < limits::LULL {
+    loop {
+        // No entry can begin before that time, so a proposal need not wake this thread.
+        let leads = core.leader() == Some(core.node);
+        let rests = spacing
+            .next(began)
+            .filter(|_| leads && spacing.is_dense(began));
+        if let Some(until) = rests {
+            intake.fill(until).await;
+        }
+        let rested = rests.filter(|_| intake.load() != Load::default());
+        if core.stop.run_until_cancelled(intake.any()).await.is_none() {
+            return;
+        }
+        if rested.is_none() && began.elapsed() < limits::LULL {
             let until = Instant::now() + company_wait(&core);
             intake.find_company(until).await;
         }
@@ -300,7 +312,7 @@ pub async fn pump(core: Arc<Core>) {
         intake.linger(core.config.linger).await;
         let batch = intake.take();
         began = Instant::now();
-        spacing.note(began, waits, batch.len());
+        spacing.note(began, waits.or(rested), batch.len());
         tokio::spawn(dispatch(core.clone(), batch, slot));
     }
 }
@@ -330,10 +342,18 @@ impl Spacing {
             return None;
         }
         let last = *self.began.back()?;
-        let is_recent = |began: &&Instant| now.duration_since(**began) < limits::SPACING_SPAN;
-        let recent: u32 = self.began.iter().filter(is_recent).map(|_| 1_u32).sum();
-        let until = last + limits::ENTRY_GAP * recent / limits::SPACING_ENTRIES;
+        let until = last + limits::ENTRY_GAP * self.recent(now) / limits::SPACING_ENTRIES;
         (until > now).then_some(until)
+    }
+
+    /// True if entries come so often that the next proposal is to be expected before its entry may begin.
+    fn is_dense(&self, now: Instant) -> bool {
+        2 * self.recent(now) > limits::SPACING_ENTRIES
+    }
+
+    fn recent(&self, now: Instant) -> u32 {
+        let is_recent = |began: &&Instant| now.duration_since(**began) < limits::SPACING_SPAN;
+        self.began.iter().filter(is_recent).map(|_| 1_u32).sum()
     }
 
     /// An entry has begun with so many proposals. Before, it waited until `waited` at most.
@@ -497,6 +517,7 @@ mod tests {
             spacing.note(at(20 * n), None, 3);
         }
         assert_eq!(spacing.next(at(401)), Some(at(430)));
+        assert!(spacing.is_dense(at(401)) && !spacing.is_dense(at(600)));
         assert_eq!(spacing.next(at(660)), None, "it has become quiet");
     }
 

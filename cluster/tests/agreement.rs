@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::cluster::PeerHandler;
-use strowger_cluster::{CallError, Lane, Liveness};
+use strowger_cluster::{CallError, Lane, Liveness, limits};
 use strowger_core::ports::{Outcome, Proposer, RequestId};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{block, cluster_of, founder, leader_of, rows, wait, write};
+use strowger_kit::cluster::{Node, block, cluster_of, founder, leader_of, rows, wait, write};
 
 #[test]
 fn three_nodes_agree_from_whichever_node_proposes() {
@@ -246,4 +246,37 @@ fn many_writers_share_entries() {
         "2000 proposals took {} entries",
         figures.entries
     );
+}
+
+#[test]
+fn busy_log_loses_nothing_with_a_spare_follower() {
+    let tune = |config: &mut strowger_cluster::ClusterConfig| config.is_own_affair = |_| true;
+    let mut nodes = cluster_of(3, tune);
+    let mut written = 0;
+    let mut write_for = |nodes: &[Node], time: Duration| {
+        let (leader, began) = (nodes[leader_of(nodes)].cluster(), std::time::Instant::now());
+        while began.elapsed() < time {
+            written += 1;
+            write(leader, &format!("key{written}"));
+        }
+        written
+    };
+    // Each node ends once right after a commit: the leader, the spare follower and the other one.
+    for ending in 0..nodes.len() {
+        let running = limits::NEWS_EAGER + 5 * limits::NEWS_LATE_BUSY;
+        write_for(&nodes, running);
+        let ended = nodes[ending].cluster().node();
+        nodes[ending].close();
+        let left = nodes[(ending + 1) % nodes.len()].cluster();
+        wait("a survivor leads", || {
+            left.leader().is_some_and(|leader| leader != ended)
+        });
+        let written = write_for(&nodes, limits::NEWS_LATE_BUSY);
+        nodes[ending].open(tune);
+        for node in &nodes {
+            wait("each node has each row", || {
+                rows(node.cluster()).len() == written
+            });
+        }
+    }
 }

@@ -63,7 +63,10 @@ pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
     // A node whose clock is wrong stands for election last.
     let off = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
     let turn = u32::try_from(ahead + if off { count } else { 0 }).unwrap_or(u32::MAX);
-    tokio::time::sleep(limits::ELECTION_STAGGER.saturating_mul(turn)).await;
+    // Even a sleep of no length lasts until the next millisecond.
+    if turn > 0 {
+        tokio::time::sleep(limits::ELECTION_STAGGER.saturating_mul(turn)).await;
+    }
     if core.raft.metrics().borrow_watched().vote != vote {
         return;
     }

@@ -171,6 +171,11 @@ impl LogStore {
         self.shared.state.lock().last
     }
 
+    /// The entry up to which this node knows the log to be committed.
+    pub fn committed(&self) -> u64 {
+        self.shared.state.lock().committed.map_or(0, |id| id.index)
+    }
+
     /// The entry up to which the log has been deleted; 0 when it still has its beginning.
     pub fn purged(&self) -> u64 {
         self.shared.state.lock().purged.map_or(0, |id| id.index)

@@ -1,6 +1,7 @@
 //! Everything that uses the Raft library. No other folder names it, so that it can be upgraded or
 //! replaced and then checked with our own fault tests.
 
+mod backlog;
 pub mod log;
 pub mod machine;
 pub mod network;
@@ -13,7 +14,7 @@ mod suite;
 use std::fmt;
 use std::sync::Arc;
 
-use openraft::SnapshotPolicy;
+use openraft::{EntryPayload, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
 use strowger_core::ports::{NodeNumber, Proposal};
 
@@ -155,6 +156,20 @@ pub struct Replies {
     pub replies: Vec<Vec<u8>>,
     /// Answer to a command of the cluster itself.
     pub own: Option<OwnReply>,
+}
+
+/// Bytes of the commands in an entry.
+fn weight(entry: &Entry) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(Data(payload)) => match &**payload {
+            Payload::Batch { proposals, .. } => {
+                let bytes = proposals.iter().map(|proposal| proposal.command.len());
+                bytes.sum()
+            }
+            Payload::Own { .. } => 0,
+        },
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
 }
 
 /// The library's settings for `config`.

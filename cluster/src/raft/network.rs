@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use openraft::base::{BoxFuture, BoxStream};
+use openraft::entry::RaftEntry;
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
@@ -20,9 +21,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strowger_core::ports::NodeNumber;
 
+use super::backlog::Spare;
+use super::log::LogStore;
 use super::news::News;
 use super::snapshot::{SnapshotRows, encode_chunk};
-use super::{Data, Entry, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote};
+use super::{Data, Entry, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;
 use crate::limits;
 use crate::transport::Transport;
@@ -35,6 +38,8 @@ pub struct Network {
     pub node: NodeNumber,
     /// Our transport.
     pub transport: Arc<Transport>,
+    /// Tells how far the log is committed.
+    pub log: LogStore,
     /// As in [`crate::ClusterConfig`].
     pub is_own_affair: fn(&[u8]) -> bool,
 }
@@ -44,6 +49,8 @@ pub struct PeerClient {
     node: NodeNumber,
     target: NodeNumber,
     transport: Arc<Transport>,
+    log: LogStore,
+    spare: Spare,
     is_own_affair: fn(&[u8]) -> bool,
 }
 
@@ -68,6 +75,8 @@ impl RaftNetworkFactory<Types> for Network {
             node: self.node,
             target,
             transport: self.transport.clone(),
+            log: self.log.clone(),
+            spare: Spare::default(),
             is_own_affair: self.is_own_affair,
         }
     }
@@ -157,20 +166,6 @@ fn concerns(entry: &Entry, node: NodeNumber, is_own_affair: fn(&[u8]) -> bool) -
     }
 }
 
-/// Bytes of the commands in an entry.
-fn weight(entry: &Entry) -> usize {
-    match &entry.payload {
-        EntryPayload::Normal(Data(payload)) => match &**payload {
-            Payload::Batch { proposals, .. } => {
-                let bytes = proposals.iter().map(|proposal| proposal.command.len());
-                bytes.sum()
-            }
-            Payload::Own { .. } => 0,
-        },
-        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
-    }
-}
-
 impl RaftNetworkV2<Types> for PeerClient {
     type SnapshotData = SnapshotRows;
 
@@ -188,7 +183,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         };
         let is_own_affair = self.is_own_affair;
         let concerns = move |entry: &Entry| concerns(entry, target, is_own_affair);
-        let requests = News::new(concerns, tell).filter(requests);
+        let requests = News::new(concerns, tell, self.spare.clone()).filter(requests);
         stream_append_sequential(self, requests, option)
     }
 
@@ -205,8 +200,14 @@ impl RaftNetworkV2<Types> for PeerClient {
             let ms = u64::try_from(bytes * 1_000 / limits::APPEND_RATE_MIN).unwrap_or(0);
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
-        self.ask(Kind::Append, &rpc, deadline, RPCTypes::AppendEntries)
-            .await
+        let before = self.log.committed();
+        let asked = self.ask(Kind::Append, &rpc, deadline, RPCTypes::AppendEntries);
+        let answer = asked.await?;
+        if let Some(last) = rpc.entries.last() {
+            self.spare
+                .answered(last.index(), before, self.log.committed());
+        }
+        Ok(answer)
     }
 
     async fn vote(

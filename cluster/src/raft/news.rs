@@ -9,17 +9,16 @@
 //!
 //! If the follower need not act on an entry at once, it learns of the commit with a later request,
 //! or after [`limits::NEWS_LATE`]. Then it applies several entries together, which costs little
-//! more than applying one.
+//! more than applying one. While the log is busy, that may take [`limits::NEWS_LATE_BUSY`], and a spare
+//! follower gets the entries themselves only then (`backlog`).
 
 use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
-use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, timeout_at};
 
-use super::{Entry, LogId, Types};
+use super::backlog::{Backlog, Request, Spare};
+use super::{Entry, LogId};
 use crate::limits;
-
-type Request = AppendEntriesRequest<Types>;
 
 /// The commits that one follower knows of, and those it has to learn of.
 pub struct News<Concerns, Tell> {
@@ -27,6 +26,7 @@ pub struct News<Concerns, Tell> {
     concerns: Concerns,
     /// Sends a request that needs no answer.
     tell: Tell,
+    spare: Spare,
     /// When the first request was made.
     began: Option<Instant>,
     /// Index of the last entry that the follower has to act on at once.
@@ -35,6 +35,12 @@ pub struct News<Concerns, Tell> {
     told: Option<LogId>,
     /// A request that tells a later commit, and since when it is held back.
     held: Option<(Instant, Request)>,
+    /// Entries that are held back. They tell the commit too, so `held` is empty meanwhile.
+    backlog: Option<Backlog>,
+    /// When the last entry came,
+    last_entry: Option<Instant>,
+    /// and how many came before it without a lull.
+    in_a_row: u32,
 }
 
 impl<Concerns, Tell> News<Concerns, Tell>
@@ -43,14 +49,18 @@ where
     Tell: Fn(&Request) + Send + 'static,
 {
     /// Begins with a follower of which nothing is known.
-    pub fn new(concerns: Concerns, tell: Tell) -> Self {
+    pub fn new(concerns: Concerns, tell: Tell, spare: Spare) -> Self {
         Self {
             concerns,
             tell,
+            spare,
             began: None,
             due: 0,
             told: None,
             held: None,
+            backlog: None,
+            last_entry: None,
+            in_a_row: 0,
         }
     }
 
@@ -60,7 +70,7 @@ where
         S: Stream<Item = Request> + Send + Unpin + 'static,
     {
         Box::pin(futures_util::stream::unfold(
-            (self, requests),
+            (self, requests.fuse()),
             |(mut news, mut requests)| async move {
                 let request = news.next(&mut requests).await?;
                 Some((request, (news, requests)))
@@ -73,23 +83,37 @@ where
         requests: &mut S,
     ) -> Option<Request> {
         loop {
-            let request = match &self.held {
-                None => requests.next().await?,
-                Some((since, _)) => {
-                    let next = timeout_at(*since + limits::NEWS_LATE, requests.next());
-                    match next.await {
-                        Ok(request) => request?,
-                        Err(_) => {
-                            self.tell_held();
-                            continue;
-                        }
-                    }
+            let next = match self.deadline() {
+                None => Ok(requests.next().await),
+                Some(deadline) => timeout_at(deadline, requests.next()).await,
+            };
+            let request = match next {
+                Ok(Some(request)) => self.pass(request, Instant::now()),
+                Ok(None) => return self.take_backlog(),
+                Err(_) => {
+                    self.tell_held();
+                    self.take_backlog()
                 }
             };
-            if let Some(request) = self.pass(request, Instant::now()) {
-                return Some(request);
+            if request.is_some() {
+                return request;
             }
         }
+    }
+
+    /// When the commit or the entries that are held back have to be sent.
+    fn deadline(&self) -> Option<Instant> {
+        let patience = if self.is_busy() {
+            limits::NEWS_LATE_BUSY
+        } else {
+            limits::NEWS_LATE
+        };
+        let held = self.held.as_ref().map(|(since, _)| *since + patience);
+        held.or_else(|| self.backlog.as_ref().map(Backlog::due))
+    }
+
+    fn is_busy(&self) -> bool {
+        self.in_a_row >= limits::BUSY_ENTRIES
     }
 
     fn tell_held(&mut self) {
@@ -99,25 +123,43 @@ where
         }
     }
 
-    /// Returns the request if it needs an answer. What it says of commits is held back if that can
-    /// wait.
+    fn take_backlog(&mut self) -> Option<Request> {
+        let request = self.backlog.take()?.into_request();
+        self.told = request.leader_commit;
+        Some(request)
+    }
+
+    fn note(&mut self, entries: &[Entry], now: Instant) {
+        // Also those that were committed before this follower got them.
+        if let Some(entry) = entries.iter().rfind(|entry| (self.concerns)(entry)) {
+            self.due = entry.index();
+        }
+        if !entries.is_empty() {
+            let last = self.last_entry.replace(now);
+            self.in_a_row = match last {
+                Some(last) if now < last + limits::NEWS_LATE_BUSY => {
+                    self.in_a_row.saturating_add(1)
+                }
+                _ => 0,
+            };
+        }
+    }
+
+    /// Returns a request that needs an answer, if there is one now. Commits and entries are held back if
+    /// they can wait.
     fn pass(&mut self, mut request: Request, now: Instant) -> Option<Request> {
         let is_first = self.began.is_none();
         let began = *self.began.get_or_insert(now);
+        self.note(&request.entries, now);
         let known = self.told.map_or(0, |id| id.index);
-        let is_late = |(since, _): &(Instant, _)| now >= *since + limits::NEWS_LATE;
-        // Also those that were committed before this follower got them.
-        for entry in request
-            .entries
-            .iter()
-            .filter(|entry| (self.concerns)(entry))
-        {
-            self.due = entry.index();
-        }
         let at_once = is_first
             || self.due > known
             || now < began + limits::NEWS_EAGER
-            || self.held.as_ref().is_some_and(is_late);
+            || self.deadline().is_some_and(|deadline| now >= deadline);
+        if let Some(backlog) = &mut self.backlog {
+            backlog.add(request, now);
+            return if at_once { self.take_backlog() } else { None };
+        }
         let needs_answer = is_first || !request.entries.is_empty();
         if at_once {
             self.told = request.leader_commit;
@@ -125,6 +167,10 @@ where
             if !needs_answer {
                 (self.tell)(&request);
             }
+        } else if needs_answer && self.is_busy() && self.spare.is() {
+            let since = self.held.take().map_or(now, |(since, _)| since);
+            self.backlog = Some(Backlog::new(request, since, now));
+            return None;
         } else if request.leader_commit > self.told {
             let since = self.held.take().map_or(now, |(since, _)| since);
             let told = std::mem::replace(&mut request.leader_commit, self.told);
@@ -186,7 +232,78 @@ mod tests {
         let telling = told.clone();
         let tell = move |request: &Request| telling.lock().expect("alone").push(index(request));
         let concerns = move |entry: &Entry| concerns(entry.index());
-        (told, News::new(Box::new(concerns), Box::new(tell)))
+        let spare = Spare::default();
+        (told, News::new(Box::new(concerns), Box::new(tell), spare))
+    }
+
+    /// For a spare follower that has all entries up to 19 of a busy log, and knows of their commit. It has
+    /// to act on entry 30.
+    fn spare_follower(now: Instant) -> News<Concerns, Tell> {
+        let (_, mut news) = news(|index| index == 30);
+        news.pass(request(1..2, 1), now - limits::NEWS_EAGER);
+        for index in 2..20 {
+            news.pass(request(index..index + 1, index), now);
+        }
+        news.tell_held();
+        news.spare.answered(19, 18, 19);
+        news
+    }
+
+    /// The entry before a request, its number of entries, and the commit that it tells.
+    fn shape(request: &Request) -> [u64; 3] {
+        let before = request.prev_log_id.map_or(0, |id| id.index);
+        [before, request.entries.len() as u64, index(request)]
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn spare_follower_gets_its_entries_together() {
+        let late = limits::NEWS_LATE_BUSY;
+        let (first, second) = (request(20..21, 19), request(21..22, 20));
+        let table = [
+            (vec![request(22..22, 21)], [19, 2, 21], late, "committed"),
+            (vec![], [19, 2, 20], limits::SPARE_AWAITED, "not committed"),
+            (
+                vec![request(22..31, 21)],
+                [19, 11, 21],
+                Duration::ZERO,
+                "it has to act",
+            ),
+        ];
+        for (further, sent, after, what) in table {
+            tokio::time::advance(limits::NEWS_EAGER).await;
+            let began = Instant::now();
+            let mut news = spare_follower(began);
+            let all = [first.clone(), second.clone()].into_iter().chain(further);
+            let mut requests =
+                futures_util::stream::iter(all).chain(futures_util::stream::pending());
+            let request = news.next(&mut requests).await.expect("a request");
+            assert_eq!((shape(&request), began.elapsed()), (sent, after), "{what}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn backlog_is_sent_when_the_requests_end() {
+        tokio::time::advance(limits::NEWS_EAGER).await;
+        let requests = futures_util::stream::iter([request(20..21, 19), request(21..21, 20)]);
+        let left = spare_follower(Instant::now()).filter(requests);
+        let left: Vec<_> = left.map(|request| shape(&request)).collect().await;
+        assert_eq!(left, [[19, 1, 20]]);
+    }
+
+    #[test]
+    fn no_entry_waits_for_a_needed_follower_or_after_a_lull() {
+        let now = Instant::now() + limits::NEWS_EAGER;
+        let mut needed = spare_follower(now);
+        needed.spare.answered(19, 19, 19);
+        assert!(needed.spare.is(), "committed entries show nothing");
+        needed.spare.answered(19, 18, 18);
+        assert!(needed.pass(request(20..21, 19), now).is_some());
+        let later = now + limits::NEWS_LATE_BUSY;
+        assert!(
+            spare_follower(now)
+                .pass(request(20..21, 19), later)
+                .is_some()
+        );
     }
 
     #[tokio::test]
