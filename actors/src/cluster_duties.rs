@@ -64,6 +64,11 @@ pub trait Membership: Send + Sync + 'static {
         let _ = (node, begins);
     }
 
+    /// When regular work that is due after `pause` is done. It may be a little earlier, together with other work.
+    fn turn_within(&self, pause: Duration) -> Instant {
+        Instant::now() + pause
+    }
+
     /// The wall clock of this node.
     fn now(&self) -> TimeMs;
 
@@ -189,12 +194,17 @@ impl ClusterDuties {
             let leads = self.cluster.leads();
             let wait = if leads { self.until_tick() } else { LEAD_LOOK };
             if !wait.is_zero() {
+                let until = if leads {
+                    Instant::now() + wait.max(TICK_PAUSE)
+                } else {
+                    self.cluster.turn_within(wait)
+                };
                 let may_have_moved = tokio::select! {
                     biased;
                     // Deadlines change with nearly every entry; only the leader has to look.
                     _ = changed.changed(), if leads => false,
                     _ = moved.changed() => true,
-                    () = tokio::time::sleep(wait.max(TICK_PAUSE)) => false,
+                    () = tokio::time::sleep_until(until) => false,
                 };
                 // The new holder of an address may learn late of an entry that another node
                 // proposed, but not of a tick and of what comes before it.
@@ -226,8 +236,9 @@ impl ClusterDuties {
         // The last comparison seen and since when; the last one answered, and when.
         let mut seen = (0, Instant::now());
         let mut told: Option<(u64, Instant)> = None;
-        let mut every = tokio::time::interval(COMPARE_LOOK);
-        every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut every =
+            tokio::time::interval_at(self.cluster.turn_within(Duration::ZERO), COMPARE_LOOK);
+        every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
             every.tick().await;
             let (row, applied, up, diverged) = {

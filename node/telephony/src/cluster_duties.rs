@@ -63,6 +63,10 @@ impl Membership for Member {
         self.0.declares(node.0, begins);
     }
 
+    fn turn_within(&self, pause: Duration) -> tokio::time::Instant {
+        beat::within(pause)
+    }
+
     fn now(&self) -> TimeMs {
         TimeMs(self.0.clock_ms())
     }
