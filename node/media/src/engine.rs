@@ -1,8 +1,8 @@
 //! The handle that signalling holds: commands to legs, and the directory that says which worker
 //! serves which leg.
 //!
-//! Methods return at once, with three exceptions that wait for a worker's round (about a
-//! millisecond): `stats`, a `bridge` that must move a leg to another worker, and commands that
+//! Methods return at once, with three exceptions that wait for a worker's round (one to five
+//! milliseconds): `stats`, a `bridge` that must move a leg to another worker, and commands that
 //! set the state of a leg while its worker's queue is full. The directory's lock keeps commands
 //! in order; workers never take it.
 

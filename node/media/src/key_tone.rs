@@ -9,6 +9,7 @@
 //! Where a packet is missing, a new block begins: the two ends of the gap do not fit together. What was
 //! lost counts neither for a press nor against it.
 
+use std::array::from_fn;
 use std::f32::consts::TAU;
 use std::time::Instant;
 
@@ -191,12 +192,14 @@ impl KeyEar {
             // Most of a talk is like this, and costs no more.
             return None;
         }
-        let strengths = self.factors.map(|factor| {
-            let (mut last, mut before) = (0.0_f32, 0.0_f32);
-            for sample in &self.block {
-                let next = factor * last - before + sample;
-                before = std::mem::replace(&mut last, next);
-            }
+        // All resonators take each sample together, so that the processor works on them side by side.
+        let (mut last, mut before) = ([0.0_f32; 8], [0.0_f32; 8]);
+        for sample in &self.block {
+            let next = from_fn(|n| self.factors[n] * last[n] - before[n] + sample);
+            before = std::mem::replace(&mut last, next);
+        }
+        let strengths: [f32; 8] = from_fn(|n| {
+            let (factor, last, before) = (self.factors[n], last[n], before[n]);
             (last * last + before * before - factor * last * before) / (scale * scale)
         });
 

@@ -74,6 +74,10 @@ pub const UNHEARD_PACKETS: u32 = 250;
 /// After that, such a host gets one packet each time. Some servers find out from it where we are.
 pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);
 
+/// A worker with so many legs reads them once for each [`TICK`]. That saves four of five wake-ups, and a packet
+/// waits half a tick on average.
+pub const CROWDED_LEGS: usize = 128;
+
 /// Sockets reported by one poll.
 pub const POLL_EVENTS: usize = 512;
 

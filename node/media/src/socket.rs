@@ -14,7 +14,7 @@ use std::ptr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
+use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, SockRef, Socket, Type};
 
 use crate::error::OpenError;
 use crate::limits;
@@ -282,6 +282,15 @@ impl SendBatch {
     /// They are not sent again, because late audio is worth nothing.
     pub(crate) fn flush(&mut self, socket: &UdpSocket) -> usize {
         let count = mem::take(&mut self.count);
+        if count == 1 {
+            // This is the usual case, and the plain call costs the kernel less.
+            let bytes = &self.buffers[0][..self.lengths[0]];
+            return usize::from(
+                SockRef::from(socket)
+                    .send_to(bytes, &self.names[0])
+                    .is_err(),
+            );
+        }
         let mut failed = 0;
         let mut from = 0;
         while from < count {
@@ -569,8 +578,8 @@ mod tests {
         let four = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let six = free(IpAddr::V6(Ipv6Addr::LOCALHOST));
         let marks = [
-            socket2::SockRef::from(&four.rtp).tos_v4(),
-            socket2::SockRef::from(&six.rtp).tclass_v6(),
+            SockRef::from(&four.rtp).tos_v4(),
+            SockRef::from(&six.rtp).tclass_v6(),
         ];
         assert_eq!(marks.map(|mark| mark.expect("told")), [TOS_VOICE; 2]);
     }

@@ -236,7 +236,7 @@ pub struct EngineConfig {
     /// Silence before `NoAudio` is reported.
     pub no_audio_after: Duration,
     /// Packets that arrive within this time are handled together: a little delay saves work. Zero
-    /// handles each packet as it comes.
+    /// handles each packet as it comes. Otherwise a worker with many legs gathers for a whole tick.
     pub gather: Duration,
 }
 

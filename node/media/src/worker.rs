@@ -148,6 +148,8 @@ pub(crate) fn spawn(parts: Parts) -> io::Result<JoinHandle<()>> {
 pub(crate) struct Worker {
     rules: Rules,
     gather: Duration,
+    /// The last round has left no socket unread.
+    is_calm: bool,
     inbox: Receiver<Command>,
     waker: Arc<Waker>,
     totals: Arc<WorkerTotals>,
@@ -200,6 +202,7 @@ impl Worker {
         Self {
             rules,
             gather: config.gather,
+            is_calm: true,
             inbox,
             waker,
             totals,
@@ -245,9 +248,19 @@ impl Worker {
         let sockets = self.serve(ready, now);
         // Sleep for the rest of the gathering time, so that the next round handles several
         // packets at once instead of being woken for each.
-        let spent = now.elapsed();
-        if sockets > 0 && spent < self.gather {
-            std::thread::sleep(self.gather.saturating_sub(spent));
+        if sockets > 0 && self.inbox.is_empty() {
+            let until = self.gathers_until(now);
+            std::thread::sleep(until.saturating_duration_since(Instant::now()));
+        }
+    }
+
+    /// When the round after the one at `now` begins at the earliest. A crowded worker has one for each
+    /// tick. Phones send at multiples of that, so all packets of a phone wait equally long.
+    fn gathers_until(&self, now: Instant) -> Instant {
+        if self.slots.len() >= limits::CROWDED_LEGS && !self.gather.is_zero() && self.is_calm {
+            self.schedule.time_of(self.schedule.soon(now))
+        } else {
+            now + self.gather
         }
     }
 
@@ -262,6 +275,7 @@ impl Worker {
             self.obey(command, now);
         }
         let mut sockets = 0;
+        self.is_calm = ready < limits::POLL_EVENTS;
         for n in 0..ready {
             match self.poller.token(n) {
                 Some(WAKE) => self.waker.clear(),
@@ -357,11 +371,14 @@ impl Worker {
             .and_then(Option::as_ref)
             .and_then(|leg| leg.peer);
         let datagrams = receive.aged(count);
+        // The wait for this round is no jitter of the network.
+        let came = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
         if let Some(peer) = peer
             && let Ok([Some(leg), Some(other)]) = legs.get_disjoint_mut([slot, peer])
         {
             for (bytes, source, age) in datagrams {
-                let Some(received) = leg.receive(bytes, source, now, rules, clock, sink) else {
+                let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink)
+                else {
                     continue;
                 };
                 // Its digits were taken above. As audio it is too old to be relayed.
@@ -378,7 +395,7 @@ impl Worker {
             other.flush(send, sink);
         } else if let Some(Some(leg)) = legs.get_mut(slot) {
             for (bytes, source, age) in datagrams {
-                let received = leg.receive(bytes, source, now, rules, clock, sink);
+                let received = leg.receive(bytes, source, came(age), rules, clock, sink);
                 if let Some(received) = received
                     && !received.is_stale(age)
                 {
