@@ -179,6 +179,8 @@ pub mod code {
     pub const TRUNK_REFUSES: &str = "SW0634";
     /// A service address of a node that is up does not answer.
     pub const ADDRESS_SILENT: &str = "SW0654";
+    /// A machine has no route to a carrier that calls.
+    pub const NO_ROUTE: &str = "SW0655";
     /// Answers to calls over a trunk are not acknowledged.
     pub const TRUNK_UNACKNOWLEDGED: &str = "SW0653";
     /// An address that no trunk names has too many calls at once.

@@ -49,6 +49,7 @@
 //! | [`silence`] | asks far ends that send no audio whether they are still there |
 //! | [`quality`] | how calls sound, and alarms about parties who are not heard |
 //! | [`probes`] | an alarm when the service address of another node does not answer |
+//! | [`no_route`] | an alarm when this machine has no route to a carrier that calls |
 //! | [`soundless`] | an alarm when talk after talk has no sound in either direction |
 //! | [`sound`] | prompts and music, and events of the RTP engine |
 //! | [`speech`] | announcements, put together from recorded words |
@@ -94,6 +95,7 @@ pub mod lost_callers;
 pub mod names;
 mod neighbours;
 pub mod no_account;
+pub mod no_route;
 pub mod orphaned_legs;
 pub mod phones_gone;
 pub mod probes;
@@ -251,6 +253,8 @@ pub struct Shared {
     pub proving: proving::Proving,
     /// Answers to calls over trunks that nobody has acknowledged.
     pub unacknowledged: unacknowledged::Unacknowledged,
+    /// The routes to carriers that are to be checked.
+    pub routes: no_route::Routes,
     /// Calls refused by carriers, and to them.
     pub refusals: refusals::Refusals,
     /// Callers whom nobody can answer.
@@ -417,6 +421,7 @@ impl Telephony {
             strangers,
             proving: proving::Proving::default(),
             unacknowledged: unacknowledged::Unacknowledged::default(),
+            routes: no_route::Routes::default(),
             refusals: refusals::Refusals::default(),
             lost_callers: lost_callers::LostCallers::default(),
             no_account: no_account::NoAccount::default(),
@@ -484,6 +489,7 @@ impl Telephony {
         tokio::spawn(legs::watch_keys(Arc::clone(&shared)));
         tokio::spawn(quality::keep(Arc::clone(&shared)));
         tokio::spawn(probes::keep(Arc::clone(&shared)));
+        tokio::spawn(no_route::keep(Arc::clone(&shared)));
         tokio::spawn(soundless::keep(Arc::clone(&shared)));
         tokio::spawn(refusals::keep(Arc::clone(&shared)));
         tokio::spawn(known::keep(Arc::clone(&shared)));

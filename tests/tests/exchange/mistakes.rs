@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::apart::machine::Disk;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
-use strowger_tests::apart::{Apart, moving, phones, service};
+use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
 use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::eventually;
@@ -193,6 +193,37 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
     assert!(code == 1 && out.contains("does not answer SIP"), "{out}");
     firewall("delete table inet wall");
     eventually(SOON, "the alarm ends", || raised().is_empty().then_some(()));
+}
+
+#[test]
+fn machine_without_a_route_to_the_carrier_is_an_alarm() {
+    let carrier = phones_at(7);
+    let site = site().and(&format!(
+        "[[trunk]]\nname = \"carrier\"\ndestinations = [\"sip:{carrier}:5070\"]\n\
+         sources = [\"{carrier}/32\"]\nauth = \"ip\"\nqualify_s = 0\n"
+    ));
+    let Some(cluster) = Apart::start(site.text(), &passwords()) else {
+        return;
+    };
+    let lacking = eventually(SOON, "the address is held", || holder(&cluster, 1, 2));
+    let route = |verb: &str| {
+        let words = ["route", verb, "blackhole", &carrier.to_string()];
+        let done = cluster.on_machine(lacking, || Command::new("ip").args(words).status());
+        assert!(done.is_ok_and(|status| status.success()), "ip {words:?}");
+    };
+    let is_raised = || {
+        alarms(&cluster, lacking)
+            .iter()
+            .any(|alarm| alarm["code"] == "SW0655")
+    };
+    route("add");
+    let caller = Phone::at((carrier, 5_070).into(), "4930123", "", 440);
+    let _call = caller.call(moving(2), "1001");
+    eventually(SOON, "an alarm", || is_raised().then_some(()));
+    let (code, out, _) = cluster.command(&["doctor"]);
+    assert!(code == 1 && out.contains("has no route"), "{out}");
+    route("del");
+    eventually(SOON, "the alarm ends", || (!is_raised()).then_some(()));
 }
 
 #[test]

@@ -20,7 +20,7 @@ pub(super) fn talks_have_sound(alarms: &[Alarm]) -> Check {
 /// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
 /// answer at a service address.
 pub(super) fn callers_get_in(alarms: &[Alarm]) -> Check {
-    let codes = ["SW0654", "SW0646", "SW0635", "SW0623"];
+    let codes = ["SW0654", "SW0655", "SW0646", "SW0635", "SW0623"];
     let fine = "none was refused lately";
     told_in(alarms, &codes, ("callers reach your numbers", fine))
 }

@@ -332,7 +332,7 @@ fn kind(code: &str) -> Option<Kind> {
         "SW0619" | "SW0624" => Some(Kind::Queue),
         "SW0612" | "SW0613" | "SW0620" | "SW0670" | "SW0671" => Some(Kind::Agent),
         "SW0621" | "SW0636" => Some(Kind::Call),
-        "SW0614" | "SW0615" | "SW0633" => Some(Kind::Node),
+        "SW0614" | "SW0615" | "SW0633" | "SW0655" => Some(Kind::Node),
         "SW0616" | "SW0617" | "SW0631" | "SW0634" | "SW0653" => Some(Kind::Trunk),
         _ => None,
     }
