@@ -7,15 +7,19 @@ SHELL := /bin/bash
 
 RUN := packaging/setup.sh run
 OUT := $(or $(CARGO_TARGET_DIR),target)
-RELEASE := $(abspath $(OUT)/release)
+# With TUNED=1 the optimised programs are those of the package (packaging/tune.sh): they need less
+# processor time, and take more than twice as long to build.
+package: TUNED ?= 1
+RELEASE = $(abspath $(OUT)/$(if $(TUNED),tuned/)release)
+BUILD = $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(RUN) cargo build --locked --release -p strowger-node -p strowger)
 DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 
 # The daemon and the command line, optimised.
 build:
 	@packaging/setup.sh build
-	@[ -e "$(RELEASE)/strowgerd" ] || \
+	@[ -n "$(TUNED)" ] || [ -e "$(RELEASE)/strowgerd" ] || \
 	    echo "compiling the programs for the first time (15 to 20 minutes on two cores)" >&2
-	$(RUN) cargo build --locked --release -p strowger-node -p strowger
+	$(BUILD)
 
 # Three nodes on this machine, phones that call each other, and the console. The programs are those of
 # `make test`, which compile in half the time of optimised ones. With one small test among the targets,
@@ -27,7 +31,7 @@ demo:
 	$(RUN) cargo build --locked --workspace --bins --test withdrawal
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 
-# A Debian package, and a tarball with the same files, in target/package.
+# A Debian package, and a tarball with the same files, in target/package. `make package TUNED=` is quicker.
 package: build
 	@packaging/setup.sh package
 	packaging/package.sh "$(RELEASE)" "$(OUT)/package"
@@ -44,7 +48,7 @@ test:
 # The tests that take minutes: full load, every node killed in turn, clean machine.
 test-long:
 	@packaging/setup.sh test
-	$(RUN) cargo build --locked --release -p strowger-node -p strowger
+	$(BUILD)
 	$(RUN) cargo test --locked --release -p strowger-core --test centre -- \
 	    --include-ignored --nocapture
 	$(RUN) cargo test --locked --release -p strowger-sim -- --ignored --nocapture
@@ -89,7 +93,7 @@ endif
 FAULTS ?= 200
 chaos:
 	@packaging/setup.sh test
-	$(RUN) cargo build --locked --release -p strowger-node -p strowger
+	$(BUILD)
 	$(if $(SEED),SEED=$(SEED)) FAULTS=$(FAULTS) STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo test --locked --workspace --test exchange -- chaos:: --ignored --nocapture \
 	    --test-threads=1 --skip soak
@@ -99,7 +103,7 @@ chaos:
 MINUTES ?= 60
 soak:
 	@packaging/setup.sh test
-	$(RUN) cargo build --locked --release -p strowger-node -p strowger
+	$(BUILD)
 	MINUTES=$(MINUTES) STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo test --locked --workspace --test exchange -- chaos::soak:: --ignored --nocapture
 
@@ -113,7 +117,7 @@ ifndef FROM
 else
 	@packaging/setup.sh test
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
-	$(RUN) cargo build --locked --release -p strowger-node -p strowger && \
+	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo test --locked --release --workspace --test exchange -- \
 	    of_another_build --ignored --nocapture --test-threads=1
@@ -126,7 +130,7 @@ endif
 bench:
 	@packaging/setup.sh bench
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	$(if $(filter-out sound,$(or $(ONLY),all)),$(RUN) cargo build --locked --release -p strowger-node -p strowger &&) \
+	$(if $(filter-out sound,$(or $(ONLY),all)),$(BUILD) &&) \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked -p strowger-tests --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
@@ -153,7 +157,7 @@ else
 	if [ "$$target" = make ]; then exec $(MAKE) --no-print-directory "$$filter"; fi; \
 	if [ "$$target" = lib ]; then program=--lib; else program=--test=$$target; fi; \
 	packaging/setup.sh test && \
-	$(RUN) cargo build --locked --quiet --release -p strowger-node -p strowger && \
+	CARGO_TERM_QUIET=true $(BUILD) && \
 	echo "$$name: $$text" && \
 	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) cargo test --locked --quiet --workspace \
 	    "$$program" -- --exact "$$filter" --include-ignored --nocapture --test-threads=1

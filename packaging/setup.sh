@@ -5,6 +5,7 @@
 #   packaging/setup.sh test          the same, the phones the tests use, and a voice
 #   packaging/setup.sh bench         the same, what captures packets, and rtpengine to compare with
 #   packaging/setup.sh package       what a build needs, and what reads the programs' libraries
+#   packaging/setup.sh tuning        phones for a rehearsal; prints the program that adds up its counts
 #   packaging/setup.sh machines      small Debian systems to start as containers; prints their folder
 #   packaging/setup.sh transfers     phones of other makers; prints the Python that runs one of them
 #   packaging/setup.sh browser       a browser for the pages of agents; prints its program
@@ -25,6 +26,7 @@ test_packages=(
     sip-tester baresip-core espeak-ng iproute2 nftables procps python3 "${package_packages[@]}"
 )
 bench_packages=(tshark)
+tuning_packages=(sip-tester iproute2)
 machines_packages=(debootstrap systemd-container iproute2)
 transfers_packages=(linphone-cli python3-venv)
 browser_packages=(chromium)
@@ -351,6 +353,16 @@ prepare_databases() {
     dirname "$(compgen -G "$found" | sort -V | tail -n 1)"
 }
 
+# Prints the llvm-profdata of the toolchain, or else installs Debian's, which reads the same counts.
+prepare_profdata() {
+    local own
+    choose_toolchain
+    own=$(rustc --print target-libdir)/../bin/llvm-profdata
+    [ ! -x "$own" ] || { echo "$own"; return; }
+    need_packages "tuning" llvm-19
+    command -v llvm-profdata-19
+}
+
 case ${1:-} in
 build | test | bench | package)
     need_packages "the build" "${build_packages[@]}"
@@ -362,6 +374,10 @@ build | test | bench | package)
     fi
     choose_toolchain
     [ -n "${ROCKSDB_LIB_DIR:-}" ] || prepare_rocksdb
+    ;;
+tuning)
+    need_packages "tuning" "${tuning_packages[@]}"
+    prepare_profdata
     ;;
 machines)
     need_packages "machines of their own" "${machines_packages[@]}"
@@ -387,7 +403,7 @@ run)
     exec "$@"
     ;;
 *)
-    fail "usage: packaging/setup.sh build | test | bench | package | machines | transfers | browser" \
-        "| databases | run COMMAND ..."
+    fail "usage: packaging/setup.sh build | test | bench | package | tuning | machines | transfers" \
+        "| browser | databases | run COMMAND ..."
     ;;
 esac

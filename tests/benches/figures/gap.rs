@@ -70,6 +70,14 @@ pub fn rounds() -> Option<String> {
     std::env::var("ROUNDS").ok()
 }
 
+/// The number of calls. With chosen rounds, `TALKS` may name fewer.
+fn calls() -> usize {
+    let asked = rounds().and_then(|_| std::env::var("TALKS").ok());
+    asked.map_or(CALLS, |text| {
+        CALLS.min(text.parse().expect("TALKS is a number"))
+    })
+}
+
 /// How often a round is to be measured.
 fn times(mode: Mode, what: &str) -> usize {
     let name = format!("{} {what}", name_of(mode));
@@ -90,7 +98,7 @@ pub fn measure(text: &mut String) {
          that loses nothing shows 20, one that loses two packets 60.\n\n\
          | mode | what happens | busy % | streams | p50 ms | p90 | p99 | max | detected | \
          declared dead | applied | connected | half of the streams flow |\n|{}\n",
-        CALLS,
+        calls(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
         "---|".repeat(13),
@@ -175,7 +183,7 @@ fn round(
     let callers = callers.map(|user| Phone::new(phones(), user, &secret(user), 440));
     let callers = callers.map(|phone| phone.served_by(&light));
     let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(&light);
-    let talks = Talks::begin(server, callers.into(), device, 3_001, CALLS);
+    let talks = Talks::begin(server, callers.into(), device, 3_001, calls());
     let mut pairs: Vec<(Baresip, Baresip)> = Vec::new();
     for pair in 0..PAIRS {
         pairs.push(talk(cluster, server, pair));
@@ -196,7 +204,7 @@ fn round(
     let wall = wall.expect("after 1970").as_secs_f64();
     let streams = capture.finish(wall);
     let moments = moments(cluster, victim, wall).join(" | ");
-    assert!(streams.len() >= 2 * CALLS, "{} streams", streams.len());
+    assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
     for (one, other) in &mut pairs {
         one.hang_up();
         assert!(
@@ -212,7 +220,7 @@ fn round(
         Fault::Stopped => cluster.thaw(victim),
     }
     cluster.wait_at_home();
-    let made = CALLS + usize::from(PAIRS);
+    let made = calls() + usize::from(PAIRS);
     let rows = eventually(SOON, "each call has its record", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= records + made)

@@ -143,9 +143,13 @@ fn machine(text: &mut String) {
         .args(["rev-parse", "--short", "HEAD"])
         .current_dir(repository()));
     let (_, version, _) = run(Command::new("rustc").arg("--version"));
+    let tuned = match std::env::var_os("TUNED") {
+        Some(set) if !set.is_empty() => " tuned as in the package",
+        _ => "",
+    };
     let _ = writeln!(
         text,
-        "Commit {}, {}, {cores} cores of {model}, load {load} at the start.\n",
+        "Commit {}{tuned}, {}, {cores} cores of {model}, load {load} at the start.\n",
         commit.trim(),
         version.trim()
     );
