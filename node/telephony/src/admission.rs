@@ -161,6 +161,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             if let Some(refused) = refused {
                 return refuse_protection(shared, invite, refused);
             }
+            shared.routes.note(&from, &invite.flow());
             let ack = unacknowledged::proof_of(shared, &site, &from, &invite.flow());
             // Before anything waits, so that a caller can have only so many INVITEs waiting.
             let places = match places(shared, &invite, &site, &from, (&to, names_leg), ack) {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strowger_cluster::beat;
+use strowger_core::call::Caller;
 use strowger_sip::transport::Flow;
 
 use super::Shared;
@@ -48,8 +49,11 @@ impl Route {
 pub struct Routes(Mutex<BTreeSet<Route>>);
 
 impl Routes {
-    /// A call over a trunk has come by this flow.
-    pub(super) fn note(&self, flow: &Flow) {
+    /// A call has come by this flow. Only those over trunks count.
+    pub(super) fn note(&self, caller: &Caller, flow: &Flow) {
+        if caller.trunk.is_none() {
+            return;
+        }
         let mut routes = self.0.lock();
         if routes.len() < ROUTES_MAX {
             let (from, to) = (flow.local.ip(), flow.remote.ip());

@@ -125,9 +125,6 @@ pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> Ack
     if flow.protocol != Protocol::Udp || !is_by_address || shared.trusts(source) {
         return AckProof::Unneeded;
     }
-    if from.trunk.is_some() {
-        shared.routes.note(flow);
-    }
     let trunk = from.trunk.clone();
     let trunk = trunk.map(|trunk| (site.tenant.clone(), trunk));
     let doubts = |trunk: &Of<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
