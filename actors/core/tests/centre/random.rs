@@ -672,6 +672,8 @@ proptest! {
     fn every_day_keeps_the_invariants(steps in prop::collection::vec(step(), 1..80)) {
         let mut world = centre();
         for one in &steps {
+            // The check tells two stays of a call in a queue apart by the time at which they began.
+            world.now += 1;
             play(&mut world, one);
             check(&world);
         }
