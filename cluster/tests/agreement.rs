@@ -133,6 +133,10 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     let leader = leader_of(&nodes);
     let (one, two) = ((leader + 1) % 3, (leader + 2) % 3);
     write(nodes[leader].cluster(), "before");
+    // Otherwise the first confirmation by the new voters could come after the lease seems to have run out.
+    wait("the leader has its lease", || {
+        nodes[leader].cluster().lease_valid()
+    });
     nodes[one].close();
     nodes[two].close();
     let alone = nodes[leader].cluster();
