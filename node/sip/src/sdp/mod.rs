@@ -148,9 +148,7 @@ impl Sdp {
     /// The first audio section that is not refused.
     #[must_use]
     pub fn audio(&self) -> Option<&Media> {
-        self.media
-            .iter()
-            .find(|media| media.is_audio() && media.port != 0)
+        self.media.iter().find(|media| media.has_sound())
     }
 
     /// The first section with fax that is not refused. `None` beside sound: that has precedence.
@@ -169,6 +167,11 @@ impl Sdp {
 }
 
 impl Media {
+    /// True for audio that is not refused.
+    fn has_sound(&self) -> bool {
+        self.is_audio() && self.port != 0
+    }
+
     /// True for audio over RTP.
     #[must_use]
     pub fn is_audio(&self) -> bool {

@@ -5,6 +5,7 @@
 //! media in an offer are answered with port 0. The version in `o=` rises only when our SDP
 //! changes.
 
+use super::text::origin_of;
 use super::{Direction, Fax, Media, Origin, Payload, Protection, Sdp};
 use super::{WebRtc, WithBrowser, browser, crypto};
 use serde::{Deserialize, Serialize};
@@ -137,10 +138,13 @@ pub enum NegotiateError {
 /// Our offer.
 #[must_use]
 pub fn offer(local: &LocalMedia) -> String {
+    let previous = previous(local);
     let ours = match &local.fax {
         Some(fax) => image(local, fax.clone()),
         None => {
-            let plain = audio(local, offered(local), local.direction);
+            let known = previous.as_ref().and_then(Sdp::audio);
+            let known = known.map_or(&[][..], |audio| &audio.payloads);
+            let plain = audio(local, offered(local, known), local.direction);
             match &local.web {
                 Some(_) => browser::dressed(local, plain, None),
                 None => crypto::offered(plain, local),
@@ -152,7 +156,7 @@ pub fn offer(local: &LocalMedia) -> String {
     // peers look only at the first one with sound.
     let kind = ours.kind.clone();
     let mut media = vec![ours];
-    if let Some(Ok(previous)) = local.previous.as_deref().map(super::parse) {
+    if let Some(previous) = previous {
         let at = place_of(&kind, &previous.media);
         for (index, section) in previous.media.into_iter().enumerate() {
             if index < at {
@@ -250,7 +254,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<Answered, Negot
         .ok_or(Refused::NoCommonCodec)?;
     let events = events_of(theirs, codec).filter(|_| local.events);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
-    let ours = last_payloads(local);
+    let ours = last_sound(local).map_or_else(Vec::new, |audio| audio.payloads);
     let own = ours.iter().find(|ours| codec_of(ours) == Some(codec));
     let mut own_events = ours.iter().filter(|ours| is_telephone_event(ours));
     let own_events = own_events.find(|event| event.rate == event_rate);
@@ -303,20 +307,19 @@ fn events_of(media: &Media, codec: Codec) -> Option<&Payload> {
     at(codec.clock_rate()).or_else(|| at(Codec::Pcmu.clock_rate()))
 }
 
+/// Our last SDP.
+fn previous(local: &LocalMedia) -> Option<Sdp> {
+    super::parse(local.previous.as_deref()?).ok()
+}
+
 /// The section with sound of our last SDP.
 pub(super) fn last_sound(local: &LocalMedia) -> Option<Media> {
-    let previous = super::parse(local.previous.as_deref()?).ok()?;
-    previous.audio().cloned()
+    previous(local)?.media.into_iter().find(Media::has_sound)
 }
 
-/// The payloads in our last SDP.
-fn last_payloads(local: &LocalMedia) -> Vec<Payload> {
-    last_sound(local).map_or_else(Vec::new, |audio| audio.payloads)
-}
-
-/// The payloads that we offer. Numbers without a fixed meaning are those of our last SDP, and mean
-/// nothing else than there (RFC 3264 §8.3.2).
-fn offered(local: &LocalMedia) -> Vec<Payload> {
+/// The payloads that we offer. Numbers without a fixed meaning are those `known` from our last SDP, and
+/// mean nothing else than there (RFC 3264 §8.3.2).
+fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
     let codecs = local.codecs.iter();
     let mut payloads: Vec<Payload> = codecs
         .map(|codec| payload(codec.payload_type(), *codec))
@@ -327,7 +330,6 @@ fn offered(local: &LocalMedia) -> Vec<Payload> {
         let events = events.filter(|(_, rate)| *rate == 8_000 || rates.contains(rate));
         payloads.extend(events.map(|(number, rate)| event(number, rate)));
     }
-    let known = last_payloads(local);
     let mut taken: Vec<u8> = known.iter().map(|known| known.number).collect();
     for payload in &mut payloads {
         if !DYNAMIC.contains(&payload.number) {
@@ -460,13 +462,9 @@ fn refused(section: &Media) -> Media {
 
 /// Writes our SDP; the version rises only when it differs from the previous one.
 fn write(local: &LocalMedia, media: Vec<Media>) -> String {
-    let previous = local
-        .previous
-        .as_deref()
-        .and_then(|text| super::parse(text).ok());
-    let (version, address) = match previous {
+    let (version, address) = match local.previous.as_deref().and_then(origin_of) {
         // RFC 3264 §8: in `o=` only the version changes, even if the media address does.
-        Some(sdp) => (sdp.origin.version, sdp.origin.address),
+        Some(origin) => (origin.version, origin.address),
         None => (1, local.ip.to_string()),
     };
     let mut sdp = Sdp {
@@ -481,11 +479,10 @@ fn write(local: &LocalMedia, media: Vec<Media>) -> String {
     let mut text = String::with_capacity(USUAL_BYTES);
     // Writing to a string cannot fail.
     let _ = write!(text, "{sdp}");
-    match &local.previous {
-        Some(previous) if *previous != text => {
-            sdp.origin.version = version.saturating_add(1);
-            sdp.to_string()
-        }
-        _ => text,
+    if local.previous.as_ref().is_some_and(|last| *last != text) {
+        sdp.origin.version = version.saturating_add(1);
+        text.clear();
+        let _ = write!(text, "{sdp}");
     }
+    text
 }

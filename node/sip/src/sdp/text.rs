@@ -15,21 +15,21 @@ pub struct SdpError {
 }
 
 /// Session-level values that media sections inherit, and the section being read.
-struct Reader {
+struct Reader<'t> {
     origin: Option<Origin>,
     address: Option<(Option<IpAddr>, bool)>,
     direction: Option<Direction>,
     ptime_ms: Option<u32>,
     web: WebRtc,
-    sections: Vec<Section>,
+    sections: Vec<Section<'t>>,
 }
 
-struct Section {
+struct Section<'t> {
     media: Media,
     own_address: Option<(Option<IpAddr>, bool)>,
     own_direction: Option<Direction>,
-    maps: Vec<(u8, String, u32)>,
-    fmtps: Vec<(u8, String)>,
+    maps: Vec<(u8, &'t str, u32)>,
+    fmtps: Vec<(u8, &'t str)>,
 }
 
 /// Reads an SDP; unknown lines and attributes are ignored.
@@ -50,17 +50,16 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
         return Err(SdpError { line: 1, reason });
     }
     let mut last = 0;
-    for (at, line) in text.lines().enumerate() {
+    for (at, line) in lines(text).enumerate() {
         last = at + 1;
         let fault = |reason| SdpError { line: last, reason };
         if last > limits::SDP_LINES_MAX {
             return Err(fault("too many lines"));
         }
-        let line = line.trim_end_matches('\r');
         if line.is_empty() {
             continue;
         }
-        let (kind, value) = line.split_once('=').ok_or(fault("not a type=value line"))?;
+        let (kind, value) = cut(line, b'=').ok_or(fault("not a type=value line"))?;
         if last == 1 && (kind, value.trim()) != ("v", "0") {
             return Err(fault("does not begin with v=0"));
         }
@@ -71,8 +70,38 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
         .map_err(|reason| SdpError { line: last, reason })
 }
 
-impl Reader {
-    fn line(&mut self, kind: &str, value: &str) -> Result<(), &'static str> {
+/// The `o=` line of an SDP that we have written, without reading the rest.
+pub(super) fn origin_of(text: &str) -> Option<Origin> {
+    origin(lines(text).find_map(|line| line.strip_prefix("o="))?).ok()
+}
+
+/// The lines of a text, without their ends.
+fn lines(mut rest: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let text = Some(rest).filter(|rest| !rest.is_empty())?;
+        let (mut line, next) = cut(text, b'\n').unwrap_or((text, ""));
+        rest = next;
+        while let Some(shorter) = line.strip_suffix('\r') {
+            line = shorter;
+        }
+        Some(line)
+    })
+}
+
+/// The parts before and behind the first such ASCII character. In texts as short as these, that is several
+/// times quicker than `split_once`.
+fn cut(text: &str, separator: u8) -> Option<(&str, &str)> {
+    let at = text.bytes().position(|byte| byte == separator)?;
+    text.get(..at).zip(text.get(at + 1..))
+}
+
+/// The part before the first slash.
+fn before_slash(text: &str) -> &str {
+    cut(text, b'/').map_or(text, |(first, _)| first)
+}
+
+impl<'t> Reader<'t> {
+    fn line(&mut self, kind: &str, value: &'t str) -> Result<(), &'static str> {
         match kind {
             "o" => self.origin = Some(origin(value)?),
             "c" => {
@@ -95,8 +124,8 @@ impl Reader {
         Ok(())
     }
 
-    fn attribute(&mut self, value: &str) -> Result<(), &'static str> {
-        let (name, rest) = value.split_once(':').unwrap_or((value, ""));
+    fn attribute(&mut self, value: &'t str) -> Result<(), &'static str> {
+        let (name, rest) = cut(value, b':').unwrap_or((value, ""));
         let direction = Direction::from_name(name.trim());
         let Some(section) = self.sections.last_mut() else {
             if direction.is_some() {
@@ -117,9 +146,9 @@ impl Reader {
             "rtpmap" => section.maps.push(rtpmap(rest)?),
             "crypto" => section.media.crypto.extend(Crypto::read(rest)),
             "fmtp" => {
-                let (number, params) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
+                let (number, params) = cut(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
                 let number = number.parse().map_err(|_| "malformed fmtp")?;
-                section.fmtps.push((number, params.trim().to_owned()));
+                section.fmtps.push((number, params.trim()));
             }
             _ => {
                 if let Some(fax) = &mut section.media.fax {
@@ -148,7 +177,7 @@ impl Reader {
     }
 }
 
-impl Section {
+impl Section<'_> {
     fn finish(
         self,
         address: Option<(Option<IpAddr>, bool)>,
@@ -184,23 +213,23 @@ impl Section {
     }
 }
 
-fn payload(number: u8, maps: &[(u8, String, u32)], fmtps: &[(u8, String)]) -> Option<Payload> {
+fn payload(number: u8, maps: &[(u8, &str, u32)], fmtps: &[(u8, &str)]) -> Option<Payload> {
     let mapped = maps.iter().find(|(n, _, _)| *n == number);
     let (name, rate) = match (mapped, number) {
-        (Some((_, name, rate)), _) => (name.clone(), *rate),
-        (None, 0) => ("PCMU".to_owned(), 8_000),
-        (None, 8) => ("PCMA".to_owned(), 8_000),
-        (None, 9) => ("G722".to_owned(), 8_000),
-        (None, 18) => ("G729".to_owned(), 8_000),
+        (Some((_, name, rate)), _) => (*name, *rate),
+        (None, 0) => ("PCMU", 8_000),
+        (None, 8) => ("PCMA", 8_000),
+        (None, 9) => ("G722", 8_000),
+        (None, 18) => ("G729", 8_000),
         (None, _) => return None,
     };
     let fmtp = fmtps
         .iter()
         .find(|(n, _)| *n == number)
-        .map(|(_, params)| params.clone());
+        .map(|(_, params)| (*params).to_owned());
     Some(Payload {
         number,
-        name,
+        name: name.to_owned(),
         rate,
         fmtp,
     })
@@ -232,20 +261,19 @@ fn connection(value: &str) -> Result<(Option<IpAddr>, bool), &'static str> {
     else {
         return Err("malformed c= line");
     };
-    let address = address.split('/').next().unwrap_or(address);
-    let ip: Option<IpAddr> = address.parse().ok();
+    let ip: Option<IpAddr> = before_slash(address).parse().ok();
     let hold = ip.is_some_and(|ip| ip.is_unspecified());
     Ok((ip, hold))
 }
 
-fn section(value: &str) -> Result<Section, &'static str> {
+fn section(value: &str) -> Result<Section<'_>, &'static str> {
     let mut words = value.split_ascii_whitespace();
     let (Some(kind), Some(port), Some(protocol)) = (words.next(), words.next(), words.next())
     else {
         return Err("malformed m= line");
     };
-    let port = port.split('/').next().unwrap_or(port);
-    let port = port.parse().map_err(|_| "malformed port in m= line")?;
+    let port = before_slash(port).parse();
+    let port = port.map_err(|_| "malformed port in m= line")?;
     let formats: Vec<String> = words.map(str::to_owned).collect();
     if formats.is_empty() {
         return Err("m= line without a format");
@@ -275,13 +303,11 @@ fn section(value: &str) -> Result<Section, &'static str> {
     })
 }
 
-fn rtpmap(value: &str) -> Result<(u8, String, u32), &'static str> {
-    let (number, encoding) = value.trim().split_once(' ').ok_or("malformed rtpmap")?;
-    let mut parts = encoding.trim().split('/');
-    let name = parts.next().unwrap_or("");
-    let rate = parts.next().and_then(|rate| rate.trim().parse().ok());
-    match (number.parse(), rate) {
-        (Ok(number), Some(rate)) if !name.is_empty() => Ok((number, name.to_owned(), rate)),
+fn rtpmap(value: &str) -> Result<(u8, &str, u32), &'static str> {
+    let (number, encoding) = cut(value.trim(), b' ').ok_or("malformed rtpmap")?;
+    let (name, rest) = cut(encoding.trim(), b'/').ok_or("malformed rtpmap")?;
+    match (number.parse(), before_slash(rest).trim().parse()) {
+        (Ok(number), Ok(rate)) if !name.is_empty() => Ok((number, name, rate)),
         _ => Err("malformed rtpmap"),
     }
 }
