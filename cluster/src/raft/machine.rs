@@ -303,6 +303,11 @@ impl Worker {
         }
         // A damaged row was read while applying, so nothing of this batch may be kept.
         self.check_fault()?;
+        // A batch that grows is copied again and again, each time to memory that the kernel has to find.
+        let bytes = self.overlay.bytes();
+        if batch.is_empty() && bytes > limits::BATCH_USUAL_BYTES {
+            batch = WriteBatch::with_capacity_bytes(bytes + limits::BATCH_USUAL_BYTES);
+        }
         self.overlay.drain_into(&mut batch);
         let key = keys::own(self.group, APPLIED);
         self.store

@@ -10,6 +10,9 @@ use super::checked::seal_into;
 use super::rows::StoredRows;
 use super::{Family, keys};
 
+/// More than a row in a batch has beside its key and value: lengths, group, table and checksum.
+const ROW_FRAME_BYTES: usize = 48;
+
 /// The writes of one batch (`None` means deleted), in front of the stored rows.
 pub struct Overlay {
     stored: StoredRows,
@@ -26,6 +29,13 @@ impl Overlay {
             written: BTreeMap::new(),
             remains: BTreeSet::new(),
         }
+    }
+
+    /// About how many bytes the writes take in a batch.
+    pub(crate) fn bytes(&self) -> usize {
+        let rows = self.written.iter();
+        let bytes = rows.map(|((_, key), value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        bytes.map(|bytes| bytes + ROW_FRAME_BYTES).sum()
     }
 
     /// Moves the writes into `batch`, with the notes about what is to leave the disk.
