@@ -88,6 +88,12 @@ pub enum ClusterEvent {
         /// Its present state.
         liveness: Liveness,
     },
+    /// A peer will be reported as silent within a tenth of a second, unless it is heard of again. It may still act:
+    /// this is only a reason to get ready.
+    Fading {
+        /// The peer.
+        node: NodeNumber,
+    },
     /// Members, their roles or addresses changed.
     Membership,
     /// A clock differs too much from the majority, or is right again.

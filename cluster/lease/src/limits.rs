@@ -36,6 +36,10 @@ pub const HANGS: Duration = Duration::from_millis(500);
 /// The reporting node must have run for at least so many [`PULSE`]s of that time.
 pub const TURNS_MIN: u32 = 12;
 
+/// The others get ready to take over from a node this long before it can be reported. They need less for
+/// hundreds of calls. A process that only pauses for 200 ms does not get that far.
+pub const FORESIGHT: Duration = Duration::from_millis(90);
+
 /// How long an echo lets a node act. It is shorter than [`VANISHED`], because clocks run at different
 /// speeds and what the node has just sent takes time to leave.
 pub const ECHO_LEASE: Duration = Duration::from_millis(200);

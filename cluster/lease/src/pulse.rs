@@ -258,6 +258,17 @@ impl Pulses {
             .is_some_and(|peer| peer.is_silent(now))
     }
 
+    /// True if this node will report `node` within [`limits::FORESIGHT`], unless it hears of it meanwhile.
+    pub fn is_fading(&self, node: NodeNumber, now: BootTime) -> bool {
+        let then = now.plus(limits::FORESIGHT);
+        let fades = |peer: &Peer| {
+            // The first probe may not have been answered yet.
+            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED && peer.probes > 1;
+            peer.may_report(now) && (vanishes || then.since(peer.heard) >= limits::HANGS)
+        };
+        self.state.lock().peers.get(&node).is_some_and(fades)
+    }
+
     /// Reports `node` if it is silent, and counts its majority among these `voters`.
     pub fn report(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
         let mut state = self.state.lock();

@@ -333,7 +333,7 @@ impl Watcher {
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.run(node) => {}
-            () = pulse::listen(node, &self.member.pulses, &self.transport, &self.silent) => {}
+            () = pulse::listen(node, &self) => {}
         }
     }
 

@@ -116,6 +116,12 @@ impl Peers {
         });
     }
 
+    /// The pulses of `node` have been missing for almost too long.
+    pub fn fading(&self, node: NodeNumber) {
+        // It does not matter if nobody listens: nothing depends on it but speed.
+        let _ = self.events.send(ClusterEvent::Fading { node });
+    }
+
     /// The process of this incarnation of `node` has ended.
     pub fn certainly_dead(&self, node: NodeNumber, incarnation: IncarnationNumber) {
         if self.incarnation(node) > incarnation {

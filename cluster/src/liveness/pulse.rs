@@ -19,12 +19,11 @@ use socket2::SockRef;
 use strowger_core::ports::NodeNumber;
 use strowger_lease::{BootTime, Pulse, Pulses, VotersHash};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 
-use super::death::{Greeting, Member};
+use super::death::{Greeting, Member, Watcher};
 use super::pulse_socket::PulseSocket;
-use crate::transport::{Transport, resolve};
+use crate::transport::resolve;
 use crate::{beat, limits};
 
 /// Bytes of a pulse: five numbers of 64 bits, big endian.
@@ -144,13 +143,9 @@ fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Pulse> {
     })
 }
 
-/// Sends `node` to `silent` each time it falls silent. Never ends.
-pub async fn listen(
-    node: NodeNumber,
-    pulses: &Pulses,
-    transport: &Transport,
-    silent: &mpsc::Sender<NodeNumber>,
-) {
+/// Tells the watcher's listeners each time `node` is about to fall silent, and when it has. Never ends.
+pub async fn listen(node: NodeNumber, watcher: &Watcher) {
+    let (pulses, transport) = (&watcher.member.pulses, &watcher.transport);
     let mut turns = beat::every(limits::PULSE);
     loop {
         turns.tick().await;
@@ -165,7 +160,7 @@ pub async fn listen(
         let mut looks = tokio::time::interval(limits::PROBE_PAUSE);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut probes = FuturesUnordered::new();
-        let mut was_silent = false;
+        let (mut was_fading, mut was_silent) = (false, false);
         while pulses.is_missed(node, BootTime::now()) {
             tokio::select! {
                 biased;
@@ -174,12 +169,21 @@ pub async fn listen(
                 },
                 _ = turns.tick() => pulses.turn(node),
                 _ = looks.tick() => {
+                    let is_fading = pulses.is_fading(node, BootTime::now());
+                    if is_fading && !was_fading {
+                        watcher.peers.fading(node);
+                    }
+                    was_fading = is_fading;
                     let is_silent = pulses.is_silent(node, BootTime::now());
                     if is_silent && !was_silent {
                         // If the queue is full, the leader's lease decides a little later.
-                        let _ = silent.try_send(node);
+                        let _ = watcher.silent.try_send(node);
                     }
                     was_silent = is_silent;
+                    if is_silent {
+                        // Enough probes have gone unanswered, and the takeover needs the processor.
+                        looks.reset_after(limits::PULSE);
+                    }
                     if let Some(address) = address
                         && pulses.probes(node, BootTime::now())
                     {

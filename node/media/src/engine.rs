@@ -31,7 +31,7 @@ use crate::limits;
 use crate::mix::Mix;
 use crate::ports::{PortLease, PortPool};
 use crate::ring::Ring;
-use crate::socket::{self, Waker};
+use crate::socket::{self, Address, Waker};
 use crate::srtp::Protection;
 use crate::tone::Tone;
 use crate::types::{
@@ -202,7 +202,7 @@ impl Engine {
         loop {
             let lease = self.inner.pool.take(local, need)?;
             tries += 1;
-            match socket::bind_pair(local, lease.port()) {
+            match socket::bind_pair(local, lease.port(), Address::Present) {
                 Ok(sockets) => {
                     return self
                         .inner
@@ -216,7 +216,8 @@ impl Engine {
         }
     }
 
-    /// Opens a leg on a given even port, for a call taken over together with its ports.
+    /// Opens a leg on a given even port, for a call taken over together with its ports. The machine
+    /// need not have the address yet: packets arrive from when it has.
     ///
     /// # Errors
     /// As [`Engine::open`], and `PortInUse` or `PortOutOfRange`.
@@ -224,7 +225,7 @@ impl Engine {
         self.inner.directory.lock().place(leg)?;
         // Without the lock, so that several threads can open the legs of a takeover.
         let lease = self.inner.pool.take_port(local, port)?;
-        let sockets = socket::bind_pair(local, port)?;
+        let sockets = socket::bind_pair(local, port, Address::Expected)?;
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         self.inner
@@ -501,6 +502,13 @@ impl Engine {
         self.inner.send_surely(worker, Command::Close(leg))?;
         directory.forget(leg);
         Ok(())
+    }
+
+    /// Has commands carried out now that would wait for the next packet, such as [`Engine::close`].
+    pub fn hurry(&self) {
+        for worker in &self.inner.workers {
+            worker.waker.wake();
+        }
     }
 
     /// The statistics of a leg now. Waits for a round of its worker.

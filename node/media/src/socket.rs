@@ -52,16 +52,25 @@ impl From<BindFailure> for OpenError {
     }
 }
 
+/// Whether this machine must have the address of a socket already.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Address {
+    /// It must.
+    Present,
+    /// It may come later. Until then the socket receives nothing.
+    Expected,
+}
+
 /// Binds an even port and its neighbour, non-blocking and without address sharing, so that two
 /// legs can never get the same port.
-pub(crate) fn bind_pair(local: IpAddr, port: u16) -> Result<Pair, BindFailure> {
+pub(crate) fn bind_pair(local: IpAddr, port: u16, is: Address) -> Result<Pair, BindFailure> {
     Ok(Pair {
-        rtp: bind(local, port)?,
-        rtcp: bind(local, port.saturating_add(1))?,
+        rtp: bind(local, port, is)?,
+        rtcp: bind(local, port.saturating_add(1), is)?,
     })
 }
 
-fn bind(local: IpAddr, port: u16) -> Result<UdpSocket, BindFailure> {
+fn bind(local: IpAddr, port: u16, is: Address) -> Result<UdpSocket, BindFailure> {
     let address = SocketAddr::new(local, port);
     let open = || {
         let socket = Socket::new(
@@ -75,6 +84,11 @@ fn bind(local: IpAddr, port: u16) -> Result<UdpSocket, BindFailure> {
             IpAddr::V6(_) => socket.set_tclass_v6(TOS_VOICE),
         };
         stamp_arrivals(&socket)?;
+        match (is, local) {
+            (Address::Present, _) => {}
+            (Address::Expected, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
+            (Address::Expected, IpAddr::V6(_)) => socket.set_freebind_v6(true)?,
+        }
         socket.bind(&address.into())?;
         Ok(socket.into())
     };
@@ -539,7 +553,7 @@ mod tests {
     fn free(local: IpAddr) -> Pair {
         (31_700..32_700)
             .step_by(2)
-            .find_map(|port| bind_pair(local, port).ok())
+            .find_map(|port| bind_pair(local, port, Address::Present).ok())
             .expect("a free pair")
     }
 

@@ -117,6 +117,12 @@ fn a_given_port_is_opened_for_a_call_taken_over() {
     engine
         .open_at(LegKey(2).into(), local(2), 30_322)
         .expect("free again");
+    let coming = "192.0.2.1".parse().expect("an address");
+    let early = engine.open_at(LegKey(3).into(), coming, 30_322);
+    assert!(
+        early.is_ok(),
+        "its address may still be elsewhere: {early:?}"
+    );
 }
 
 #[test]

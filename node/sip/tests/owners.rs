@@ -6,6 +6,7 @@ mod common;
 use std::time::Duration;
 
 use common::{END, Script, events, next_token, sdp, side, side_with};
+use strowger_sip::endpoint::Revival;
 use strowger_sip::leg::{By, LegEvent};
 use strowger_sip::message::{Message, Method};
 use strowger_sip::transport::Flow;
@@ -37,7 +38,11 @@ async fn requests_of_a_caller_in_takeover_are_ignored() {
     let token = next_token();
     let leg = us
         .endpoint
-        .revive(invite.as_bytes(), flow, (token, 2), sink)
+        .revive(
+            Revival::read(invite.as_bytes(), flow).expect("an INVITE"),
+            (token, 2),
+            sink,
+        )
         .unwrap();
     script.send(&invite, us.address).await;
     script.send(&cancel, us.address).await;
@@ -86,7 +91,11 @@ async fn ack_for_the_old_owners_answer_does_not_end_the_call() {
     let (sink, mut events) = events();
     let leg = us
         .endpoint
-        .revive(invite.as_bytes(), flow, (token, 2), sink)
+        .revive(
+            Revival::read(invite.as_bytes(), flow).expect("an INVITE"),
+            (token, 2),
+            sink,
+        )
         .unwrap();
     // Some phones acknowledge a 2xx with the branch of the INVITE.
     script

@@ -18,7 +18,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use strowger_cluster::FencedOff;
 use strowger_core::centre::address::AddressRow;
 use strowger_core::centre::host::Bar;
-use strowger_core::ids::NodeId;
+use strowger_core::ids::{LegId, NodeId};
 use strowger_core::state::command::Command;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp;
@@ -547,17 +547,23 @@ pub async fn answering(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr,
 /// Reserves the RTP ports of calls that came here with an address. Their legs are resumed one
 /// after the other, and a new caller must not get one of their ports meanwhile.
 fn keep_ports(shared: &Shared, address: IpAddr) {
-    let checkpoints: Vec<Vec<u8>> = {
+    let checkpoints: Vec<(LegId, Vec<u8>)> = {
         let state = shared.state.read();
         // It may have calls of its own from before it began to accompany another one.
         let own = [address, state.lead_address(address)];
         let calls = state.calls.values();
         let calls = calls.filter(|call| own.contains(&call.address));
+        let calls = calls.filter(|call| !shared.legs.is_ready_for(call));
         let legs = calls.flat_map(|call| &call.legs);
         let legs = legs.filter(|leg| leg.is_live());
-        legs.filter_map(|leg| leg.checkpoint.clone()).collect()
+        legs.filter_map(|leg| Some((leg.id, leg.checkpoint.clone()?)))
+            .collect()
     };
-    let port = |checkpoint: &Vec<u8>| {
+    let port = |(leg, checkpoint): &(LegId, Vec<u8>)| {
+        if shared.legs.call_of(*leg).is_some() {
+            // It has its ports by now.
+            return None;
+        }
         let checkpoint = Checkpoint::read(checkpoint, &shared.vault)?;
         let ours = sdp::parse(checkpoint.local_sdp()?).ok()?;
         let port = ours.stream()?.port;

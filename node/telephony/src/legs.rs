@@ -14,6 +14,7 @@ mod display;
 mod ending;
 mod events;
 mod fax;
+mod foresight;
 mod heard;
 pub(super) mod keys;
 mod listening;
@@ -56,6 +57,7 @@ use tracing::{debug, info};
 pub use self::callers::watch_callers;
 pub(super) use self::change::ask_for_call;
 pub use self::events::{pass_on_stored, run};
+pub use self::foresight::foresee;
 pub(super) use self::heard::comes_from;
 pub(super) use self::outgoing::{flow_of, flows_to, is_trunk_host, route_of};
 pub use self::secure::watch_keys;
@@ -76,7 +78,9 @@ use crate::secrets::Vault;
 /// The legs of this node.
 #[derive(Default)]
 pub struct LegTable {
-    legs: Mutex<HashMap<LegId, Entry>>,
+    /// Entries are large. In a box they stay where they are when the table grows.
+    legs: Mutex<HashMap<LegId, Box<Entry>>>,
+    foresight: foresight::Foresight,
     /// Legs whose far end sent a BYE that is not answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
     /// Counts the sounds played on this node. A resumed leg goes on with this count, so that the
@@ -179,7 +183,11 @@ impl LegTable {
         let mut entry = Entry::new(call, address, true, offer);
         entry.far = far;
         entry.kept = kept;
-        self.legs.lock().insert(leg, entry);
+        self.insert(leg, entry);
+    }
+
+    fn insert(&self, leg: LegId, entry: impl Into<Box<Entry>>) {
+        self.legs.lock().insert(leg, entry.into());
     }
 
     /// Ties the places of a call to the caller's leg.
@@ -191,11 +199,11 @@ impl LegTable {
     }
 
     pub(super) fn with<T>(&self, leg: LegId, act: impl FnOnce(&mut Entry) -> T) -> Option<T> {
-        self.legs.lock().get_mut(&leg).map(act)
+        self.legs.lock().get_mut(&leg).map(|entry| act(entry))
     }
 
     /// Takes a leg out of the table if `goes` is true for it.
-    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut Entry) -> bool) -> Option<Entry> {
+    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut Entry) -> bool) -> Option<Box<Entry>> {
         let mut legs = self.legs.lock();
         goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
@@ -524,7 +532,7 @@ impl NodeLegs {
     }
 
     /// Closes a leg that was taken out of the table, without any message.
-    fn close(&self, leg: LegId, entry: Option<Entry>) {
+    fn close(&self, leg: LegId, entry: Option<Box<Entry>>) {
         let Some(entry) = entry else { return };
         if entry.session.is_some() {
             // The engine is stopping and has closed the leg already.
@@ -595,9 +603,9 @@ impl Legs for NodeLegs {
         if !known {
             // The caller's leg was lost when its admission was interrupted.
             let legs = &self.shared.legs.legs;
-            legs.lock()
-                .entry(leg)
-                .or_insert_with(|| Entry::new(call.id, call.address, true, Offer::default()));
+            legs.lock().entry(leg).or_insert_with(|| {
+                Entry::new(call.id, call.address, true, Offer::default()).into()
+            });
             return report(&self.shared, leg, ended(Cause::FAILURE));
         }
         match self.make_answer(leg) {

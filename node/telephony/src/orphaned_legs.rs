@@ -12,7 +12,7 @@ use strowger_core::centre::orphaned_leg::OrphanedLegRow;
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Command;
 use strowger_sip::credentials::Credentials;
-use strowger_sip::endpoint::OrphanedInvite;
+use strowger_sip::endpoint::{OrphanedInvite, Revival, StartError};
 use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
 use strowger_sip::token::LegToken;
 use tokio::sync::mpsc;
@@ -141,7 +141,8 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address
         epoch,
     };
     let sink = reports::sink(shared, row.leg);
-    let refused = endpoint.revive(&kept.raw, flow, (token, epoch), sink);
+    let invite = Revival::read(&kept.raw, flow).ok_or(StartError::Gone);
+    let refused = invite.and_then(|invite| endpoint.revive(invite, (token, epoch), sink));
     let headers = [(HeaderName::Reason, ReasonValue::q850(row.cause.q850))];
     match refused.map(|leg| leg.reject(480, "", &headers)) {
         Ok(Ok(())) => {}

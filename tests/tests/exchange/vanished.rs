@@ -32,6 +32,14 @@ fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
     Talks::begin_over(servers, callers.into(), device, 3_001, calls)
 }
 
+/// The sum of a figure that the nodes have logged with each takeover.
+fn taken_over(cluster: &Apart, figure: &str) -> u64 {
+    let events = cluster.numbers().flat_map(|number| cluster.log(number));
+    let events = events.filter(|event| event["fields"]["message"] == "calls are taken over");
+    let figures = events.filter_map(|event| event["fields"][figure].as_u64());
+    figures.sum()
+}
+
 #[test]
 fn calls_of_a_machine_without_power_go_on_at_once() {
     const CALLS: usize = 12;
@@ -62,11 +70,9 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
             "nobody waited for the end of the leader's lease"
         );
         talks.end();
-        let events = cluster.numbers().flat_map(|number| cluster.log(number));
-        let events = events.filter(|event| event["fields"]["message"] == "calls are taken over");
-        let ahead = events.filter_map(|event| event["fields"]["talks"].as_u64());
         let all = u64::try_from(round * CALLS).expect("few");
-        assert_eq!(ahead.sum::<u64>(), all, "no talk waited for its actor");
+        let ahead = taken_over(&cluster, "talks");
+        assert_eq!(ahead, all, "no talk waited for its actor");
         cluster.plug_in(victim);
         cluster.wait_at_home();
         let records = eventually(SOON, "each call has its record", || {
@@ -76,6 +82,39 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
         assert_eq!(records.len(), round * CALLS);
         assert!(records.iter().all(|row| row["disposition"] == "answered"));
     }
+    let foreseen = taken_over(&cluster, "foreseen");
+    assert!(
+        foreseen > 0,
+        "ports were opened before the death was agreed"
+    );
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
+    let Some(cluster) = start() else { return };
+    let owner = cluster.leader();
+    let talks = talk(&[service(owner)], 12);
+    // To a node that is cut off, all others seem to be gone.
+    let alone = owner % 3 + 1;
+    cluster.isolate(alone);
+    eventually(SOON, "it gets ready for its share of the talks", || {
+        let said = cluster.said("ports are ready for the talks of a node that may be gone");
+        (said > 0).then_some(())
+    });
+    eventually(SOON, "it closes their ports again", || {
+        let ports = cluster.api(alone).metric("strowger_rtp_ports_in_use", &[]);
+        ports.filter(|ports| *ports == 0.0)
+    });
+    cluster.rejoin(alone);
+    cluster.wait_at_home();
+    for end in &talks.ends {
+        let machines: Vec<_> = end.audio().counts().by_machine.into_keys().collect();
+        assert_eq!(machines, [service(owner).ip()]);
+    }
+    assert_eq!(taken_over(&cluster, "calls"), 0);
+    talks.gaps();
+    talks.end();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use strowger_core::call::Disposition;
+use strowger_core::call::{CallRow, Disposition};
 use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::TakeoverMode;
 use strowger_core::state::command::{Action, Command, Refusal, Reply, SiteApply};
 use strowger_core::state::engine::store::secret_key;
 use strowger_core::state::{FEATURE_LEVEL, State, Wake};
@@ -84,6 +85,45 @@ fn addresses_with_calls_stay_until_these_have_ended() {
         world.leaves(call);
     }
     assert_eq!(held(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
+}
+
+#[test]
+fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
+    for takeover in [TakeoverMode::Address, TakeoverMode::Reinvite] {
+        for dead in 1..=3 {
+            let mut site = site();
+            site.takeover = takeover;
+            let mut world = World::with_site(site);
+            world.register("1001", "desk", 3_600);
+            world.register("1002", "desk", 3_600);
+            for at in (1..=6).cycle().take(18) {
+                let Reply::Call { call, .. } = world.invite_at(at, "1001", "1002") else {
+                    panic!("not admitted");
+                };
+                world.run();
+                world.answers(call, world.far_leg(call));
+            }
+            let heirs = (1..=3).filter(|heir| *heir != dead).map(NodeId);
+            let foreseen = heirs.flat_map(|heir| {
+                let calls = world.state(|state| state.inheritance(NodeId(dead), heir));
+                assert!(!calls.is_empty(), "{takeover:?}: {heir} gets its share");
+                calls
+            });
+            let foreseen = foreseen.map(|(call, anchor)| {
+                let mut row = world.row(call);
+                row.move_to(anchor);
+                (call, row)
+            });
+            let foreseen: BTreeMap<CallId, CallRow> = foreseen.collect();
+            world.node_down(dead, 1);
+            let moved: BTreeMap<CallId, CallRow> = world.state(|state| {
+                let rows = state.moved_calls();
+                rows.map(|row| (row.id, row.clone())).collect()
+            });
+            assert_eq!(moved.len(), 6);
+            assert_eq!(foreseen, moved, "{takeover:?}, node {dead}");
+        }
+    }
 }
 
 /// Three calls of a node, of which amy talks with the first, and one of another node.

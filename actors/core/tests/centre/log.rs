@@ -163,19 +163,22 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     world.node_down(owner, 1);
     let moved = world.index;
     let heir = world.row(call).owner.0;
-    // The entries after which a node looks at the call.
-    let woken = |node: Option<u64>| -> Vec<u64> {
+    let copy_of = |node: Option<u64>| {
         let (state, wakes) = (SharedState::default(), Recorder::default());
         let mut machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         if let Some(node) = node {
             machine = machine.of_node(NodeId(node));
         }
-        let mut copy = Copy {
+        Copy {
             machine,
             state,
             rows: MemRows::default(),
             wakes,
-        };
+        }
+    };
+    // The entries after which a node looks at the call.
+    let woken = |node: Option<u64>| -> Vec<u64> {
+        let mut copy = copy_of(node);
         let looks = |(meta, batch): &(Meta, Vec<Proposal>)| {
             copy.apply(*meta, batch);
             let wakes = copy.wakes.take();
@@ -190,6 +193,24 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     assert_eq!(woken(Some(heir)), later);
     let third = 1 + 2 + 3 - owner - heir;
     assert_eq!(woken(Some(third)), later, "it cannot tell whose it was");
+
+    // The wake-ups that a node gets before the rows of their entry are written.
+    let early = |node: u64| -> Vec<(u64, Wake)> {
+        let mut copy = copy_of(Some(node));
+        let before_writing = |(meta, batch): &(Meta, Vec<Proposal>)| {
+            copy.apply_unpublished(*meta, batch);
+            let wakes = copy.wakes.take();
+            copy.machine.published(meta.index);
+            let later = copy.wakes.take();
+            assert!(wakes.iter().all(|wake| later.contains(wake)));
+            let index = meta.index;
+            wakes.into_iter().map(move |wake| (index, wake))
+        };
+        world.log.iter().flat_map(before_writing).collect()
+    };
+    let urgent = [(moved, Wake::Call(call)), (moved, Wake::Cluster)];
+    assert_eq!(early(heir), urgent, "its talk goes on at once");
+    assert_eq!(early(third), []);
 }
 
 /// A caller hangs up while nothing can be committed.

@@ -155,6 +155,27 @@ fn stopped_process_is_given_half_a_second() {
 }
 
 #[test]
+fn a_report_is_foreseen_but_a_short_pause_of_a_process_is_not() {
+    let is_fading = |nodes: &Nodes| nodes.of(2).is_fading(1, at(nodes.now));
+    for is_gone in [true, false] {
+        let mut nodes = Nodes::new(3);
+        nodes.stopped.insert(1);
+        nodes.run(200, |nodes| assert!(!is_fading(nodes)));
+        nodes.stopped.clear();
+        nodes.run(500, |nodes| assert!(!is_fading(nodes)));
+        if is_gone {
+            nodes.isolate(1);
+        }
+        nodes.stopped.insert(1);
+        while !is_fading(&nodes) {
+            nodes.run(1, |nodes| assert!(!nodes.is_reported(1)));
+        }
+        let left = nodes.until_reported(1);
+        assert!(left.is_some_and(|ms| (85..=95).contains(&ms)), "{left:?}");
+    }
+}
+
+#[test]
 fn machine_that_pauses_for_200_ms_is_never_reported() {
     let mut nodes = Nodes::new(3);
     for phase in 0..PULSE_MS {

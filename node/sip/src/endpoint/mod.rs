@@ -10,28 +10,26 @@ mod flood;
 mod handler;
 mod orphaned;
 mod receive;
+mod revival;
 mod wire;
 
 pub use config::EndpointConfig;
 pub use handler::{Handler, IncomingInvite, IncomingRequest, Ways, retry_after};
 pub(crate) use orphaned::LastBye;
 pub use orphaned::OrphanedInvite;
+pub use revival::Revival;
 
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, contact_of};
 use crate::ladder::{Carried, Ladder};
 use crate::leg::{InviteSpec, Leg, LegCell, LegSink, Machine};
 use crate::limits;
-use crate::message::{
-    self, HeaderName, Message, Method, Request, Response, Scheme, host_of, response_to,
-};
+use crate::message::{HeaderName, Method, Request, Response, Scheme, host_of, response_to};
 use crate::stats::{Drop, Stats};
 use crate::subscription::Package;
 use crate::timer::{Due, Intervals, LegTimer, Timers};
 use crate::token::{BRANCH_COOKIE, LegToken, TokenKey};
-use crate::transaction::{
-    Arrival, Class, ClientOwner, Key, Table, Unsent, Wire, renumber, response_flow,
-};
+use crate::transaction::{Arrival, Class, ClientOwner, Key, Table, Unsent, Wire, renumber};
 use crate::transport::{
     BindError, Bound, Flow, Held, Network, Peers, Ports, PublicAddress, Receiver, Sent, Transport,
     Vacated,
@@ -303,16 +301,18 @@ impl Endpoint {
     /// acknowledges it once more.
     ///
     /// # Errors
-    /// [`StartError`]: `Gone` when the bytes are no INVITE or the transaction table is full.
+    /// [`StartError`]: `Gone` when the transaction table is full.
     pub fn revive(
         &self,
-        raw: &[u8],
-        flow: Flow,
+        Revival {
+            request,
+            flow,
+            reply,
+        }: Revival,
         (token, epoch): (LegToken, u32),
         sink: LegSink,
     ) -> Result<Leg, StartError> {
         let core = &self.core;
-        let (request, flow, reply) = kept_invite(raw, flow).ok_or(StartError::Gone)?;
         let key = Key::of_request(&request);
         let request = Arc::new(request);
         core.table.forget_answered(&key);
@@ -336,7 +336,7 @@ impl Endpoint {
     /// The dialog that a kept INVITE began, for a caller of this method that only has to end it.
     #[must_use]
     pub fn dialog_of(&self, raw: &[u8], flow: Flow, token: LegToken) -> Option<Dialog> {
-        let (request, flow, _) = kept_invite(raw, flow)?;
+        let Revival { request, flow, .. } = Revival::read(raw, flow)?;
         let tag = self.core.tokens.tag(token);
         Some(Dialog::of_invite(&request, token, tag, flow))
     }
@@ -482,17 +482,6 @@ impl Endpoint {
             shard.lock().clear();
         }
     }
-}
-
-/// Reads a kept INVITE. Returns it with its flow and the flow of its responses, both without the
-/// connection, which ended with the old owner.
-fn kept_invite(raw: &[u8], mut flow: Flow) -> Option<(Request, Flow, Flow)> {
-    let Ok(Message::Request(mut request)) = message::parse(raw) else {
-        return None;
-    };
-    flow.connection = None;
-    let reply = response_flow(&mut request, flow);
-    (request.method == Method::Invite).then_some((request, flow, reply))
 }
 
 async fn run_timers(core: Arc<Core>) {

@@ -3,14 +3,15 @@
 //! Most calls that are taken over are two parties who hear each other, and they hear nothing until
 //! their legs are resumed. So their sound comes first, for all of them, and on several threads. Dialogs,
 //! actors and commits follow afterwards. Only a leg that has moved to another address needs its dialog
-//! at once, for the re-INVITE.
+//! at once, for the re-INVITE. Ports that are open already ([`super::foresight`]) only have to be bridged.
 //!
 //! Nothing is decided here: a talk is connected only if its actor would do just that, and the actor takes
 //! each leg as it finds it. Every other call, and every talk that meets any trouble, is left to its actor.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
@@ -23,7 +24,7 @@ use tracing::info;
 
 use super::super::Shared;
 use super::super::sound::key_of;
-use super::resume::{StoredDialog, Unresumed};
+use super::resume::{Resumed, StoredDialog, Unresumed, When};
 use super::{Entry, NodeLegs, keys, opened};
 
 /// How long talks wait for their service address to be bound. After that their actors wait for it.
@@ -41,15 +42,10 @@ const TAKEN_LOOK: Duration = Duration::from_millis(50);
 pub(super) struct Ahead {
     /// The epoch of its call then.
     epoch: u32,
+    /// The service address from which its messages leave.
+    face: IpAddr,
     /// Its dialog, unless that is resumed too.
     dialog: Option<Box<StoredDialog>>,
-}
-
-/// The calls of one takeover. Each thread takes the next one that is left.
-struct Work {
-    calls: Vec<CallId>,
-    next: AtomicUsize,
-    began: Instant,
 }
 
 impl NodeLegs {
@@ -64,14 +60,17 @@ impl NodeLegs {
         if calls.is_empty() {
             return None;
         }
-        let next = AtomicUsize::new(0);
-        let work = Arc::new(Work { calls, next, began });
-        Some(Box::pin(connect_all(Arc::clone(&self.shared), work)))
+        let shared = Arc::clone(&self.shared);
+        Some(Box::pin(connect_all(shared, calls, began)))
     }
 
     /// Gives a leg to its actor, if it was resumed ahead of it. `None` for any other leg.
     pub(super) fn take_ahead(&self, call: &CallRow, leg: LegId) -> Option<Result<(), Unresumed>> {
         let shared = &self.shared;
+        let face = |entry: &mut Entry| Some(entry.ahead.as_ref()?.face);
+        if !self.is_bound(shared.legs.with(leg, face)??) {
+            return Some(Err(Unresumed::Occupied));
+        }
         let take = |entry: &mut Entry| Some((entry.call, entry.ahead.take()?));
         let (of, ahead) = shared.legs.with(leg, take)??;
         if (of, ahead.epoch) != (call.id, call.epoch) {
@@ -84,54 +83,68 @@ impl NodeLegs {
             let _ = shared.engine.unbridge(key_of(leg));
         }
         let resumed = match ahead.dialog {
-            Some(dialog) => self.resume_dialog(call, leg, *dialog),
+            Some(dialog) => self.resume_dialog(call, leg, dialog),
             None => Ok(()),
         };
         opened(shared, leg);
         Some(resumed)
     }
 
-    /// Connects talks until none is left. Returns their legs.
-    fn connect_some(&self, work: &Work) -> Vec<LegId> {
+    /// Connects a call if it is a talk, and returns its legs. The takeover has begun at `began`.
+    fn connect_one(&self, call: CallId, began: Instant) -> Option<[LegId; 2]> {
         let shared = &self.shared;
-        let mut legs = Vec::new();
-        while let Some(call) = work.calls.get(work.next.fetch_add(1, Ordering::Relaxed)) {
-            let call = shared.state.read().calls.get(call).cloned();
-            let call = call.filter(|call| call.owner == shared.node);
-            let Some((talk, call)) = call.as_ref().and_then(talk_of).zip(call) else {
-                continue;
-            };
-            let is_bound = || {
-                let endpoint = shared.endpoint();
-                endpoint.is_some_and(|endpoint| endpoint.bound_for(call.address).is_some())
-            };
-            while !is_bound() && work.began.elapsed() < ADDRESS_AWAITED {
-                std::thread::sleep(ADDRESS_LOOK);
-            }
-            if talk.iter().all(|leg| shared.legs.call_of(*leg).is_none()) {
-                self.connect(&call, talk);
-                legs.extend(talk);
-            }
+        let (call, talk, open) = if let Some(foreseen) = self.take_foreseen(call) {
+            (foreseen.call, foreseen.talk, foreseen.legs)
+        } else {
+            let call = shared.state.read().calls.get(&call).cloned();
+            let call = call.filter(|call| call.owner == shared.node)?;
+            let talk = talk_of(&call)?;
+            (call, talk, Vec::new())
+        };
+        // Open ports get their packets as soon as the address is here.
+        let stays = |(_, leg): &&(LegId, Resumed)| leg.entry.moved_at.is_none();
+        if open.iter().filter(stays).count() < talk.len() {
+            self.await_address(call.address, began);
         }
-        legs
+        if talk.iter().any(|leg| shared.legs.call_of(*leg).is_some()) {
+            for (leg, resumed) in open {
+                self.close(leg, Some(resumed.entry));
+            }
+            return None;
+        }
+        self.connect(&call, talk, open);
+        Some(talk)
     }
 
-    fn connect(&self, call: &CallRow, talk: [LegId; 2]) {
+    fn await_address(&self, address: IpAddr, began: Instant) {
+        while !self.is_bound(address) && began.elapsed() < ADDRESS_AWAITED {
+            std::thread::sleep(ADDRESS_LOOK);
+        }
+    }
+
+    /// Connects a talk, whose first legs may be `open` already.
+    fn connect(&self, call: &CallRow, talk: [LegId; 2], open: Vec<(LegId, Resumed)>) {
         let shared = &self.shared;
+        let mut open = open.into_iter().map(|(_, resumed)| resumed);
         let mut moved = Vec::new();
         let is_whole = talk.into_iter().all(|leg| {
-            let Ok((mut entry, dialog)) = self.resume_sound(call, leg, true) else {
+            let resume = || self.resume_sound(call, leg, When::Patiently).ok();
+            let Some(Resumed { mut entry, dialog }) = open.next().or_else(resume) else {
                 return false;
             };
-            let dialog = if entry.moved_at.is_some() {
+            let (epoch, face) = (call.epoch, dialog.face);
+            let dialog = if entry.moved_at.is_some() && self.is_bound(face) {
                 moved.push((leg, dialog));
                 None
             } else {
-                Some(Box::new(dialog))
+                Some(dialog)
             };
-            let epoch = call.epoch;
-            entry.ahead = Some(Ahead { epoch, dialog });
-            shared.legs.legs.lock().insert(leg, entry);
+            entry.ahead = Some(Ahead {
+                epoch,
+                face,
+                dialog,
+            });
+            shared.legs.insert(leg, entry);
             true
         });
         // The engine refuses these only when it is stopping.
@@ -168,23 +181,60 @@ impl NodeLegs {
     }
 }
 
-async fn connect_all(shared: Arc<Shared>, work: Arc<Work>) {
-    let processors = available_parallelism().map_or(1, usize::from);
-    let threads = work.calls.len().div_ceil(CALLS_PER_THREAD);
+/// How many processors this node may use.
+pub(super) fn processors() -> usize {
+    // Finding out means reading several files.
+    static COUNT: LazyLock<usize> =
+        LazyLock::new(|| available_parallelism().map_or(1, usize::from));
+    *COUNT
+}
+
+/// Does `work` for each call, in their order and on up to so many threads. Returns its results in any order.
+pub(super) async fn in_parallel<C, R>(
+    calls: Vec<C>,
+    threads: usize,
+    work: impl Fn(&C) -> Option<R> + Send + Sync + 'static,
+) -> Vec<R>
+where
+    C: Send + Sync + 'static,
+    R: Send + 'static,
+{
+    let worth = calls.len().div_ceil(CALLS_PER_THREAD);
+    let all = Arc::new((calls, AtomicUsize::new(0), work));
     let mut running = JoinSet::new();
-    for _ in 0..threads.min(processors).min(THREADS_MAX) {
-        let (legs, work) = (NodeLegs::new(Arc::clone(&shared)), Arc::clone(&work));
-        running.spawn_blocking(move || legs.connect_some(&work));
+    for _ in 0..worth.min(threads.clamp(1, THREADS_MAX)) {
+        let all = Arc::clone(&all);
+        running.spawn_blocking(move || {
+            let (calls, next, work) = &*all;
+            let own = std::iter::from_fn(|| calls.get(next.fetch_add(1, Ordering::Relaxed)));
+            own.filter_map(work).collect::<Vec<R>>()
+        });
     }
-    let mut legs = Vec::new();
+    let mut results = Vec::new();
     while let Some(done) = running.join_next().await {
         // After a panic the actors resume what is left.
-        legs.extend(done.unwrap_or_default());
+        results.extend(done.unwrap_or_default());
     }
+    results
+}
+
+async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant) {
+    // The quick ones go first.
+    let is_later = |call: &CallId| !shared.legs.foresees(*call);
+    calls.sort_by_cached_key(is_later);
+    let foreseen = calls.partition_point(|call| !is_later(call));
+    let (count, node) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
+    let talks = in_parallel(calls, processors(), move |call| {
+        if !node.shared.legs.foresees(*call) {
+            node.await_foresight();
+        }
+        node.connect_one(*call, began)
+    });
+    let mut legs = talks.await.into_flattened();
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
-    let (calls, talks) = (work.calls.len(), legs.len() / 2);
-    let took_ms = work.began.elapsed().as_secs_f64() * 1_000.0;
-    info!(calls, talks, took_ms, "calls are taken over");
+    let (calls, talks) = (count, legs.len() / 2);
+    let took_ms = began.elapsed().as_secs_f64() * 1_000.0;
+    info!(calls, talks, foreseen, took_ms, "calls are taken over");
     tokio::spawn(async move {
         let node = NodeLegs::new(shared);
         while !legs.is_empty() {
@@ -196,7 +246,7 @@ async fn connect_all(shared: Arc<Shared>, work: Arc<Work>) {
 
 /// The two legs of a call, if its actor would resume them, bridge them, and do nothing else. A call that
 /// is recorded is none of these: no word may be heard that is not recorded.
-fn talk_of(call: &CallRow) -> Option<[LegId; 2]> {
+pub(super) fn talk_of(call: &CallRow) -> Option<[LegId; 2]> {
     let resumed = LegObserved {
         known: true,
         phase: Phase::Up,

@@ -34,7 +34,7 @@ impl NodeLegs {
     /// Sends the INVITE when the screen has had its time.
     pub(super) fn invite_after_card(&self, call: &CallRow, leg: LegId) {
         let entry = Entry::new(call.id, call.address, false, Offer::default());
-        self.shared.legs.legs.lock().insert(leg, entry);
+        self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
             tokio::time::sleep(CARD_AHEAD).await;

@@ -37,7 +37,7 @@ impl NodeLegs {
     }
 
     fn invite_returned(&self, call: &CallRow, leg: LegId) {
-        let new = || Entry::new(call.id, call.address, false, Offer::default());
+        let new = || Entry::new(call.id, call.address, false, Offer::default()).into();
         let mut legs = self.shared.legs.legs.lock();
         legs.entry(leg).or_insert_with(new);
         drop(legs);

@@ -15,7 +15,7 @@ use super::{Entry, LegTable};
 
 /// The leg with whose far end that of `leg` talks. `None` unless both have answered, and each hears the
 /// other and nobody else.
-fn talks_with(legs: &HashMap<LegId, Entry>, leg: LegId) -> Option<LegId> {
+fn talks_with(legs: &HashMap<LegId, Box<Entry>>, leg: LegId) -> Option<LegId> {
     let entry = legs.get(&leg)?;
     let partner = entry.sound.partner()?;
     let other = legs.get(&partner)?;
@@ -70,7 +70,8 @@ impl LegTable {
         let legs = self.legs.lock();
         let is_caller = legs.get(&caller).is_some_and(|entry| entry.incoming);
         let others = others.iter().filter_map(|leg| legs.get(leg));
-        let mut there = others.filter(|entry| entry.answered && !entry.ended);
+        let there = others.filter(|entry| entry.answered && !entry.ended);
+        let mut there = there.map(Box::as_ref);
         let is_new = |entry: &Entry| {
             let answered_at = entry.answered_at;
             answered_at.is_some_and(|at| now.saturating_duration_since(at) < HEARD_MIN)
@@ -161,10 +162,8 @@ mod tests {
             rung
         };
         let [caller, agent, supervisor] = [1, 2, 3].map(LegId);
-        table
-            .legs
-            .lock()
-            .extend([(caller, leg(true)), (agent, rung(answered))]);
+        table.insert(caller, leg(true));
+        table.insert(agent, rung(answered));
         let leaves = |leg, other, ms| {
             let now = answered + Duration::from_millis(ms);
             table.leaves_unheard(leg, &[other], now)
@@ -173,7 +172,7 @@ mod tests {
         assert!(!leaves(caller, agent, 300));
         assert!(!leaves(agent, caller, 30), "the agent hangs up");
         let later = answered + Duration::from_secs(60);
-        table.legs.lock().insert(supervisor, rung(later));
+        table.insert(supervisor, rung(later));
         let has_talked = !table.leaves_unheard(caller, &[agent, supervisor], later);
         assert!(has_talked, "only the supervisor has just come");
     }

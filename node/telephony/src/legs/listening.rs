@@ -22,7 +22,7 @@ impl NodeLegs {
         let Some(flow) = self.listener(call, leg) else {
             return self.send_invite(call, leg);
         };
-        let new = || Entry::new(call.id, call.address, false, Offer::default());
+        let new = || Entry::new(call.id, call.address, false, Offer::default()).into();
         let mut legs = self.shared.legs.legs.lock();
         legs.entry(leg).or_insert_with(new);
         drop(legs);

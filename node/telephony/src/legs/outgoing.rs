@@ -229,7 +229,7 @@ impl NodeLegs {
     pub(super) fn invite_later(&self, call: &CallRow, leg: LegId) {
         orphaned_legs::tell_all(&self.shared);
         let entry = Entry::new(call.id, call.address, false, Offer::default());
-        self.shared.legs.legs.lock().insert(leg, entry);
+        self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
             let until = Instant::now() + RUNG_MAX;
@@ -246,9 +246,9 @@ impl NodeLegs {
     pub(super) fn send_invite(&self, call: &CallRow, leg: LegId) {
         if let Err(cause) = self.try_invite(call, leg) {
             let legs = &self.shared.legs.legs;
-            legs.lock()
-                .entry(leg)
-                .or_insert_with(|| Entry::new(call.id, call.address, false, Offer::default()));
+            legs.lock().entry(leg).or_insert_with(|| {
+                Entry::new(call.id, call.address, false, Offer::default()).into()
+            });
             report(&self.shared, leg, ended(cause));
         }
     }
@@ -314,7 +314,7 @@ impl NodeLegs {
         };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
         entry.sip_call_id = endpoint.tokens().call_id(token);
-        shared.legs.legs.lock().insert(leg, entry);
+        shared.legs.insert(leg, entry);
         let mut to = way.uri.clone();
         to.params.clear();
         to.headers.clear();

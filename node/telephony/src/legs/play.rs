@@ -59,7 +59,7 @@ impl LegTable {
     /// Music that legs should hear and that does not play yet.
     pub fn missing(&self) -> BTreeSet<BlobId> {
         let legs = self.legs.lock();
-        let missing = legs.values().filter_map(Entry::missing);
+        let missing = legs.values().filter_map(|entry| entry.missing());
         missing.map(|(_, blob)| blob).collect()
     }
 

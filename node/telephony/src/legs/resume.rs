@@ -10,18 +10,19 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{LegEvent, Legs};
 use strowger_core::call::{CallRow, Cause, Desired, LegRole, LegRow, Observed};
-use strowger_core::ids::LegId;
+use strowger_core::ids::{LegId, NodeId};
 use strowger_core::reconcile::Audio;
 use strowger_core::state::State;
 use strowger_media::MediaError;
-use strowger_sip::dialog::Role;
-use strowger_sip::endpoint::Endpoint;
+use strowger_sip::dialog::{Dialog, Role};
+use strowger_sip::endpoint::Revival;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp;
+use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
 use tracing::{debug, warn};
 
-use super::super::checkpoint::{Checkpoint, Encryption, KeptInvite};
+use super::super::checkpoint::{Checkpoint, Encryption};
 use super::super::far_end::{Contact, FarEnd, Proof};
 use super::super::quality::LegSound;
 use super::super::session::{Heard, Offer, Session, SessionError};
@@ -59,11 +60,40 @@ fn unusable(why: impl std::fmt::Display) -> Unresumed {
 
 /// The part of a leg that is resumed after its sound.
 pub(super) struct StoredDialog {
-    checkpoint: Checkpoint,
+    signalling: Signalling,
+    /// For a leg that has moved: our answer to the first offer and our new offer, both with the new place.
+    moved: Option<(String, String)>,
     /// The epoch under which this node signals for it.
     epoch: u32,
     /// The encryption that the row knows of.
     encryption: Encryption,
+    /// The service address of its call, in the family of its far end.
+    pub(super) face: IpAddr,
+}
+
+/// A checkpoint as the SIP endpoint takes it.
+enum Signalling {
+    Invite(Box<Revival>, LegToken),
+    Dialog(Box<Dialog>),
+}
+
+/// A leg whose ports are open again.
+pub(super) struct Resumed {
+    /// For the table of legs.
+    pub(super) entry: Box<Entry>,
+    /// The rest of it.
+    pub(super) dialog: Box<StoredDialog>,
+}
+
+/// The moment at which the ports of a leg are opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum When {
+    /// This node does not own the call yet, but expects to when that node is declared down.
+    BeforeDeathOf(NodeId),
+    /// If the ports are taken, it can be tried again.
+    Patiently,
+    /// If they are taken, the leg gets others.
+    Finally,
 }
 
 /// The last SDP of both sides: ours, theirs.
@@ -75,6 +105,7 @@ impl NodeLegs {
         if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
             return self.adopt_ringing(call, row, patient);
         }
+        self.give_up_foreseen(call.id);
         let resumed = self.take_ahead(call, leg).unwrap_or_else(|| {
             if self.shared.legs.with(leg, |entry| !entry.ended) == Some(true) {
                 self.adopt(call, leg);
@@ -93,7 +124,7 @@ impl NodeLegs {
             Err(Unresumed::Unusable(why)) => {
                 warn!(code = "SW0302", %leg, %why, "what a leg has left behind cannot be resumed");
                 let entry = Entry::new(call.id, call.address, false, Offer::default());
-                self.shared.legs.legs.lock().insert(leg, entry);
+                self.shared.legs.insert(leg, entry);
                 report(&self.shared, leg, ended(Cause::FAILURE));
                 true
             }
@@ -140,7 +171,7 @@ impl NodeLegs {
                 self.invite(call, leg);
             } else {
                 let entry = Entry::new(call.id, call.address, false, Offer::default());
-                shared.legs.legs.lock().insert(leg, entry);
+                shared.legs.insert(leg, entry);
                 report(shared, leg, ended(Cause::CANCELLED));
             }
             return true;
@@ -160,36 +191,51 @@ impl NodeLegs {
 
     /// Resumes a leg from its checkpoint.
     fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), Unresumed> {
-        let (entry, dialog) = self.resume_sound(call, leg, patient)?;
-        self.shared.legs.legs.lock().insert(leg, entry);
+        let when = if patient {
+            When::Patiently
+        } else {
+            When::Finally
+        };
+        let Resumed { entry, dialog } = self.resume_sound(call, leg, when)?;
+        self.shared.legs.insert(leg, entry);
         self.resume_dialog(call, leg, dialog)
     }
 
-    /// Opens the ports of a leg as its checkpoint says, and sends nothing. The entry is for the table
-    /// of legs.
+    /// Opens the ports of a leg as its checkpoint says, and sends nothing.
     pub(super) fn resume_sound(
         &self,
         call: &CallRow,
         leg: LegId,
-        patient: bool,
-    ) -> Result<(Entry, StoredDialog), Unresumed> {
+        when: When,
+    ) -> Result<Resumed, Unresumed> {
         let shared = &self.shared;
         let row = call
             .leg(leg)
             .ok_or_else(|| unusable("its call has no such leg"))?;
-        let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
         let known = Checkpoint::read_whole(bytes, &shared.vault);
         let (mut checkpoint, encryption) =
             known.ok_or_else(|| unusable("no checkpoint that can be read"))?;
         let face = shared.face(call.address, checkpoint.flow().remote.ip());
-        if !endpoint.bound().contains(&face.unwrap_or(call.address)) {
+        let face = face.unwrap_or(call.address);
+        let is_doomed = |address: IpAddr| match when {
+            When::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
+            When::Patiently | When::Finally => false,
+        };
+        if !self.is_bound(face) && !is_doomed(face) {
             // Our messages must leave from that address.
             return Err(Unresumed::Occupied);
         }
+        // Asked first, since the death may be applied at any moment.
+        let way = checkpoint.flow().local.ip();
+        let is_way_doomed = way != face && is_doomed(way);
         let stays = row.epochs > 0 && self.is_served(checkpoint.flow().local.ip());
         if !stays {
             self.relocate(&mut checkpoint, call.address);
+        }
+        if is_way_doomed && checkpoint.flow().local.ip() == way {
+            // Only the death tells whether this way stays of use.
+            return Err(Unresumed::Occupied);
         }
         if let Checkpoint::Invite(kept) = &mut checkpoint
             && row.seen != Observed::Answered
@@ -201,14 +247,17 @@ impl NodeLegs {
         let incoming = row.target.is_none();
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
-        let mut entry = Entry::new(call.id, call.address, incoming, Offer::default());
+        let entry = Entry::new(call.id, call.address, incoming, Offer::default());
+        let mut entry = Box::new(entry);
         entry.sip_call_id.clone_from(&row.sip_call_id);
         entry.answered = row.seen == Observed::Answered;
         entry.resumed_at = Some(Instant::now());
         entry.sound = LegSound::resumed();
         entry.connected = shared.state.read().told_before(call, row);
         entry.far = self.far_end(call, row, &checkpoint);
-        let said = described(&mut entry, &checkpoint, leg, endpoint)?;
+        let source = checkpoint.flow().remote.ip();
+        let (signalling, said) = described(&mut entry, checkpoint, leg)?;
+        let mut moved = None;
         if entry.answered {
             let trunk = State::trunk_of(call, row);
             let secure = shared.state.read().security_of(call, row);
@@ -219,24 +268,34 @@ impl NodeLegs {
                 trunk.as_ref(),
             );
             let terms = terms.secured(secure);
-            let place = (&terms, entry.far);
-            let mut session = self.session_of(place, leg, &checkpoint, &said, patient)?;
+            let (place, patient) = ((&terms, entry.far), when != When::Finally);
+            let mut session = self.session_of(place, leg, &signalling, &said, patient)?;
             session.go_on_with(&shared.engine, encryption.keys);
-            entry.moved_at = session.is_moved().then(Instant::now);
+            if session.is_moved() {
+                entry.moved_at = Some(Instant::now());
+                moved = Some((session.answer_again(), session.offer_moved()));
+            }
             entry.session = Some(session);
         }
         entry.stays_secured(leg, (row.media, encryption.rollovers), &shared.engine);
         if row.role == LegRole::Caller && incoming && !call.from.is_proven() {
-            let source = checkpoint.flow().remote.ip();
             let limited = !shared.trusts(source);
             entry.place = limited.then(|| shared.strangers.take_up(source, call.address));
         }
-        let dialog = StoredDialog {
-            checkpoint,
+        let dialog = Box::new(StoredDialog {
+            signalling,
+            moved,
             epoch,
             encryption: entry.encryption(),
-        };
-        Ok((entry, dialog))
+            face,
+        });
+        Ok(Resumed { entry, dialog })
+    }
+
+    /// True if messages can leave from this service address.
+    pub(super) fn is_bound(&self, address: IpAddr) -> bool {
+        let endpoint = self.shared.endpoint();
+        endpoint.is_some_and(|endpoint| endpoint.bound_for(address).is_some())
     }
 
     /// Resumes the signalling of a leg that is in the table of legs. After a failure the leg is gone.
@@ -244,7 +303,7 @@ impl NodeLegs {
         &self,
         call: &CallRow,
         leg: LegId,
-        stored: StoredDialog,
+        stored: Box<StoredDialog>,
     ) -> Result<(), Unresumed> {
         let (shared, epoch) = (&self.shared, stored.epoch);
         let Some(row) = call.leg(leg) else {
@@ -253,11 +312,9 @@ impl NodeLegs {
         };
         let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
         let sink = reports::sink(shared, leg);
-        let sip = match stored.checkpoint {
-            Checkpoint::Invite(kept) => {
-                endpoint.revive(&kept.raw, kept.flow, (kept.token(leg), epoch), sink)
-            }
-            Checkpoint::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
+        let sip = match stored.signalling {
+            Signalling::Invite(invite, token) => endpoint.revive(*invite, (token, epoch), sink),
+            Signalling::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
         };
         let sip = sip.map_err(|why| {
             self.forget(leg);
@@ -277,7 +334,7 @@ impl NodeLegs {
             if row.target.is_none() {
                 display::tell_room(shared, leg);
             }
-            self.stand_again(row, &sip);
+            self.stand_again(row, &sip, stored.moved);
         }
         Ok(())
     }
@@ -308,16 +365,16 @@ impl NodeLegs {
         &self,
         (terms, far): (&Terms, FarEnd),
         leg: LegId,
-        checkpoint: &Checkpoint,
+        signalling: &Signalling,
         (ours, theirs): &Descriptions,
         patient: bool,
     ) -> Result<Session, Unresumed> {
         let ours = ours
             .as_deref()
             .ok_or_else(|| unusable("no description of ours"))?;
-        let role = match checkpoint {
-            Checkpoint::Invite(_) => Role::Uas,
-            Checkpoint::Dialog(dialog) => dialog.role,
+        let role = match signalling {
+            Signalling::Invite(..) => Role::Uas,
+            Signalling::Dialog(dialog) => dialog.role,
         };
         let heard = Heard {
             ours,
@@ -336,16 +393,13 @@ impl NodeLegs {
 
     /// Brings an established dialog back to its state: answered and acknowledged. If the leg has
     /// moved, the far end is told.
-    fn stand_again(&self, row: &LegRow, sip: &Leg) {
+    fn stand_again(&self, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
         let (shared, leg) = (&self.shared, row.id);
         let recent = {
             let now = shared.state.read().meta.now;
             now.since(row.answered_at.unwrap_or_default()) < ANSWER_REPEATED_MS
         };
         let prepared = shared.legs.with(leg, |entry| {
-            let moved = entry.moved_at.is_some();
-            let session = entry.session.as_mut().filter(|_| moved);
-            let moved = session.map(|session| (session.answer_again(), session.offer_moved()));
             let kept = entry.kept.as_ref();
             let over_tcp = kept.is_some_and(|kept| kept.flow.protocol.is_reliable());
             if !recent || (over_tcp && moved.is_none()) {
@@ -355,9 +409,9 @@ impl NodeLegs {
             if entry.far.is_doubted() {
                 sip.hurry_ack();
             }
-            (entry.incoming, entry.answer.clone(), moved, over_tcp)
+            (entry.incoming, entry.answer.clone(), over_tcp)
         });
-        let Some((incoming, answer, moved, over_tcp)) = prepared else {
+        let Some((incoming, answer, over_tcp)) = prepared else {
             return;
         };
         // A caller who came from another call may have had no answer at all. This one is repeated
@@ -483,28 +537,29 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
     });
 }
 
-/// The last SDP of both sides, and the caller's offer.
+/// Reads the last SDP of both sides from a checkpoint, and gives a caller's INVITE to the entry.
 fn described(
     entry: &mut Entry,
-    checkpoint: &Checkpoint,
+    checkpoint: Checkpoint,
     leg: LegId,
-    endpoint: &Endpoint,
-) -> Result<Descriptions, Unresumed> {
+) -> Result<(Signalling, Descriptions), Unresumed> {
     Ok(match checkpoint {
-        Checkpoint::Invite(kept) => {
-            let theirs = endpoint
-                .dialog_of(&kept.raw, kept.flow, kept.token(leg))
-                .ok_or_else(|| unusable("what was kept is no INVITE"))?
-                .remote_sdp;
+        Checkpoint::Invite(mut kept) => {
+            let invite = Revival::read(&kept.raw, kept.flow);
+            let invite = invite.ok_or_else(|| unusable("what was kept is no INVITE"))?;
+            let (theirs, token) = (invite.sdp(), kept.token(leg));
             entry.offer = Offer::read(theirs.as_deref()).map_err(unusable)?;
-            entry.kept = Some(KeptInvite {
-                answer: None,
-                ..kept.clone()
-            });
-            entry.answer.clone_from(&kept.answer);
-            (kept.answer.clone(), theirs)
+            entry.answer = kept.answer.take();
+            entry.kept = Some(kept);
+            (
+                Signalling::Invite(Box::new(invite), token),
+                (entry.answer.clone(), theirs),
+            )
         }
-        Checkpoint::Dialog(dialog) => (dialog.local_sdp.clone(), dialog.remote_sdp.clone()),
+        Checkpoint::Dialog(dialog) => {
+            let said = (dialog.local_sdp.clone(), dialog.remote_sdp.clone());
+            (Signalling::Dialog(dialog), said)
+        }
     })
 }
 

@@ -54,7 +54,8 @@ pub enum Wake {
 
 /// Where wake-ups go. Called from the apply thread; must not block.
 pub trait WakeSink: Send + 'static {
-    /// Passes wake-ups on, after their rows can be read.
+    /// Passes wake-ups on, after their rows can be read. Those of a takeover also come earlier, as soon as
+    /// [`SharedState`] has the rows.
     fn wake(&mut self, wakes: Vec<Wake>);
 }
 
@@ -209,7 +210,12 @@ impl Machine for ExchangeMachine {
             let is_own = |node: NodeId| row.is_none_or(|row| row.owner == node || row.moved);
             node.is_none_or(is_own)
         };
+        let urgent = node.map(|node| state.takeover_wakes(node, &wakes));
         self.wakes.extend(wakes.into_iter().filter(concerns_it));
+        drop(state);
+        if let Some(urgent) = urgent.filter(|urgent| !urgent.is_empty()) {
+            self.sink.wake(urgent);
+        }
         replies
     }
 
@@ -273,6 +279,25 @@ impl State {
             self.batch.wakes.push(Wake::Deadline);
         }
         self.flush(rows)
+    }
+
+    /// The wake-ups with which `node` takes over the calls that this entry gives it; none without such calls.
+    /// They do not wait until the rows are written: people hear nothing meanwhile, and a takeover begins with
+    /// rows that are in memory. They come once more with all others.
+    fn takeover_wakes(&self, node: NodeId, wakes: &[Wake]) -> Vec<Wake> {
+        if !wakes.contains(&Wake::Cluster) {
+            return Vec::new();
+        }
+        let has_come = |wake: &&Wake| {
+            let Wake::Call(call) = wake else { return false };
+            let row = self.calls.get(call);
+            row.is_some_and(|row| row.moved && row.owner == node)
+        };
+        let mut urgent: Vec<Wake> = wakes.iter().filter(has_come).cloned().collect();
+        if !urgent.is_empty() {
+            urgent.push(Wake::Cluster);
+        }
+        urgent
     }
 
     /// Applies one command and whatever follows from it.

@@ -6,9 +6,11 @@
 //! answered legs; phones that only rang are rung anew, because nobody knows how far they had come;
 //! a call whose caller nobody could answer ends with the disposition `node_lost`.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use crate::call::{CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, Observed};
+use crate::centre::address::{AddressRow, next_holder};
 use crate::centre::orphaned_leg::OrphanedLegRow;
 use crate::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
 use crate::limits;
@@ -24,13 +26,67 @@ fn rings(call: &CallRow) -> bool {
     ours.any(|leg| leg.is_live() && leg.want != Desired::Answer)
 }
 
+/// The addresses without a holder, in the order in which they get one.
+fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
+    let rows = addresses.values().filter(|row| row.holder.is_none());
+    let mut rows: Vec<(u32, IpAddr)> = rows.map(|row| (row.place, row.address)).collect();
+    rows.sort_unstable();
+    rows.into_iter().map(|(_, address)| address).collect()
+}
+
 /// A party that rang, and the extension that forwarded the call there, if one did.
 type Rung = (LegRole, Option<Forwarded>);
 
 /// Where a call goes on: a service address, its epoch, and its holder.
 type Anchor = (IpAddr, u32, NodeId);
 
+impl CallRow {
+    /// Lets the call go on with another owner, or with another incarnation of its own.
+    pub fn move_to(&mut self, (address, address_epoch, holder): Anchor) {
+        // Above every epoch before, also when the other address has seen fewer holders.
+        let epoch = address_epoch.max(self.epoch.saturating_add(1));
+        (self.owner, self.epoch, self.moved) = (holder, epoch, true);
+        (self.address, self.address_epoch) = (address, address_epoch);
+        for leg in &mut self.legs {
+            leg.address = None;
+        }
+    }
+}
+
 impl State {
+    /// The calls that `heir` would get if `node` were declared down now, and where each would go on.
+    /// This decides nothing: it lets a node get ready while the others still find out.
+    pub fn inheritance(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
+        let addresses = self.addresses_without(node);
+        let anchor = |call: &CallRow| {
+            if self.leaves_address(call) {
+                return self.anchor_elsewhere(call.id, node);
+            }
+            let row = addresses.get(&call.address)?;
+            Some((row.address, row.epoch, row.holder?))
+        };
+        let calls = self.calls_of(node).filter(|call| self.can_go_on(call));
+        let calls = calls.filter_map(|call| Some((call.id, anchor(call)?)));
+        calls.filter(|(_, (.., holder))| *holder == heir).collect()
+    }
+
+    /// The addresses as [`State::place_addresses`] would leave them after the death of a node.
+    fn addresses_without(&self, node: NodeId) -> BTreeMap<IpAddr, AddressRow> {
+        let (mut nodes, mut addresses) = ((*self.nodes).clone(), (*self.addresses).clone());
+        nodes.remove(&node);
+        for row in addresses.values_mut() {
+            row.holder.take_if(|holder| *holder == node);
+        }
+        for address in unheld(&addresses) {
+            let row = addresses.get(&address);
+            let holder = row.and_then(|row| next_holder(&nodes, &addresses, row));
+            if let Some(row) = addresses.get_mut(&address).filter(|_| holder.is_some()) {
+                (row.holder, row.epoch) = (holder, row.epoch + 1);
+            }
+        }
+        addresses
+    }
+
     /// Moves the calls of a node whose addresses have new holders, or are held by another
     /// incarnation of it.
     pub(in crate::state) fn move_calls(&mut self, owner: NodeId) {
@@ -180,25 +236,19 @@ impl State {
         caller && call.stage.step().survives_takeover(call)
     }
 
-    fn move_call(&mut self, id: CallId, (address, address_epoch, holder): Anchor) {
+    fn move_call(&mut self, id: CallId, anchor: Anchor) {
         let rung = self.ring_no_more(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
-        // Above every epoch before, also when the other address has seen fewer holders.
-        let epoch = address_epoch.max(call.epoch.saturating_add(1));
-        (call.owner, call.epoch, call.moved) = (holder, epoch, true);
-        (call.address, call.address_epoch) = (address, address_epoch);
-        for leg in &mut call.legs {
-            leg.address = None;
-        }
+        call.move_to(anchor);
         self.moved.insert(id);
         let rings = call.is_ringing() || call.is_prompting();
         let tenant = call.tenant.clone();
         let fields = [
-            ("node", Value::from(holder.to_string())),
-            ("address", address.to_string().into()),
-            ("epoch", u64::from(epoch).into()),
+            ("node", Value::from(call.owner.to_string())),
+            ("address", call.address.to_string().into()),
+            ("epoch", u64::from(call.epoch).into()),
         ];
         self.event("call.moved", id, fields);
         self.forget_listeners(id);
@@ -214,10 +264,11 @@ impl State {
     /// that rang.
     fn ring_no_more(&mut self, id: CallId) -> Vec<Rung> {
         let now = self.meta.now;
-        let Some(call) = self.calls.get(&id).cloned() else {
+        let ours = |leg: &&LegRow| leg.target.is_some() && leg.seen == Observed::Fresh;
+        let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
+        let Some(call) = self.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();
         };
-        let ours = |leg: &&LegRow| leg.target.is_some() && leg.seen == Observed::Fresh;
         let mut rung: Vec<Rung> = Vec::new();
         for leg in call.legs.iter().filter(ours) {
             // The call goes on, and may ring here anew: nobody has missed it.
@@ -336,14 +387,7 @@ impl State {
 
     /// Gives every address without a holder to a node that is up.
     pub(in crate::state) fn place_addresses(&mut self) {
-        let mut without: Vec<(u32, IpAddr)> = self
-            .addresses
-            .values()
-            .filter(|row| row.holder.is_none())
-            .map(|row| (row.place, row.address))
-            .collect();
-        without.sort_unstable();
-        for (_, address) in without {
+        for address in unheld(&self.addresses) {
             if let Some(holder) = self.next_holder(address) {
                 self.move_address(address, holder);
             }
