@@ -224,7 +224,7 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
         what = format!("{what}; it last said: {}", last.what);
     }
-    let next = "start its daemon again; its log says why it ended";
+    let next = "start its daemon again; its log says why it ended. If it runs, check its network";
     let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
     if spare == 0 {
         finding
