@@ -5,8 +5,8 @@
 //! remains to be done then, so the node that would get the calls does that meanwhile.
 //!
 //! No sound and no SIP message leaves the node on such a guess. The legs are not bridged, have no dialog, and are not in
-//! the table of legs. Packets reach them only if the dead process ran on the same machine. They are used only if the log gives this node exactly the call that it has foreseen ([`super::ahead`]).
-//! Otherwise they are closed.
+//! the table of legs. Packets reach them only if the dead process ran on the same machine. The legs are used only if the
+//! log gives this node exactly the call that it has foreseen ([`super::ahead`]). Otherwise they are closed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
