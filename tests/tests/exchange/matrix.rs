@@ -2,6 +2,7 @@
 //! with addresses that move and with re-INVITEs. If the interface names a state without a row
 //! here, the test fails.
 
+mod holding;
 mod menu;
 mod passing;
 mod several;
@@ -240,9 +241,9 @@ const ROWS: [Row; 18] = [
             begun
         },
         meanwhile: nothing,
-        after: |_, begun| {
+        after: |scene, begun| {
             hears(&begun.calls[1], MUSIC_HZ, "music after");
-            assert_eq!(begun.calls[0].resume(), Some(200));
+            scene.resume(&begun.calls[0]);
             Some(begun.pair())
         },
         records: &["answered"],
@@ -259,9 +260,9 @@ const ROWS: [Row; 18] = [
             begun
         },
         meanwhile: nothing,
-        after: |_, begun| {
+        after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
-            assert_eq!(begun.calls[1].resume(), Some(200));
+            scene.resume(&begun.calls[1]);
             Some(begun.pair())
         },
         records: &["answered"],
