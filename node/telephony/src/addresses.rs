@@ -28,7 +28,7 @@ use tracing::{debug, info, warn};
 use super::checkpoint::Checkpoint;
 use super::interface::{self, LiftError, RENEWAL};
 use super::wake::WakeHub;
-use super::{Shared, SipPorts, public, stale};
+use super::{Shared, SipPorts, legs, public, stale};
 use crate::alarms::Severity;
 use crate::fault::code;
 use crate::notify::{self, Duty};
@@ -169,7 +169,12 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
                 info!(%address, "service address taken");
                 notes.kept.remove(address);
                 notes.trouble.remove(address);
-                tokio::spawn(stale::tell(Arc::clone(shared), *address));
+                let (shared, address, epoch) = (Arc::clone(shared), *address, row.epoch);
+                tokio::spawn(async move {
+                    // Before the address is announced, phones would connect to its last machine, and be refused.
+                    legs::talks_connected(Arc::clone(&shared), address, epoch).await;
+                    stale::tell(shared, address).await;
+                });
             }
             Err(why) => {
                 done = false;
@@ -254,7 +259,8 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
                 let asked = shared.interfaces.probe(address).await;
                 asked.map_err(|why| Trouble::of_lift(&why))?;
             }
-            let lifted = shared.interfaces.lift(address).await;
+            let connected = legs::talks_connected(Arc::clone(shared), address, row.epoch);
+            let lifted = shared.interfaces.lift_quietly(address, connected).await;
             lifted.map_err(|why| Trouble::of_lift(&why))?;
             bind().map(drop).map_err(|why| Trouble::of_bind(&why))
         }

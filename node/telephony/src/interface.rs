@@ -184,6 +184,18 @@ impl Interfaces {
     /// # Errors
     /// [`LiftError`].
     pub async fn lift(self: &Arc<Self>, address: IpAddr) -> Result<(), LiftError> {
+        self.lift_quietly(address, std::future::ready(())).await
+    }
+
+    /// The same, but the address is announced only when `is_ready` has ended.
+    ///
+    /// # Errors
+    /// [`LiftError`].
+    pub async fn lift_quietly(
+        self: &Arc<Self>,
+        address: IpAddr,
+        is_ready: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<(), LiftError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
         put(&kernel.handle, address, nic).await?;
@@ -192,7 +204,11 @@ impl Interfaces {
             self.rivals.forget(address);
             info!(%address, interface = nic.index, "a service address is put on an interface");
         }
-        tokio::spawn(self.clone().announce(address));
+        let interfaces = Arc::clone(self);
+        tokio::spawn(async move {
+            is_ready.await;
+            interfaces.announce(address).await;
+        });
         Ok(())
     }
 

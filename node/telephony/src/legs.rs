@@ -54,6 +54,7 @@ use strowger_sip::message::{HeaderName, ReasonValue};
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
+pub(super) use self::ahead::talks_connected;
 pub use self::callers::watch_callers;
 pub(super) use self::change::ask_for_call;
 pub use self::events::{pass_on_stored, run};
@@ -81,6 +82,7 @@ pub struct LegTable {
     /// Entries are large. In a box they stay where they are when the table grows.
     legs: Mutex<HashMap<LegId, Box<Entry>>>,
     foresight: foresight::Foresight,
+    connected: ahead::Connected,
     /// Legs whose far end sent a BYE that is not answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
     /// Counts the sounds played on this node. A resumed leg goes on with this count, so that the

@@ -26,7 +26,7 @@ use tracing::{debug, info};
 use super::neighbours::checksum;
 use super::{Shared, legs};
 
-/// When phones are told, counted from when their address is bound. The later times are for those that have
+/// When phones are told, counted from when their address is announced. The later times are for those that have
 /// not connected again: a segment may be lost, or the last holder's machine may still get the answer.
 const SENT_AFTER: [Duration; 3] = [
     Duration::ZERO,
@@ -48,7 +48,7 @@ const BPF_RET_K: u16 = 0x06;
 /// A connection: our address and port, and those of the phone.
 type Ends = (SocketAddr, SocketAddr);
 
-/// Tells the phones that were connected to this address, which has just been bound here.
+/// Tells the phones that were connected to this address, which has just been announced here.
 pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
     for after in SENT_AFTER {

@@ -19,6 +19,7 @@ use strowger_actors::ports::{Connecting, Legs};
 use strowger_core::call::{CallRow, Observed};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::reconcile::{Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::info;
 
@@ -31,12 +32,17 @@ use super::{Entry, NodeLegs, keys, opened};
 const ADDRESS_AWAITED: Duration = Duration::from_millis(20);
 /// How often the address is looked for meanwhile.
 const ADDRESS_LOOK: Duration = Duration::from_micros(200);
+/// How long the announcement of a service address waits for its talks to be connected.
+const TALKS_AWAITED: Duration = Duration::from_millis(100);
 /// Calls that are worth a thread of their own.
 const CALLS_PER_THREAD: usize = 32;
 /// More threads would only wait for each other.
 const THREADS_MAX: usize = 4;
 /// How often it is checked whether the actors have taken the legs.
 const TAKEN_LOOK: Duration = Duration::from_millis(50);
+
+/// For each service address, the last epoch whose talks were connected here.
+pub(super) type Connected = watch::Sender<BTreeMap<IpAddr, u32>>;
 
 /// The mark of a leg that was resumed here, and that its actor has not taken yet.
 pub(super) struct Ahead {
@@ -181,6 +187,21 @@ impl NodeLegs {
     }
 }
 
+/// Ends when the talks are connected that have come to this node with an epoch of a service address. The address is
+/// announced only then: until the announcement, phones send to the last holder's machine, and its kernel may still
+/// relay their sound. A silent node has probably lost its power, so then this ends at once.
+pub(crate) async fn talks_connected(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
+    let has_come = |call: &CallRow| (call.address, call.address_epoch) == (address, epoch);
+    let is_talk = |call: &CallRow| call.moved && has_come(call) && talk_of(call).is_some();
+    if shared.legs.foresight.follows_silence() || !shared.state.read().calls.values().any(is_talk) {
+        return;
+    }
+    let mut connected = shared.legs.connected.subscribe();
+    let are_connected = connected.wait_for(|all| all.get(&address) >= Some(&epoch));
+    // Very many talks take longer. The first of them should not wait for the last.
+    let _ = tokio::time::timeout(TALKS_AWAITED, are_connected).await;
+}
+
 /// How many processors this node may use.
 pub(super) fn processors() -> usize {
     // Finding out means reading several files.
@@ -223,6 +244,11 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     let is_later = |call: &CallId| !shared.legs.foresees(*call);
     calls.sort_by_cached_key(is_later);
     let foreseen = calls.partition_point(|call| !is_later(call));
+    let anchors: BTreeMap<IpAddr, u32> = {
+        let state = shared.state.read();
+        let rows = calls.iter().filter_map(|call| state.calls.get(call));
+        rows.map(|row| (row.address, row.address_epoch)).collect()
+    };
     let (count, node) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
     let talks = in_parallel(calls, processors(), move |call| {
         if !node.shared.legs.foresees(*call) {
@@ -231,6 +257,7 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
         node.connect_one(*call, began)
     });
     let mut legs = talks.await.into_flattened();
+    shared.legs.connected.send_modify(|all| all.extend(anchors));
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
     let (calls, talks) = (count, legs.len() / 2);
     let took_ms = began.elapsed().as_secs_f64() * 1_000.0;

@@ -36,6 +36,15 @@ pub(super) struct Foresight {
     talks: Mutex<HashMap<CallId, Box<Foreseen>>>,
     /// Held for reading while a talk is opened.
     opening: RwLock<()>,
+    /// When a node was last about to be reported as silent.
+    faded_at: Mutex<Option<Instant>>,
+}
+
+impl Foresight {
+    /// True if a node has just fallen silent, as that of a machine without power does.
+    pub(super) fn follows_silence(&self) -> bool {
+        self.faded_at.lock().is_some_and(|at| at.elapsed() < KEPT)
+    }
 }
 
 /// A talk that this node expects to take over.
@@ -81,13 +90,14 @@ pub async fn foresee(shared: Arc<Shared>) {
             }
         };
         match event {
-            Ok(
-                ClusterEvent::Fading { node }
-                | ClusterEvent::Liveness {
-                    node,
-                    liveness: Liveness::Dead { certain: true, .. },
-                },
-            ) => get_ready(&shared, NodeId(node), threads).await,
+            Ok(ClusterEvent::Fading { node }) => {
+                *shared.legs.foresight.faded_at.lock() = Some(Instant::now());
+                get_ready(&shared, NodeId(node), threads).await;
+            }
+            Ok(ClusterEvent::Liveness {
+                node,
+                liveness: Liveness::Dead { certain: true, .. },
+            }) => get_ready(&shared, NodeId(node), threads).await,
             // After a lost event the takeover only takes longer.
             Ok(_) | Err(RecvError::Lagged(_)) => {}
             Err(RecvError::Closed) => return,
