@@ -72,6 +72,10 @@ impl Gauges for Calls {
         self.0.shared().engine.totals().packets_transcoded
     }
 
+    fn rtp_in_kernel(&self) -> u64 {
+        self.0.shared().engine.totals().packets_in_kernel
+    }
+
     fn call_actors(&self) -> u64 {
         let call_registry = self.0.shared().call_registry();
         let alive = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::alive);
@@ -316,6 +320,7 @@ impl Node {
                 workers: runtime::sound_threads(),
                 ports: config.listen.rtp.clone(),
                 pairs_max: descriptors::shares().rtp_pairs,
+                in_kernel: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
                 ..EngineConfig::default()
             },
             ports: SipPorts {

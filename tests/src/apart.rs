@@ -326,8 +326,16 @@ impl Apart {
         self.run(number);
     }
 
-    /// Kills a node with SIGKILL. Returns the time.
+    /// Kills a node with SIGKILL, and ends the kernel relay of its machine. So sound that is heard afterwards comes from
+    /// the next owner of its call. Returns the time of the signal.
     pub fn kill(&mut self, number: u8) -> Instant {
+        let moment = self.kill_process(number);
+        programs::end_kernel_relay("lan", Some(&self.namespace(number)));
+        moment
+    }
+
+    /// Kills a node with SIGKILL. The kernel of its machine goes on relaying its talks for a moment. Returns the time.
+    pub fn kill_process(&mut self, number: u8) -> Instant {
         let mut child = self.nodes[at(number)].take().expect("the node runs");
         // `setpriv` and `ip netns exec` become the program they start.
         kill(pid_of(&child), Signal::SIGKILL).expect("the node runs");

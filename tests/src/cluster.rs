@@ -244,8 +244,16 @@ impl Cluster {
         (1..=self.ready.nodes).map(of_node).sum()
     }
 
-    /// Kills node `number` with SIGKILL. Returns the time.
+    /// Kills node `number` with SIGKILL, and ends the kernel relay. So sound that is heard afterwards comes from the next
+    /// owner of its call. Returns the time of the signal.
     pub fn kill(&mut self, number: u64) -> Instant {
+        let moment = self.kill_process(number);
+        programs::end_kernel_relay("lo", None);
+        moment
+    }
+
+    /// Kills node `number` with SIGKILL. The kernel goes on relaying its talks for a moment. Returns the time.
+    pub fn kill_process(&mut self, number: u64) -> Instant {
         kill(self.pid(number), Signal::SIGKILL).expect("the node runs");
         let moment = Instant::now();
         if let Some(mut child) = self.restarted.remove(&number) {

@@ -60,6 +60,17 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
     (status.code().unwrap_or(-1), text(stdout), text(stderr))
 }
 
+/// Removes the filters with which the kernel relays sound from an interface, in this namespace or a named one.
+pub fn end_kernel_relay(interface: &str, namespace: Option<&str>) {
+    let mut command = Command::new("tc");
+    command.args(namespace.into_iter().flat_map(|name| ["-n", name]));
+    command.args([
+        "filter", "del", "dev", interface, "ingress", "pref", "30000",
+    ]);
+    // There is none before the first talk, or without the rights for it.
+    let _ = command.output();
+}
+
 /// Runs `ip` (iproute2) with these arguments. The error is its output.
 ///
 /// # Errors

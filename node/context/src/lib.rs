@@ -76,6 +76,10 @@ pub trait Gauges: Send + Sync + 'static {
     fn serves_sip(&self) -> bool;
     /// RTP port pairs in use.
     fn rtp_ports_in_use(&self) -> u64;
+    /// RTP packets that the kernel has relayed since start.
+    fn rtp_in_kernel(&self) -> u64 {
+        0
+    }
     /// RTP packets transcoded between G.711, G.722 and Opus since start.
     fn rtp_transcoded(&self) -> u64 {
         0

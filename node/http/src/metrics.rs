@@ -41,6 +41,8 @@ pub struct Readings<'a> {
     pub rtp_ports: u64,
     /// RTP packets transcoded here between far ends without a common codec since the node started.
     pub rtp_transcoded: u64,
+    /// RTP packets that the kernel has relayed here since the node started.
+    pub rtp_in_kernel: u64,
     /// Memory of the SIP messages that are kept for ladders.
     pub ladder_bytes: u64,
     /// Live call actors on this node.
@@ -242,6 +244,12 @@ pub fn text(readings: &Readings<'_>) -> String {
             "counter",
             "RTP packets decoded and encoded again here, between G.711, G.722 and Opus.",
             readings.rtp_transcoded,
+        ),
+        (
+            "strowger_rtp_in_kernel_total",
+            "counter",
+            "RTP packets that the kernel has relayed here.",
+            readings.rtp_in_kernel,
         ),
         (
             "strowger_call_actors",
@@ -649,6 +657,7 @@ mod tests {
             cluster: &cluster,
             rtp_ports: 7,
             rtp_transcoded: 16,
+            rtp_in_kernel: 61,
             ladder_bytes: 4_096,
             call_actors: 10,
             tasks: 11,
@@ -711,6 +720,7 @@ mod tests {
             "strowger_raft_applied 99\n",
             "strowger_rtp_ports_in_use 7\n",
             "strowger_rtp_transcoded_total 16\n",
+            "strowger_rtp_in_kernel_total 61\n",
             "strowger_ladder_memory_bytes 4096\n",
             "strowger_call_actors 10\n",
             "strowger_tasks 11\n",

@@ -56,7 +56,7 @@ pub(crate) struct Playback {
 impl Command {
     /// True if nobody hears the difference when a worker that has legs is not woken for this command. It looks for
     /// commands before it reads or sends a packet, and at least once in each slow round. The sound of a new leg
-    /// begins with a command that wakes it.
+    /// begins with a command that wakes it. This does not hold while the kernel sends packets for the worker.
     pub(crate) fn may_wait(&self) -> bool {
         match self {
             Self::Adopt(_)

@@ -11,7 +11,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
@@ -26,6 +26,7 @@ use crate::error::{MediaError, OpenError, StartError};
 use crate::event::{EventReceiver, LegStats, Totals};
 use crate::g711::Law;
 use crate::jitter::JitterBuffer;
+use crate::kernel::KernelRelay;
 use crate::leg::Leg;
 use crate::limits;
 use crate::mix::Mix;
@@ -55,6 +56,7 @@ struct Inner {
     threads: Mutex<Vec<JoinHandle<()>>>,
     digits_refused: AtomicU64,
     in_doubt: Arc<AtomicBool>,
+    kernel: OnceLock<Arc<KernelRelay>>,
 }
 
 #[derive(Default)]
@@ -104,8 +106,14 @@ impl Engine {
     /// # Errors
     /// A configuration that cannot work, or a system out of threads or descriptors.
     pub fn start(config: EngineConfig) -> Result<(Self, EventReceiver), StartError> {
+        let in_kernel = config.in_kernel;
         let (engine, events, workers) = Self::assemble(config, None)?;
-        for parts in workers {
+        if let Some((kernel, thread)) = in_kernel.and_then(KernelRelay::start) {
+            engine.inner.kernel.get_or_init(|| kernel);
+            engine.inner.threads.lock().push(thread);
+        }
+        for mut parts in workers {
+            parts.kernel = engine.inner.kernel.get().cloned();
             let thread = worker::spawn(parts)?;
             engine.inner.threads.lock().push(thread);
         }
@@ -140,6 +148,7 @@ impl Engine {
                 events: event_sender.clone(),
                 totals: Arc::clone(&totals),
                 in_doubt: Arc::clone(&in_doubt),
+                kernel: None,
             });
             workers.push(WorkerHandle {
                 commands,
@@ -159,6 +168,7 @@ impl Engine {
             threads: Mutex::new(Vec::new()),
             digits_refused: AtomicU64::new(0),
             in_doubt,
+            kernel: OnceLock::new(),
         };
         let engine = Self {
             inner: Arc::new(inner),
@@ -706,7 +716,7 @@ impl Inner {
                 TrySendError::Full(_) => MediaError::Overloaded,
                 TrySendError::Disconnected(_) => MediaError::Stopped,
             })?;
-        if !may_wait {
+        if !may_wait || handle.totals.has_open_lanes() {
             handle.waker.wake();
         }
         Ok(())
@@ -723,7 +733,7 @@ impl Inner {
             .commands
             .send(command)
             .map_err(|_| MediaError::Stopped)?;
-        if !may_wait {
+        if !may_wait || handle.totals.has_open_lanes() {
             handle.waker.wake();
         }
         Ok(())
@@ -737,6 +747,9 @@ impl Inner {
         }
         for worker in &self.workers {
             worker.waker.stop();
+        }
+        if let Some(kernel) = self.kernel.get() {
+            kernel.stop();
         }
         for thread in self.threads.lock().drain(..) {
             if thread.join().is_err() {

@@ -154,10 +154,14 @@ pub struct Totals {
     pub legs: u64,
     /// Legs that receive a mix now. Counted every 50 ms.
     pub legs_mixed: u64,
+    /// Legs whose packets the kernel relays now.
+    pub legs_in_kernel: u64,
     /// RTP packets accepted.
     pub packets_received: u64,
     /// RTP packets sent.
     pub packets_sent: u64,
+    /// Packets that the kernel has relayed. They count as accepted and as sent too.
+    pub packets_in_kernel: u64,
     /// Relayed packets that were decoded and encoded again, because the far ends have no codec in
     /// common.
     pub packets_transcoded: u64,

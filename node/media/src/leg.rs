@@ -5,6 +5,7 @@
 mod browser;
 mod credit;
 mod fax;
+mod in_kernel;
 mod keys;
 mod pause;
 mod report;
@@ -18,6 +19,8 @@ use std::time::{Duration, Instant};
 use strowger_core::srtp::Rollover;
 
 use self::credit::Credit;
+use self::in_kernel::InKernel;
+pub(crate) use self::in_kernel::Sound;
 use self::keys::{CodeGuard, KeyTone};
 use self::pause::{Content, Pauses};
 use crate::browser::Link;
@@ -26,6 +29,7 @@ use crate::coder::{self, Decoder, Encoder};
 use crate::dtmf::{DigitReceiver, DigitSender};
 use crate::event::{Event, LegStats};
 use crate::jitter::JitterBuffer;
+use crate::kernel::KernelRelay;
 use crate::key_tone::KeyEar;
 use crate::limits;
 use crate::mix::Mix;
@@ -54,14 +58,16 @@ pub(crate) struct Rules {
     pub(crate) no_audio_after: Duration,
     /// Other nodes may have taken over this node's calls without its knowledge.
     pub(crate) in_doubt: Arc<AtomicBool>,
+    pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
-/// A leg. The field `sockets` comes before the lease, so that the sockets are closed before their
-/// ports are free.
+/// A leg. The fields `in_kernel` and `sockets` come before the lease, so that lane and sockets are
+/// closed before their ports are free.
 pub(crate) struct Leg {
     pub(crate) key: LegKey,
+    in_kernel: Option<InKernel>,
     pub(crate) sockets: Pair,
-    _lease: PortLease,
+    lease: PortLease,
     /// The slot of the leg that this one's packets are relayed to, at the same worker.
     pub(crate) peer: Option<usize>,
     /// The slot of the leg whose packets are relayed to this one: the leg that has this one as its
@@ -127,8 +133,9 @@ impl Leg {
     pub(crate) fn new(key: LegKey, sockets: Pair, lease: PortLease) -> Self {
         Self {
             key,
+            in_kernel: None,
             sockets,
-            _lease: lease,
+            lease,
             peer: None,
             relayed_from: None,
             mix: None,
@@ -453,14 +460,10 @@ impl Leg {
         let (Some(payload_type), Some(packet)) = (payload_type, received.packet()) else {
             return;
         };
+        let samples = u32::try_from(received.samples()).unwrap_or(160);
         let relayed = Relayed {
-            from: from.key,
-            count: from.figures.packets_received - from.stale_dropped,
-            ssrc: packet.ssrc,
-            sequence: packet.sequence,
-            timestamp: packet.timestamp,
-            samples: u32::try_from(received.samples()).unwrap_or(160),
             audio,
+            ..from.relayed(packet, samples)
         };
         let Some(place) = self.outgoing.relay(&relayed, now) else {
             return;
@@ -640,8 +643,8 @@ impl Leg {
     }
 
     /// Writes the packets of the batch. Packets that the system refuses are counted as failed,
-    /// not as sent.
-    pub(crate) fn flush(&mut self, batch: &mut SendBatch, sink: &mut Sink) {
+    /// not as sent. True if it took all.
+    pub(crate) fn flush(&mut self, batch: &mut SendBatch, sink: &mut Sink) -> bool {
         let failed = batch.flush(&self.sockets.rtp);
         if failed > 0 {
             let count = u64::try_from(failed).unwrap_or(0);
@@ -649,6 +652,7 @@ impl Leg {
             sink.tally.packets_sent = sink.tally.packets_sent.saturating_sub(count);
             self.count_failed(count, sink);
         }
+        failed == 0
     }
 
     fn count_failed(&mut self, count: u64, sink: &mut Sink) {

@@ -25,7 +25,8 @@
 //! | [`srtp`] | encryption of packets |
 //! | [`browser`] | browsers as far ends: the way to them, and their keys |
 //! | `coder` | their sound: `g711`, `g722`, `opus`, and `half_band` between the first two |
-//! | `socket` | system calls; the only unsafe code |
+//! | `kernel` | the kernel relays the ordinary packets of talks, also for a moment after this process has died |
+//! | `socket` | system calls; with `kernel::system` the only unsafe code |
 //! | [`simulated`] | engine and recorder on the time of a test |
 //!
 //! RFC 3550 (RTP, RTCP), RFC 3551 (payload types), RFC 4733 (telephone events), RFC 4961
@@ -46,6 +47,7 @@ mod g711;
 mod g722;
 mod half_band;
 mod jitter;
+mod kernel;
 mod key_tone;
 mod leg;
 pub mod limits;

@@ -78,6 +78,23 @@ pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);
 /// waits half a tick on average.
 pub const CROWDED_LEGS: usize = 128;
 
+/// Legs whose packets the kernel can relay at once (2.7 MB). The workers relay those of all others.
+pub const LANES: u32 = 8_192;
+
+/// A leg gets a lane when its phone has sent so many packets without a pause.
+pub const LANE_AFTER_PACKETS: u32 = 10;
+
+/// The kernel relays this much sound beyond what the worker has taken note of. For about so long a talk goes on after
+/// the process has died or stopped. The takeover of 200 talks by re-INVITE takes less than half of it.
+pub const LANE_LEAD: Duration = Duration::from_millis(600);
+
+/// At least this often a packet of each leg takes the way through the sockets. So the firewall knows that the talk
+/// goes on, and a change of its rules or of a route holds for all talks after this time.
+pub const LANE_CHECK: Duration = Duration::from_secs(8);
+
+/// Processes on one machine that can use the kernel relay. Further ones relay all packets themselves.
+pub const KERNEL_RELAYS_MAX: u16 = 64;
+
 /// Sockets reported by one poll.
 pub const POLL_EVENTS: usize = 512;
 

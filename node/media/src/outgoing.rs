@@ -235,6 +235,25 @@ impl Outgoing {
         })
     }
 
+    /// The place that the packet behind this one will get, if it follows without a gap. `None` unless this one is the
+    /// last that was relayed, and the highest.
+    pub(crate) fn behind(&self, packet: &Relayed) -> Option<Place> {
+        let Feed::Relay(relay) = &self.feed else {
+            return None;
+        };
+        let last = (relay.from, relay.count, relay.ssrc, relay.highest);
+        let is_last = last == (packet.from, packet.count, packet.ssrc, packet.sequence);
+        let timestamp = packet.timestamp.wrapping_add(packet.samples);
+        (is_last && !relay.has_withheld).then_some(Place {
+            sequence: packet
+                .sequence
+                .wrapping_add(relay.sequence_offset)
+                .wrapping_add(1),
+            timestamp: timestamp.wrapping_add(relay.timestamp_offset),
+            first: false,
+        })
+    }
+
     fn note(&mut self, sequence: u16, timestamp: u32, samples: u32, now: Instant) {
         if (sequence.wrapping_sub(self.sequence) as i16) > 0 {
             self.sequence = sequence;

@@ -146,6 +146,11 @@ impl Pin {
         known.filter(|_| !self.is_unconfirmed())
     }
 
+    /// The source of the phone's packets, once that is known.
+    pub(crate) fn pinned(&self) -> Option<SocketAddr> {
+        self.pinned
+    }
+
     /// True while nothing may be sent because the caller has not acknowledged our answer.
     pub(crate) fn is_unconfirmed(&self) -> bool {
         self.reach == Reach::Unconfirmed

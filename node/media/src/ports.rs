@@ -247,6 +247,11 @@ impl PortLease {
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
+
+    /// The local address with that port.
+    pub(crate) fn address(&self) -> std::net::SocketAddr {
+        (self.local, self.port).into()
+    }
 }
 
 impl Drop for PortLease {

@@ -1,5 +1,5 @@
-//! System calls for batches of datagrams, polling and waking. This is the project's only unsafe
-//! code.
+//! System calls for batches of datagrams, polling and waking. With those for the kernel relay,
+//! this is the project's only unsafe code.
 //!
 //! Each unsafe block is one call. Its pointers lead into memory that the surrounding structure
 //! owns and that lives during the call. Nothing here knows RTP.
@@ -20,7 +20,7 @@ use crate::error::OpenError;
 use crate::limits;
 
 /// DSCP EF for voice (RFC 4594 §4.1), as the TOS byte, and as the traffic class of IPv6.
-const TOS_VOICE: u32 = 0xb8;
+pub(crate) const TOS_VOICE: u32 = 0xb8;
 
 /// The two sockets of a leg.
 #[derive(Debug)]
@@ -537,7 +537,8 @@ impl Poller {
     }
 }
 
-fn own(raw: RawFd) -> io::Result<OwnedFd> {
+/// Takes a descriptor that a system call has just made.
+pub(crate) fn own(raw: RawFd) -> io::Result<OwnedFd> {
     if raw < 0 {
         return Err(io::Error::last_os_error());
     }

@@ -238,6 +238,9 @@ pub struct EngineConfig {
     /// Packets that arrive within this time are handled together: a little delay saves work. Zero
     /// handles each packet as it comes. Otherwise a worker with many legs gathers for a whole tick.
     pub gather: Duration,
+    /// The kernel relays the ordinary packets of talks, if the process may ask it to. For that a filter is put on
+    /// each interface by which phones are reached. The value is the machine's own address.
+    pub in_kernel: Option<IpAddr>,
 }
 
 impl Default for EngineConfig {
@@ -249,6 +252,7 @@ impl Default for EngineConfig {
             latch_packets: 5,
             no_audio_after: Duration::from_secs(10),
             gather: Duration::from_millis(1),
+            in_kernel: None,
         }
     }
 }

@@ -3,19 +3,22 @@
 //! The worker alone owns its legs, and it never waits: events go to a bounded queue with a
 //! bounded backlog behind it. A panic ends the round, not the thread.
 
+mod lanes;
+
 use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 
 use crate::command::Command;
-use crate::event::{Event, Totals};
-use crate::leg::{Leg, Rules};
+use crate::event::{Event, LegStats, Totals};
+use crate::kernel::KernelRelay;
+use crate::leg::{Leg, Rules, Sound};
 use crate::limits;
 use crate::player::Player;
 use crate::rtcp::NtpClock;
@@ -35,6 +38,7 @@ pub(crate) struct Parts {
     pub(crate) events: Sender<Event>,
     pub(crate) totals: Arc<WorkerTotals>,
     pub(crate) in_doubt: Arc<AtomicBool>,
+    pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
 /// Figures of a worker that other threads may read at any time.
@@ -42,8 +46,10 @@ pub(crate) struct Parts {
 pub(crate) struct WorkerTotals {
     legs: AtomicU64,
     legs_mixed: AtomicU64,
+    legs_in_kernel: AtomicU64,
     packets_received: AtomicU64,
     packets_sent: AtomicU64,
+    packets_in_kernel: AtomicU64,
     packets_transcoded: AtomicU64,
     foreign_dropped: AtomicU64,
     malformed_dropped: AtomicU64,
@@ -58,12 +64,14 @@ pub(crate) struct WorkerTotals {
 }
 
 impl WorkerTotals {
-    fn pairs<'a>(&'a self, totals: &'a mut Totals) -> [(&'a AtomicU64, &'a mut u64); 15] {
+    fn pairs<'a>(&'a self, totals: &'a mut Totals) -> [(&'a AtomicU64, &'a mut u64); 17] {
         [
             (&self.legs, &mut totals.legs),
             (&self.legs_mixed, &mut totals.legs_mixed),
+            (&self.legs_in_kernel, &mut totals.legs_in_kernel),
             (&self.packets_received, &mut totals.packets_received),
             (&self.packets_sent, &mut totals.packets_sent),
+            (&self.packets_in_kernel, &mut totals.packets_in_kernel),
             (&self.packets_transcoded, &mut totals.packets_transcoded),
             (&self.foreign_dropped, &mut totals.foreign_dropped),
             (&self.malformed_dropped, &mut totals.malformed_dropped),
@@ -84,10 +92,18 @@ impl WorkerTotals {
         }
     }
 
+    /// True while the kernel relays packets that do not wake the worker. If it is false after a command was queued,
+    /// the worker finds that command before it sleeps with an open lane.
+    pub(crate) fn has_open_lanes(&self) -> bool {
+        fence(Ordering::SeqCst);
+        self.legs_in_kernel.load(Ordering::Relaxed) > 0
+    }
+
     fn publish(&self, tally: &mut Totals) {
         for (ours, value) in self.pairs(tally) {
             ours.store(*value, Ordering::Relaxed);
         }
+        fence(Ordering::SeqCst);
     }
 }
 
@@ -192,12 +208,14 @@ impl Worker {
             events,
             totals,
             in_doubt,
+            kernel,
             ..
         } = parts;
         let rules = Rules {
             latch_packets: config.latch_packets,
             no_audio_after: config.no_audio_after,
             in_doubt,
+            kernel,
         };
         Self {
             rules,
@@ -289,6 +307,7 @@ impl Worker {
         self.run_ticks(now);
         if now >= self.next_slow {
             self.next_slow = now + limits::SLOW_ROUND;
+            self.watch_lanes(now);
             let mut mixed = 0;
             for leg in self.legs.iter_mut().flatten() {
                 leg.slow(now, &self.rules, &self.clock, &mut self.sink);
@@ -341,6 +360,7 @@ impl Worker {
             return;
         }
         for _ in 0..limits::BATCHES_PER_ROUND {
+            self.close_lane(slot);
             let Some(Some(leg)) = self.legs.get(slot) else {
                 return;
             };
@@ -376,6 +396,7 @@ impl Worker {
         if let Some(peer) = peer
             && let Ok([Some(leg), Some(other)]) = legs.get_disjoint_mut([slot, peer])
         {
+            let (phone, mut last) = (leg.phone(), None);
             for (bytes, source, age) in datagrams {
                 let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink)
                 else {
@@ -390,9 +411,18 @@ impl Worker {
                         leg.mix_in(one, age, now);
                         other.send(leg, one, now, rules, send, sink);
                     }
+                    last = Sound::of(&received);
                 }
             }
-            other.flush(send, sink);
+            if leg.phone() != phone {
+                other.close_lane(leg, now, sink);
+            }
+            // A packet that the firewall has refused must not be followed by others that go past it.
+            if other.flush(send, sink)
+                && let Some(last) = last
+            {
+                leg.open_lane(other, last, now, rules, sink);
+            }
         } else if let Some(Some(leg)) = legs.get_mut(slot) {
             for (bytes, source, age) in datagrams {
                 let received = leg.receive(bytes, source, came(age), rules, clock, sink);
@@ -408,6 +438,7 @@ impl Worker {
     }
 
     fn read_reports(&mut self, slot: usize, now: Instant) {
+        self.note_lanes(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };
@@ -464,10 +495,18 @@ impl Worker {
                     self.close(slot, now);
                 }
             }
-            Command::Stats(key, reply) => self.on(key, |leg, _| {
-                // If the caller stopped waiting, nobody needs the answer.
-                let _ = reply.try_send(leg.stats());
-            }),
+            Command::Stats(key, reply) => self.tell_stats(key, &reply),
+        }
+    }
+
+    fn tell_stats(&mut self, key: LegKey, reply: &Sender<LegStats>) {
+        let Some(slot) = self.slot(key) else {
+            return;
+        };
+        self.note_lanes(slot);
+        if let Some(Some(leg)) = self.legs.get(slot) {
+            // If the caller stopped waiting, nobody needs the answer.
+            let _ = reply.try_send(leg.stats());
         }
     }
 
@@ -476,9 +515,11 @@ impl Worker {
     }
 
     fn on(&mut self, key: LegKey, act: impl FnOnce(&mut Leg, &mut Sink)) {
-        if let Some(slot) = self.slot(key)
-            && let Some(Some(leg)) = self.legs.get_mut(slot)
-        {
+        let Some(slot) = self.slot(key) else {
+            return;
+        };
+        self.close_lanes(slot);
+        if let Some(Some(leg)) = self.legs.get_mut(slot) {
             act(leg, &mut self.sink);
         }
     }
@@ -566,6 +607,7 @@ impl Worker {
     }
 
     fn end_relay_to(&mut self, slot: usize) {
+        self.close_lanes(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };

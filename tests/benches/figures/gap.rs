@@ -20,6 +20,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 use strowger_tests::rtp::Light;
 use strowger_tests::talks::Talks;
+use strowger_tests::usage;
 
 /// Calls between phones of our own, two ends each.
 const CALLS: usize = 200;
@@ -95,7 +96,8 @@ pub fn measure(text: &mut String) {
          the longest time from one RTP packet to \
          the next of each stream that reaches a phone, captured there by dumpcap, from {} s before \
          the fault to {} s after it. Packets are 20 ms apart, and that is not subtracted: a stream \
-         that loses nothing shows 20, one that loses two packets 60.\n\n\
+         that loses nothing shows 20, one that loses two packets 60. The kernel relays these talks, and \
+         goes on for a moment when only the process is gone.\n\n\
          | mode | what happens | busy % | streams | p50 ms | p90 | p99 | max | detected | \
          declared dead | applied | connected | half of the streams flow |\n|{}\n",
         calls(),
@@ -191,7 +193,7 @@ fn round(
     let capture = Capture::start();
     let busy = busy_during(BEFORE);
     let killed = match fault {
-        Fault::Killed => cluster.kill(victim),
+        Fault::Killed => cluster.kill_process(victim),
         Fault::NoPower => cluster.pull_plug(victim),
         Fault::Stopped => {
             cluster.freeze(victim);
@@ -306,17 +308,11 @@ fn holder(cluster: &Apart, address: &str) -> Option<u8> {
 
 /// Waits, and returns how much of the time of all processors was used meanwhile, in percent.
 fn busy_during(time: Duration) -> f64 {
-    let idle = || {
-        let text = std::fs::read_to_string("/proc/uptime").expect("Linux has it");
-        let seconds = text.split_whitespace().nth(1);
-        let seconds = seconds.and_then(|seconds| seconds.parse::<f64>().ok());
-        seconds.expect("the idle time of all processors")
-    };
-    let (began, before) = (Instant::now(), idle());
+    let (began, before) = (Instant::now(), usage::machine_cpu_ms());
     std::thread::sleep(time);
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    let all = began.elapsed().as_secs_f64() * processors as f64;
-    100.0 * (1.0 - (idle() - before) / all)
+    let all_ms = began.elapsed().as_secs_f64() * 1_000.0 * processors as f64;
+    100.0 * (usage::machine_cpu_ms() - before) / all_ms
 }
 
 /// When the other nodes noticed the death, proposed it, applied it, and had connected the talks, in ms

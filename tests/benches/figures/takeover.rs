@@ -33,7 +33,7 @@ pub fn measure(text: &mut String) {
             assert!(write(), "a whole cluster takes a command");
         }
         let pid = cluster.pid(leader);
-        let killed = cluster.kill(leader);
+        let killed = cluster.kill_process(leader);
         // Wait until the process is gone, so that nothing it sent last is counted.
         while !is_gone(pid) {
             std::thread::sleep(Duration::from_micros(200));

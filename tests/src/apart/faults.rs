@@ -34,7 +34,7 @@ impl Apart {
     /// A machine loses its power: its node ends, and nothing tells the others. Returns when that was.
     pub fn pull_plug(&mut self, number: u8) -> Instant {
         self.cut(number);
-        self.kill(number)
+        self.kill_process(number)
     }
 
     /// Its power is back, and its node starts.

@@ -258,6 +258,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
         "strowger_registrations",
         "strowger_raft_term",
         "strowger_raft_applied",
+        "strowger_rtp_in_kernel_total",
         "strowger_rtp_ports_in_use",
         "strowger_rtp_transcoded_total",
         "strowger_nodes",

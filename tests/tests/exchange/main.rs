@@ -35,6 +35,7 @@ mod first_day;
 mod flows;
 mod golden_interface;
 mod hours;
+mod in_kernel;
 mod lamps;
 mod late_offer;
 mod leap;

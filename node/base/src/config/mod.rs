@@ -99,6 +99,8 @@ pub struct Listen {
     pub provisioning: u16,
     /// RTP and RTCP ports of every service address.
     pub rtp: RangeInclusive<u16>,
+    /// The kernel relays the sound of ordinary talks, where the daemon may ask it to.
+    pub rtp_in_kernel: bool,
 }
 
 /// Files with a certificate, both PEM.
@@ -365,9 +367,11 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
         cluster: port("cluster", 7400)?,
         provisioning: port("provisioning", 8088)?,
         rtp: 20_000..=29_999,
+        rtp_in_kernel: true,
     };
     let listen = Listen {
         ws_open: section.flag("ws_open")?.unwrap_or(false),
+        rtp_in_kernel: section.flag("rtp_in_kernel")?.unwrap_or(true),
         ..listen
     };
     let Some(rtp) = section.text("rtp")? else {

@@ -59,6 +59,7 @@ pub struct Rtpengine(Child);
 /// The counters of a server at one moment. NaN stands for one that it does not have.
 pub struct Reading {
     cpu_ms: f64,
+    machine_cpu_ms: f64,
     /// By thread: the count of a thread is gone when the thread ends.
     switches: Option<BTreeMap<String, f64>>,
     syncs: f64,
@@ -69,6 +70,8 @@ pub struct Reading {
 #[derive(Clone, Copy)]
 pub struct Used {
     pub cpu_ms: f64,
+    /// That of the whole machine, with the phones and the kernel.
+    pub machine_cpu_ms: f64,
     pub switches: f64,
     pub syncs: f64,
     pub allocations: f64,
@@ -157,6 +160,7 @@ impl Server {
         };
         Reading {
             cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
+            machine_cpu_ms: usage::machine_cpu_ms(),
             // Asterisk has threads for each call, whose counts are gone with the call.
             switches: None,
             syncs: f64::NAN,
@@ -175,6 +179,7 @@ impl Reading {
         });
         Used {
             cpu_ms: (self.cpu_ms - before.cpu_ms) / count,
+            machine_cpu_ms: (self.machine_cpu_ms - before.machine_cpu_ms) / count,
             switches: switches / count,
             syncs: (self.syncs - before.syncs) / count,
             allocations: (self.allocations - before.allocations) / count,
@@ -219,6 +224,7 @@ fn reading_of(cluster: &Cluster) -> Reading {
     let switches = (1..=3).flat_map(|node| usage::switches(cluster.pid(node)));
     Reading {
         cpu_ms: cluster.cpu_ms(),
+        machine_cpu_ms: usage::machine_cpu_ms(),
         switches: Some(switches.collect()),
         syncs: sum(&syncs),
         allocations: sum(&|node| allocations(cluster, node)),

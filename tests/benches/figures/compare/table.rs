@@ -23,6 +23,7 @@ pub struct Column {
 #[derive(Clone, Copy)]
 enum Figure {
     Cpu,
+    MachineCpu,
     PerSecond,
     Switches,
     Syncs,
@@ -49,6 +50,7 @@ impl Column {
         match figure {
             Figure::Cpu if work == TALK => timed(|cost| cost.each.cpu_ms / 10.0).collect(),
             Figure::Cpu => timed(|cost| cost.each.cpu_ms).collect(),
+            Figure::MachineCpu => timed(|cost| cost.each.machine_cpu_ms / 10.0).collect(),
             Figure::PerSecond => timed(|cost| cost.per_second).collect(),
             Figure::Switches => timed(|cost| cost.each.switches).collect(),
             Figure::Syncs => timed(|cost| cost.each.syncs).collect(),
@@ -70,7 +72,8 @@ pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[
          replicated and synced, and its figures are their sums. Asterisk writes no call records here, and Kamailio \
          is a proxy that keeps everything in memory. Every REGISTER and INVITE is challenged. At saturation the \
          server has one core, and SIPp on the other has {TOGETHER} under way; else all share the cores. Only relayed \
-         calls have sound: G.711 in both directions.\n\n\
+         calls have sound: G.711 in both directions. The kernel relays most of it for Strowger, and Linux \
+         charges that work to the sender of a packet. So the whole machine is measured too, with the phones.\n\n\
          The figures of Strowger are medians of {} turns, and a peer has one turn. In parentheses is \"now\" divided \
          by that column; for another build, it is the median over pairs of turns that followed each other. Syncs \
          are those of the replicated log. jemalloc has counted the allocations in a further turn.\n",
@@ -122,8 +125,9 @@ fn figures(work: usize) -> &'static [(&'static str, Figure)] {
         ("done per second", Figure::PerSecond),
         ("failed, in all turns", Figure::Failed),
     ];
-    const SOUND: [(&str, Figure); 3] = [
-        ("% of a core", Figure::Cpu),
+    const SOUND: [(&str, Figure); 4] = [
+        ("% of a core, in the server's processes", Figure::Cpu),
+        ("% of a core, on the whole machine", Figure::MachineCpu),
         ("context switches per second", Figure::Switches),
         ("packets lost, in all turns", Figure::Failed),
     ];

@@ -192,7 +192,7 @@ impl Fault {
         match self.class {
             Class::Kill | Class::MajorityLost => {
                 for node in nodes {
-                    cluster.kill(*node);
+                    cluster.kill_process(*node);
                 }
                 load.goes_on(self.lasts);
                 cluster.run_all(nodes);
@@ -249,7 +249,7 @@ impl Fault {
             }
             Class::Drain => drain(cluster, nodes[0], load),
             Class::Membership => {
-                cluster.kill(nodes[0]);
+                cluster.kill_process(nodes[0]);
                 load.goes_on(self.lasts);
                 cluster.replace(nodes[0]);
             }

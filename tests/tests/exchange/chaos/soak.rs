@@ -198,7 +198,7 @@ fn one_death(cluster: &mut Apart, load: &mut Load, plan: &mut Dice) -> u8 {
     let node = *plan.pick(&others);
     let dead = Duration::from_millis(plan.between(200, DEAD_MS));
     load.begin_fault();
-    cluster.kill(node);
+    cluster.kill_process(node);
     load.goes_on(dead);
     cluster.run(node);
     cluster.wait_caught_up();

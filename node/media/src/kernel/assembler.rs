@@ -1,0 +1,213 @@
+//! Writes the few instructions of eBPF that the program needs (RFC 9669).
+//!
+//! There are no labels: a jump can only leave the program, and then the packet goes its usual way.
+
+use std::os::fd::{AsRawFd, BorrowedFd};
+
+/// One instruction as the kernel reads it.
+#[derive(Clone, Copy, Debug)]
+#[repr(C)]
+pub(super) struct Instruction {
+    code: u8,
+    registers: u8,
+    offset: i16,
+    immediate: i32,
+}
+
+/// A helper takes its arguments in `R1` to `R5` and changes these; its result is in `R0`. `R10` points behind the stack.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(super) enum Register {
+    R0,
+    R1,
+    R2,
+    R3,
+    R4,
+    R5,
+    R6,
+    R7,
+    R8,
+    R9,
+    R10,
+}
+
+/// The second operand of an instruction.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Operand {
+    Register(Register),
+    Number(i32),
+    /// The address in a register plus an offset. Only for arguments.
+    Address(Register, i16),
+}
+
+impl From<Register> for Operand {
+    fn from(register: Register) -> Self {
+        Self::Register(register)
+    }
+}
+
+impl From<i32> for Operand {
+    fn from(number: i32) -> Self {
+        Self::Number(number)
+    }
+}
+
+/// A number in memory: the register with the address, an offset, and its width.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Place(pub(super) Register, pub(super) i16, pub(super) Width);
+
+/// Widths of 8, 16, 32 and 64 bits, with their codes.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(super) enum Width {
+    U8 = 0x10,
+    U16 = 0x08,
+    U32 = 0x00,
+    U64 = 0x18,
+}
+
+/// Arithmetic on 64 bits, with its codes.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(super) enum Operation {
+    Add = 0x07,
+    Multiply = 0x27,
+    And = 0x57,
+    ShiftLeft = 0x67,
+    ShiftRight = 0x77,
+    Set = 0xb7,
+}
+
+/// Comparisons without a sign, with their codes.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(super) enum Comparison {
+    Equal = 0x15,
+    AtLeast = 0x35,
+    Differs = 0x55,
+    /// Only the lower 32 bits are compared.
+    Differs32 = 0x56,
+}
+
+/// Atomic operations on 64 bits, with their codes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Atomic {
+    /// Adds the register to the memory. The register gets the value before.
+    FetchAdd = 0x01,
+    /// Stores the register if the memory equals `R0`. `R0` gets the value before.
+    CompareAndSwap = 0xf1,
+}
+
+/// In the code of arithmetic and jumps: the operand is a register.
+const BY_REGISTER: u8 = 0x08;
+
+/// A program that is being written.
+#[derive(Default)]
+pub(super) struct Assembler {
+    instructions: Vec<Instruction>,
+    /// Positions of the jumps that leave the program.
+    leaving: Vec<usize>,
+}
+
+impl Assembler {
+    pub(super) fn compute(&mut self, to: Register, how: Operation, operand: impl Into<Operand>) {
+        self.with_operand(how as u8, to, operand.into());
+    }
+
+    pub(super) fn load(&mut self, to: Register, Place(base, offset, width): Place) {
+        self.push(0x61 | width as u8, (to, base), offset, 0);
+    }
+
+    pub(super) fn store(&mut self, Place(base, offset, width): Place, from: Register) {
+        self.push(0x63 | width as u8, (base, from), offset, 0);
+    }
+
+    /// Loads a number that stands in the byte order of the network.
+    pub(super) fn load_from_wire(&mut self, to: Register, place: Place) {
+        self.load(to, place);
+        self.swap(to, place.2);
+    }
+
+    /// Stores a number in the byte order of the network. This changes the register.
+    pub(super) fn store_for_wire(&mut self, place: Place, from: Register) {
+        self.swap(from, place.2);
+        self.store(place, from);
+    }
+
+    pub(super) fn atomic(&mut self, how: Atomic, Place(base, offset, _): Place, with: Register) {
+        self.push(0xdb, (base, with), offset, how as i32);
+    }
+
+    /// Loads the address of a map.
+    pub(super) fn load_map(&mut self, to: Register, map: BorrowedFd<'_>) {
+        // The source 1 says that the number is a descriptor. The instruction takes two places.
+        self.push(0x18, (to, Register::R1), 0, map.as_raw_fd());
+        self.push(0, (Register::R0, Register::R0), 0, 0);
+    }
+
+    /// Calls a helper of the kernel. No argument may be in one of the registers of the arguments before it.
+    pub(super) fn call(&mut self, helper: i32, arguments: &[Operand]) {
+        use Register::{R0, R1, R2, R3, R4, R5};
+        for (to, argument) in [R1, R2, R3, R4, R5].into_iter().zip(arguments) {
+            self.compute(to, Operation::Set, *argument);
+        }
+        self.push(0x85, (R0, R0), 0, helper);
+    }
+
+    pub(super) fn leave_if(&mut self, left: Register, is: Comparison, right: impl Into<Operand>) {
+        self.with_operand(is as u8, left, right.into());
+        self.leaving.push(self.instructions.len() - 1);
+    }
+
+    /// Ends the program with the result in `R0`, or with `result_of_leaving` for all jumps.
+    pub(super) fn finish(mut self, result_of_leaving: i32) -> Vec<Instruction> {
+        self.exit();
+        for at in std::mem::take(&mut self.leaving) {
+            let ahead = i16::try_from(self.instructions.len() - at - 1);
+            self.instructions[at].offset = ahead.expect("the program is short");
+        }
+        self.compute(Register::R0, Operation::Set, result_of_leaving);
+        self.exit();
+        self.instructions
+    }
+
+    fn exit(&mut self) {
+        self.push(0x95, (Register::R0, Register::R0), 0, 0);
+    }
+
+    /// Changes between the byte orders of the machine and the network.
+    fn swap(&mut self, register: Register, width: Width) {
+        let bits = match width {
+            Width::U8 => return,
+            Width::U16 => 16,
+            Width::U32 => 32,
+            Width::U64 => 64,
+        };
+        self.push(0xdc, (register, Register::R0), 0, bits);
+    }
+
+    fn with_operand(&mut self, code: u8, to: Register, operand: Operand) {
+        match operand {
+            Operand::Register(from) => self.push(code | BY_REGISTER, (to, from), 0, 0),
+            Operand::Number(number) => self.push(code, (to, Register::R0), 0, number),
+            Operand::Address(base, offset) => {
+                self.with_operand(code, to, base.into());
+                self.compute(to, Operation::Add, i32::from(offset));
+            }
+        }
+    }
+
+    fn push(&mut self, code: u8, (to, from): (Register, Register), offset: i16, immediate: i32) {
+        let (low, high) = if cfg!(target_endian = "little") {
+            (to, from)
+        } else {
+            (from, to)
+        };
+        self.instructions.push(Instruction {
+            code,
+            registers: (high as u8) << 4 | low as u8,
+            offset,
+            immediate,
+        });
+    }
+}

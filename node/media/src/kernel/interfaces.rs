@@ -1,0 +1,189 @@
+//! Routes to phones, and the filters that run the program at interfaces (rtnetlink(7), tc-bpf(8)).
+//!
+//! A filter belongs to its interface and outlives this process; that is why sound goes on after a death. It does
+//! nothing once its lanes have run out, and the next process replaces it.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+use nix::ifaddrs::{InterfaceAddress, getifaddrs};
+use nix::net::if_::if_nametoindex;
+use rtnetlink::packet_core::{
+    NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage,
+    NetlinkPayload,
+};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType};
+use rtnetlink::packet_route::tc::{
+    TcAttribute, TcBpfFlags, TcFilterBpf, TcFilterBpfOption, TcHandle, TcMessage, TcOption,
+};
+use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
+use rtnetlink::sys::Socket;
+use rtnetlink::sys::protocols::NETLINK_ROUTE;
+
+use super::Ends;
+use crate::limits;
+use crate::socket::TOS_VOICE;
+
+/// Filters run in the order of these numbers. Those of the operator usually have small ones, and so come first.
+const PRIORITY: u32 = 30_000;
+/// Room for an answer of the kernel: one route, or a refusal that repeats the request.
+const ANSWER_BYTES: usize = 4_096;
+
+/// The interfaces of this machine, as far as the program runs at them.
+pub(super) struct Interfaces {
+    socket: Socket,
+    program: OwnedFd,
+    /// The number of our filters. Each process on a machine has one of its own.
+    handle: u16,
+    /// The name of this socket keeps other processes from taking the number. It is free again when this one dies.
+    _claim: UnixDatagram,
+    attached: BTreeSet<u32>,
+}
+
+impl Interfaces {
+    pub(super) fn new(program: OwnedFd) -> io::Result<Self> {
+        let claim = |handle: u16| {
+            let name = SocketAddr::from_abstract_name(format!("strowger-kernel-relay-{handle}"));
+            Some((handle, UnixDatagram::bind_addr(&name.ok()?).ok()?))
+        };
+        let claimed = (1..=limits::KERNEL_RELAYS_MAX).find_map(claim);
+        let (handle, _claim) =
+            claimed.ok_or_else(|| io::Error::other("too many nodes on this machine use it"))?;
+        Ok(Self {
+            socket: Socket::new(NETLINK_ROUTE)?,
+            program,
+            handle,
+            _claim,
+            attached: BTreeSet::new(),
+        })
+    }
+
+    /// The interface by which the socket of a leg sends to its phone.
+    pub(super) fn route(&self, ends: Ends) -> io::Result<u32> {
+        let mut question = RouteMessage::default();
+        question.header.address_family = AddressFamily::Inet;
+        question.header.source_prefix_length = 32;
+        question.header.destination_prefix_length = 32;
+        question.header.tos = TOS_VOICE as u8;
+        question.attributes = vec![
+            RouteAttribute::Source(RouteAddress::Inet(*ends.local.ip())),
+            RouteAttribute::Destination(RouteAddress::Inet(*ends.phone.ip())),
+            // The kernel routes the program's packets as those of root.
+            RouteAttribute::Uid(0),
+        ];
+        let answer = self.ask(RouteNetlinkMessage::GetRoute(question), 0)?;
+        let Some(RouteNetlinkMessage::NewRoute(route)) = answer else {
+            return Err(io::ErrorKind::InvalidData.into());
+        };
+        let mut is_plain = matches!(route.header.kind, RouteType::Unicast | RouteType::Local);
+        let mut interface = None;
+        for attribute in &route.attributes {
+            match attribute {
+                RouteAttribute::Oif(number) => interface = Some(*number),
+                // The program cannot put a packet into a tunnel that belongs to a route.
+                RouteAttribute::EncapType(_) => is_plain = false,
+                _ => {}
+            }
+        }
+        let interface = interface.filter(|_| is_plain);
+        interface.ok_or_else(|| io::ErrorKind::Unsupported.into())
+    }
+
+    /// Gives an interface the queueing discipline that filters need. That one queues nothing and is never removed, since
+    /// others may use it too. While it is added, the interface sends nothing for a few milliseconds.
+    pub(super) fn prepare(&self, interface: u32) -> io::Result<()> {
+        let mut discipline = TcMessage::with_index(interface as i32);
+        discipline.header.parent = TcHandle::CLSACT;
+        discipline.header.handle = TcHandle {
+            minor: 0,
+            ..TcHandle::CLSACT
+        };
+        discipline.attributes = vec![TcAttribute::Kind("clsact".to_owned())];
+        let discipline = RouteNetlinkMessage::NewQueueDiscipline(discipline);
+        match self.ask(discipline, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Has the program see all IPv4 packets that arrive at an interface, unless it does already.
+    pub(super) fn attach(&mut self, interface: u32) -> io::Result<()> {
+        if self.attached.contains(&interface) {
+            return Ok(());
+        }
+        self.prepare(interface)?;
+        let options = [
+            TcFilterBpfOption::ProgFd(self.program.as_raw_fd() as u32),
+            TcFilterBpfOption::ProgName("strowgerd".to_owned()),
+            TcFilterBpfOption::Flags(TcBpfFlags::DirectAction),
+        ];
+        let mut filter = self.filter(interface);
+        let options = TcAttribute::Options(options.map(TcOption::Bpf).into());
+        filter.attributes.push(options);
+        let filter = RouteNetlinkMessage::NewTrafficFilter(filter);
+        self.ask(filter, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE)?;
+        self.attached.insert(interface);
+        Ok(())
+    }
+
+    pub(super) fn detach_all(&mut self) {
+        for interface in std::mem::take(&mut self.attached) {
+            let filter = RouteNetlinkMessage::DelTrafficFilter(self.filter(interface));
+            // The interface may be gone, and the filter with it.
+            let _ = self.ask(filter, NLM_F_ACK);
+        }
+    }
+
+    fn filter(&self, interface: u32) -> TcMessage {
+        let mut filter = TcMessage::with_index(interface as i32);
+        filter.header.parent = TcHandle {
+            minor: TcHandle::MIN_INGRESS,
+            ..TcHandle::CLSACT
+        };
+        filter.header.handle = u32::from(self.handle).into();
+        filter.header.info = PRIORITY << 16 | u32::from((libc::ETH_P_IP as u16).to_be());
+        filter.attributes = vec![TcAttribute::Kind(TcFilterBpf::KIND.to_owned())];
+        filter
+    }
+
+    /// Sends a request that has exactly one answer. `None` if that is a mere acknowledgement.
+    fn ask(
+        &self,
+        request: RouteNetlinkMessage,
+        flags: u16,
+    ) -> io::Result<Option<RouteNetlinkMessage>> {
+        let mut request = NetlinkMessage::from(request);
+        request.header.flags = NLM_F_REQUEST | flags;
+        request.finalize();
+        let mut bytes = vec![0; request.buffer_len()];
+        request.serialize(&mut bytes);
+        self.socket.send(&bytes, 0)?;
+        // The kernel answers while it takes the request, so there is nothing to wait for.
+        let mut bytes = Vec::with_capacity(ANSWER_BYTES);
+        self.socket.recv(&mut bytes, libc::MSG_DONTWAIT)?;
+        let answer = NetlinkMessage::deserialize(&bytes).map_err(io::Error::other)?;
+        match answer.payload {
+            NetlinkPayload::InnerMessage(message) => Ok(Some(message)),
+            NetlinkPayload::Error(refusal) if refusal.code.is_some() => Err(refusal.to_io()),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// The interface that has an IPv4 address of this machine.
+pub(super) fn interface_with(address: IpAddr) -> Option<u32> {
+    let has_it = |one: &InterfaceAddress| {
+        let own = one.address.as_ref().and_then(|own| own.as_sockaddr_in());
+        own.is_some_and(|own| own.ip() == address)
+    };
+    let name = getifaddrs()
+        .ok()?
+        .find(has_it)
+        .map(|one| one.interface_name);
+    let name = name.or_else(|| address.is_loopback().then(|| "lo".to_owned()))?;
+    if_nametoindex(name.as_str()).ok()
+}

@@ -1,0 +1,310 @@
+//! The eBPF program. It sees each packet that arrives at an interface, before the firewall does.
+//!
+//! It sends a packet on only if that is exactly the next one of an open lane: same addresses, ports, length,
+//! payload type and SSRC, with the next sequence number and timestamp. It changes no other packet.
+
+use std::mem::offset_of;
+use std::os::fd::BorrowedFd;
+
+use super::assembler::Comparison::{AtLeast, Differs, Differs32, Equal};
+use super::assembler::Operand::{Address, Number};
+use super::assembler::Operation::{Add, And, Multiply, Set, ShiftLeft, ShiftRight};
+use super::assembler::Register::{R0, R1, R2, R3, R6, R7, R8, R9, R10};
+use super::assembler::Width::{U8, U16, U32, U64};
+use super::assembler::{Assembler, Atomic, Instruction, Operand, Place, Register, Width};
+use super::lane::{ARRIVALS, IP_HEADER, OPEN, Record, Stream};
+use crate::socket::TOS_VOICE;
+
+/// The kernel's description of the packet, the record of its lane, the state of that, and the scratch memory.
+const PACKET: Register = R6;
+const LANE: Register = R7;
+const STATE: Register = R8;
+const SCRATCH: Register = R9;
+/// The count in the state, from [`load_count`] to the next call of a helper.
+const COUNT: Register = R3;
+
+/// Memory that each processor has for the packet at hand. The stack will not do: for a process with few capabilities,
+/// many kernels refuse programs that write parts of a word there.
+pub(super) type Scratch = [u64; 11];
+/// Places in it: the headers as they came and as they are sent, and the interface for sending.
+const RECEIVED: i16 = 0;
+const SENT: i16 = 40;
+const SENT_BY: Place = Place(SCRATCH, 80, U32);
+
+/// The result `TC_ACT_UNSPEC`: other filters decide, or the packet goes its usual way.
+const NOT_OURS: i32 = -1;
+const ETHERNET_HEADER: i32 = 14;
+const DO_NOT_FRAGMENT: i32 = 0x4000;
+/// The flag "more fragments", and the offset of a fragment.
+const FRAGMENTED: i32 = 0x3fff;
+const TIME_TO_LIVE: i32 = 64;
+
+/// Offsets in the headers of IPv4 (RFC 791), UDP (RFC 768) and RTP (RFC 3550), one behind the other.
+mod at {
+    pub(super) const VERSION: i16 = 0;
+    pub(super) const TOS: i16 = 1;
+    pub(super) const LENGTH: i16 = 2;
+    pub(super) const ID: i16 = 4;
+    pub(super) const FRAGMENT: i16 = 6;
+    pub(super) const TTL: i16 = 8;
+    pub(super) const PROTOCOL: i16 = 9;
+    pub(super) const IP_CHECKSUM: i16 = 10;
+    pub(super) const ADDRESSES: i16 = 12;
+    pub(super) const PORTS: i16 = 20;
+    pub(super) const UDP_LENGTH: i16 = 24;
+    pub(super) const UDP_CHECKSUM: i16 = 26;
+    pub(super) const KIND: i16 = 28;
+    pub(super) const SEQUENCE: i16 = 30;
+    pub(super) const TIMESTAMP: i16 = 32;
+    pub(super) const SSRC: i16 = 36;
+    pub(super) const END: i16 = 40;
+}
+
+/// Fields of `struct __sk_buff` (linux/bpf.h).
+mod packet {
+    use super::{PACKET, Place, U32};
+
+    pub(super) const LEN: Place = Place(PACKET, 0, U32);
+    pub(super) const PKT_TYPE: Place = Place(PACKET, 4, U32);
+    pub(super) const PROTOCOL: Place = Place(PACKET, 16, U32);
+    pub(super) const VLAN_PRESENT: Place = Place(PACKET, 20, U32);
+    pub(super) const IFINDEX: Place = Place(PACKET, 40, U32);
+}
+
+/// Numbers and flags of the kernel's helpers, with the names that they have in bpf-helpers(7).
+mod helper {
+    pub(super) const MAP_LOOKUP_ELEM: i32 = 1;
+    pub(super) const KTIME_GET_NS: i32 = 5;
+    pub(super) const SKB_STORE_BYTES: i32 = 9;
+    pub(super) const L3_CSUM_REPLACE: i32 = 10;
+    pub(super) const L4_CSUM_REPLACE: i32 = 11;
+    pub(super) const SKB_LOAD_BYTES: i32 = 26;
+    pub(super) const CSUM_DIFF: i32 = 28;
+    pub(super) const SKB_GET_XFRM_STATE: i32 = 66;
+    pub(super) const REDIRECT_NEIGH: i32 = 152;
+
+    pub(super) const F_PSEUDO_HDR: i32 = 0x10;
+    /// A packet without a checksum stays without one.
+    pub(super) const F_MARK_MANGLED_0: i32 = 0x20;
+    /// Bytes of `struct bpf_xfrm_state`.
+    pub(super) const XFRM_STATE: i32 = 28;
+}
+
+/// A field of the lane's record.
+macro_rules! lane {
+    ($width:expr, $($field:tt)+) => {
+        Place(LANE, offset_of!(Record, $($field)+) as i16, $width)
+    };
+}
+
+/// The maps of the program.
+pub(super) struct Maps<'a> {
+    /// The numbers of the records, by addresses and ports.
+    pub(super) table: BorrowedFd<'a>,
+    pub(super) records: BorrowedFd<'a>,
+    pub(super) scratch: BorrowedFd<'a>,
+}
+
+pub(super) fn assemble(maps: &Maps<'_>) -> Vec<Instruction> {
+    let mut code = Assembler::default();
+    code.compute(PACKET, Set, R1);
+    read_headers(&mut code, maps.scratch);
+    find_lane(&mut code, maps);
+    expect_next_packet(&mut code);
+    make_headers(&mut code);
+    count(&mut code);
+    send(&mut code);
+    code.finish(NOT_OURS)
+}
+
+/// Goes on for a whole datagram of UDP over IPv4 that is for this machine.
+fn read_headers(code: &mut Assembler, scratch: BorrowedFd<'_>) {
+    let ipv4 = i32::from((libc::ETH_P_IP as u16).to_be());
+    expect(code, packet::PROTOCOL, ipv4);
+    expect(code, packet::PKT_TYPE, libc::PACKET_HOST.into());
+    expect(code, packet::VLAN_PRESENT, 0);
+    let only_key = Place(R10, -4, U32);
+    code.compute(R1, Set, 0);
+    code.store(only_key, R1);
+    look_up(code, scratch, Address(R10, only_key.1));
+    code.compute(SCRATCH, Set, R0);
+    let (from, length) = (Number(ETHERNET_HEADER), Number(at::END.into()));
+    let arguments = [PACKET.into(), from, Address(SCRATCH, RECEIVED), length];
+    code.call(helper::SKB_LOAD_BYTES, &arguments);
+    code.leave_if(R0, Differs, 0);
+    // Version 4, without options.
+    expect(code, received(at::VERSION, U8), 0x45);
+    expect(code, received(at::PROTOCOL, U8), libc::IPPROTO_UDP);
+    code.load_from_wire(R1, received(at::FRAGMENT, U16));
+    code.compute(R1, And, FRAGMENTED);
+    code.leave_if(R1, Differs, 0);
+}
+
+/// Goes on for a packet from the phone of a lane, and notes that one has come.
+fn find_lane(code: &mut Assembler, maps: &Maps<'_>) {
+    look_up(code, maps.table, Address(SCRATCH, RECEIVED + at::ADDRESSES));
+    look_up(code, maps.records, R0.into());
+    code.compute(LANE, Set, R0);
+    // IPsec has opened this packet. Packets to its sender have to be encrypted, and only a socket does that.
+    let (room, length) = (Address(SCRATCH, SENT), Number(helper::XFRM_STATE));
+    let arguments = [PACKET.into(), Number(0), room, length, Number(0)];
+    code.call(helper::SKB_GET_XFRM_STATE, &arguments);
+    code.leave_if(R0, Equal, 0);
+    code.load(R1, packet::IFINDEX);
+    code.load(R2, lane!(U32, interface));
+    code.leave_if(R1, Differs, R2);
+    code.store(lane!(U32, seen_at), R1);
+}
+
+/// Goes on if the lane is open, and waits for just this packet.
+fn expect_next_packet(code: &mut Assembler) {
+    // An atomic operation, so that no field is read before the state.
+    code.compute(STATE, Set, 0);
+    code.atomic(Atomic::FetchAdd, lane!(U64, state), STATE);
+    code.compute(R1, Set, STATE);
+    code.compute(R1, And, OPEN as i32);
+    code.leave_if(R1, Equal, 0);
+    load_count(code);
+    code.load(R1, lane!(U64, allowed));
+    code.leave_if(COUNT, AtLeast, R1);
+
+    code.load(R1, lane!(U32, length));
+    code.load(R2, packet::LEN);
+    code.compute(R2, Add, -ETHERNET_HEADER);
+    code.leave_if(R1, Differs, R2);
+    expect_on_wire(code, received(at::LENGTH, U16));
+    code.compute(R1, Add, -(IP_HEADER as i32));
+    expect_on_wire(code, received(at::UDP_LENGTH, U16));
+    each_field_of_rtp(code, offset_of!(Record, received), |code, at, width| {
+        expect_on_wire(code, received(at, width));
+    });
+}
+
+/// Writes the new headers to the scratch memory. The checksums are still the old ones.
+fn make_headers(code: &mut Assembler) {
+    for at in (0..at::END).step_by(8) {
+        code.load(R1, received(at, U64));
+        code.store(sent(at, U64), R1);
+    }
+    for (place, value) in [
+        (sent(at::TOS, U8), TOS_VOICE as i32),
+        (sent(at::ID, U16), 0),
+        (sent(at::FRAGMENT, U16), DO_NOT_FRAGMENT),
+        (sent(at::TTL, U8), TIME_TO_LIVE),
+    ] {
+        code.compute(R1, Set, value);
+        code.store_for_wire(place, R1);
+    }
+    let Place(_, sent_key, _) = lane!(U32, sent_key);
+    for at in [0, 4, 8] {
+        code.load(R1, Place(LANE, sent_key + at, U32));
+        code.store(sent(at::ADDRESSES + at, U32), R1);
+    }
+    each_field_of_rtp(code, offset_of!(Record, sent), |code, at, width| {
+        code.store_for_wire(sent(at, width), R1);
+    });
+    code.load(R1, lane!(U32, sent_by));
+    code.store(SENT_BY, R1);
+}
+
+/// Notes the time, and counts the packet. Goes on only if the state is still that with which the packet was judged.
+fn count(code: &mut Assembler) {
+    code.call(helper::KTIME_GET_NS, &[]);
+    load_count(code);
+    code.compute(COUNT, And, ARRIVALS as i32 - 1);
+    code.compute(COUNT, ShiftLeft, 3);
+    code.compute(R1, Set, LANE);
+    code.compute(R1, Add, COUNT);
+    code.store(Place(R1, offset_of!(Record, arrivals) as i16, U64), R0);
+    code.compute(R0, Set, STATE);
+    code.compute(R1, Set, STATE);
+    code.compute(R1, Add, 2);
+    code.atomic(Atomic::CompareAndSwap, lane!(U64, state), R1);
+    code.leave_if(R0, Differs, STATE);
+}
+
+/// Puts the new headers into the packet, and sends it. The checksums are adjusted and not computed anew (RFC 1624), so
+/// a packet that was damaged on its way here still has a wrong one.
+fn send(code: &mut Assembler) {
+    let (to, length) = (Number(ETHERNET_HEADER), Number(at::END.into()));
+    let arguments = [PACKET.into(), to, Address(SCRATCH, SENT), length, Number(0)];
+    code.call(helper::SKB_STORE_BYTES, &arguments);
+    code.leave_if(R0, Differs, 0);
+    let ip = (helper::L3_CSUM_REPLACE, at::IP_CHECKSUM);
+    let udp = (helper::L4_CSUM_REPLACE, at::UDP_CHECKSUM);
+    let optional = helper::F_MARK_MANGLED_0;
+    let pseudo_header = optional | helper::F_PSEUDO_HDR;
+    for ((replace, checksum), changed, flags) in [
+        (ip, 0..at::PORTS, 0),
+        (udp, at::ADDRESSES..at::PORTS, pseudo_header),
+        (udp, at::PORTS..at::END, optional),
+    ] {
+        let (old, new) = (
+            Address(SCRATCH, RECEIVED + changed.start),
+            Address(SCRATCH, SENT + changed.start),
+        );
+        let length = Number((changed.end - changed.start).into());
+        code.call(helper::CSUM_DIFF, &[old, length, new, length, Number(0)]);
+        let checksum = Number(ETHERNET_HEADER + i32::from(checksum));
+        let arguments = [PACKET.into(), checksum, Number(0), R0.into(), Number(flags)];
+        code.call(replace, &arguments);
+    }
+    code.load(R1, SENT_BY);
+    let arguments = [R1.into(), Number(0), Number(0), Number(0)];
+    code.call(helper::REDIRECT_NEIGH, &arguments);
+}
+
+/// Computes in `R1` each field of the RTP header that the stream at this offset of the record has for the present
+/// packet. `then` is given the field's place in the headers.
+fn each_field_of_rtp(
+    code: &mut Assembler,
+    stream: usize,
+    then: impl Fn(&mut Assembler, i16, Width),
+) {
+    let field = |offset: usize| Place(LANE, (stream + offset) as i16, U32);
+    load_count(code);
+    code.load(R1, field(offset_of!(Stream, kind)));
+    then(code, at::KIND, U16);
+    code.load(R1, field(offset_of!(Stream, sequence)));
+    code.compute(R1, Add, COUNT);
+    code.compute(R1, And, 0xffff);
+    then(code, at::SEQUENCE, U16);
+    code.load(R1, lane!(U32, samples));
+    code.compute(R1, Multiply, COUNT);
+    code.load(R2, field(offset_of!(Stream, timestamp)));
+    code.compute(R1, Add, R2);
+    then(code, at::TIMESTAMP, U32);
+    code.load(R1, field(offset_of!(Stream, ssrc)));
+    then(code, at::SSRC, U32);
+}
+
+fn load_count(code: &mut Assembler) {
+    code.compute(COUNT, Set, STATE);
+    code.compute(COUNT, ShiftRight, 1);
+}
+
+/// Goes on if the map has the key at this address. `R0` is the address of its value then.
+fn look_up(code: &mut Assembler, map: BorrowedFd<'_>, key: Operand) {
+    code.load_map(R1, map);
+    code.call(helper::MAP_LOOKUP_ELEM, &[R1.into(), key]);
+    code.leave_if(R0, Equal, 0);
+}
+
+fn expect(code: &mut Assembler, place: Place, value: i32) {
+    code.load(R1, place);
+    code.leave_if(R1, Differs, value);
+}
+
+/// Goes on if a field of the headers has the value in `R1`.
+fn expect_on_wire(code: &mut Assembler, place: Place) {
+    code.load_from_wire(R2, place);
+    code.leave_if(R2, Differs32, R1);
+}
+
+fn received(at: i16, width: Width) -> Place {
+    Place(SCRATCH, RECEIVED + at, width)
+}
+
+fn sent(at: i16, width: Width) -> Place {
+    Place(SCRATCH, SENT + at, width)
+}

@@ -1,0 +1,202 @@
+//! The system call bpf(2): maps and a program.
+//!
+//! Each unsafe block is one call. The kernel reads through the addresses in a request only during that call.
+
+#![allow(unsafe_code)]
+
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::ptr::{self, NonNull};
+
+use super::Key;
+use super::assembler::Instruction;
+use super::lane::Record;
+use super::program::Scratch;
+use crate::socket::own;
+
+// Commands, types and flags, with their names in linux/bpf.h.
+const MAP_CREATE: libc::c_int = 0;
+const MAP_UPDATE_ELEM: libc::c_int = 2;
+const MAP_DELETE_ELEM: libc::c_int = 3;
+const PROG_LOAD: libc::c_int = 5;
+const MAP_TYPE_HASH: u32 = 1;
+const MAP_TYPE_ARRAY: u32 = 2;
+const MAP_TYPE_PERCPU_ARRAY: u32 = 6;
+const PROG_TYPE_SCHED_CLS: u32 = 3;
+const F_NO_PREALLOC: u32 = 1;
+const F_MMAPABLE: u32 = 1 << 10;
+
+/// The name that `tc filter` and `bpftool` show.
+const NAME: [u8; 16] = *b"strowger_rtp\0\0\0\0";
+/// The kernel gives up loading when a signal comes, and is asked again so often.
+const LOAD_TRIES: usize = 5;
+
+/// The beginnings of `union bpf_attr` for the commands. The kernel takes the rest for zeroes.
+#[repr(C)]
+struct MapCreate {
+    kind: u32,
+    key_bytes: u32,
+    value_bytes: u32,
+    entries: u32,
+    flags: u32,
+}
+
+#[repr(C)]
+struct MapElement {
+    map: u32,
+    padding: u32,
+    key: u64,
+    value: u64,
+}
+
+#[repr(C)]
+struct ProgramLoad {
+    kind: u32,
+    length: u32,
+    instructions: u64,
+    licence: u64,
+    /// The verifier's log, a version and flags.
+    unused: [u32; 6],
+    name: [u8; 16],
+}
+
+/// The numbers of the records, by the addresses and ports of their packets.
+pub(super) struct Table(OwnedFd);
+
+impl Table {
+    pub(super) fn new(entries: u32) -> io::Result<Self> {
+        map::<Key, u32>(MAP_TYPE_HASH, entries, F_NO_PREALLOC).map(Self)
+    }
+
+    pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+
+    pub(super) fn insert(&self, key: &Key, number: u32) -> io::Result<()> {
+        self.change(MAP_UPDATE_ELEM, key, address(&raw const number))
+    }
+
+    pub(super) fn remove(&self, key: &Key) -> io::Result<()> {
+        self.change(MAP_DELETE_ELEM, key, 0)
+    }
+
+    fn change(&self, command: libc::c_int, key: &Key, value: u64) -> io::Result<()> {
+        let request = MapElement {
+            map: self.0.as_raw_fd() as u32,
+            padding: 0,
+            key: address(key),
+            value,
+        };
+        bpf(command, &request).map(drop)
+    }
+}
+
+/// The records of all lanes, in memory that the kernel shares with this process.
+pub(super) struct Records {
+    map: OwnedFd,
+    all: NonNull<[Record]>,
+}
+
+// SAFETY: the memory belongs to this value, and a record consists of atomic numbers only.
+unsafe impl Send for Records {}
+// SAFETY: as above.
+unsafe impl Sync for Records {}
+
+impl Records {
+    pub(super) fn new(entries: u32) -> io::Result<Self> {
+        // The kernel puts the values of an array at multiples of eight bytes.
+        const { assert!(size_of::<Record>().is_multiple_of(8)) };
+        let map = map::<u32, Record>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
+        let (count, descriptor) = (entries as usize, map.as_raw_fd());
+        let bytes = count * size_of::<Record>();
+        let (rights, shared) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
+        // SAFETY: the kernel chooses the address, so no memory of the process is replaced.
+        let start = unsafe { libc::mmap(ptr::null_mut(), bytes, rights, shared, descriptor, 0) };
+        let first = NonNull::new(start.cast()).filter(|_| start != libc::MAP_FAILED);
+        let all = NonNull::slice_from_raw_parts(first.ok_or_else(io::Error::last_os_error)?, count);
+        Ok(Self { map, all })
+    }
+
+    pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
+        self.map.as_fd()
+    }
+
+    pub(super) fn all(&self) -> &[Record] {
+        // SAFETY: the memory is mapped until this value is dropped. Any bytes are a valid record, and others may
+        // change atomic numbers at any time.
+        unsafe { self.all.as_ref() }
+    }
+}
+
+impl Drop for Records {
+    fn drop(&mut self) {
+        let bytes = size_of_val(self.all());
+        // SAFETY: this is the mapping made in `new`, and no reference to it outlives this value.
+        unsafe { libc::munmap(self.all.as_ptr().cast(), bytes) };
+    }
+}
+
+/// A map with the scratch memory of each processor.
+pub(super) fn scratch() -> io::Result<OwnedFd> {
+    map::<u32, Scratch>(MAP_TYPE_PERCPU_ARRAY, 1, 0)
+}
+
+/// Has the kernel verify and compile a filter for packets.
+pub(super) fn load(instructions: &[Instruction]) -> io::Result<OwnedFd> {
+    let request = ProgramLoad {
+        kind: PROG_TYPE_SCHED_CLS,
+        length: instructions.len() as u32,
+        instructions: address(instructions.as_ptr()),
+        // The program uses no helper that asks for a particular licence.
+        licence: address(c"".as_ptr()),
+        unused: [0; 6],
+        name: NAME,
+    };
+    for _ in 1..LOAD_TRIES {
+        match bpf(PROG_LOAD, &request) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            loaded => return own(loaded?),
+        }
+    }
+    own(bpf(PROG_LOAD, &request)?)
+}
+
+/// The present time on the clock that the program reads.
+pub(super) fn monotonic_ns() -> u64 {
+    let mut time = libc::timespec::default();
+    // SAFETY: writes one time value that lives during the call.
+    unsafe {
+        libc::syscall(
+            libc::SYS_clock_gettime,
+            libc::CLOCK_MONOTONIC,
+            &raw mut time,
+        )
+    };
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
+fn map<K, V>(kind: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
+    let request = MapCreate {
+        kind,
+        key_bytes: size_of::<K>() as u32,
+        value_bytes: size_of::<V>() as u32,
+        entries,
+        flags,
+    };
+    own(bpf(MAP_CREATE, &request)?)
+}
+
+fn address<T>(of: *const T) -> u64 {
+    of.expose_provenance() as u64
+}
+
+fn bpf<R>(command: libc::c_int, request: &R) -> io::Result<libc::c_int> {
+    let (request, bytes) = (ptr::from_ref(request), size_of::<R>());
+    // SAFETY: the kernel only reads the request, and the memory at the addresses in it. The callers in this file keep
+    // that memory during the call, and it is as long as the map or the request says.
+    let result = unsafe { libc::syscall(libc::SYS_bpf, command, request, bytes) };
+    if result < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(result as libc::c_int)
+}

@@ -1,0 +1,259 @@
+//! The packets of a leg that the [kernel](crate::kernel) relays.
+//!
+//! A lane is open only while the worker would send each packet as it is, with another header. Afterwards the worker
+//! takes note of these packets just as of those that it relays itself. So the figures, the reports and the stream that
+//! the other phone receives are the same either way.
+
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use super::pause::Content;
+use super::{Leg, Rules};
+use crate::kernel::{Ends, Lane, Packets};
+use crate::limits;
+use crate::outgoing::Relayed;
+use crate::received::Received;
+use crate::rtp::{Header, Packet};
+use crate::types::Codec;
+use crate::worker::Sink;
+
+/// Stands for the sound of a packet that the worker has not seen. Longer packets (60 ms) get no lane.
+const UNSEEN: [u8; 480] = [0; 480];
+
+/// The lane of a leg, and the packets that it waits for.
+#[derive(Debug)]
+pub(super) struct InKernel {
+    lane: Lane,
+    /// The packet before the next one that the kernel sends. `None` while the lane is closed.
+    last: Option<Sound>,
+    /// The worker knows all packets that came before this time.
+    noted_at: Instant,
+    /// The lane is closed then, so that one packet passes the firewall and the routes are looked at.
+    check_at: Instant,
+}
+
+/// A packet of sound in a codec that has a byte for each sample.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sound {
+    codec: Codec,
+    header: Header,
+    samples: u16,
+}
+
+impl Sound {
+    /// `None` for a packet of a kind that the kernel does not relay.
+    pub(crate) fn of(received: &Received<'_>) -> Option<Self> {
+        let Received::Audio(codec @ (Codec::Pcmu | Codec::Pcma | Codec::G722), packet) = received
+        else {
+            return None;
+        };
+        let samples = packet.payload.len();
+        (1..=UNSEEN.len()).contains(&samples).then_some(Self {
+            codec: *codec,
+            header: Header {
+                marker: false,
+                payload_type: packet.payload_type,
+                sequence: packet.sequence,
+                timestamp: packet.timestamp,
+                ssrc: packet.ssrc,
+            },
+            samples: samples as u16,
+        })
+    }
+
+    fn next(mut self) -> Self {
+        self.header.sequence = self.header.sequence.wrapping_add(1);
+        self.header.timestamp = self.header.timestamp.wrapping_add(self.samples.into());
+        self
+    }
+
+    fn packet(&self) -> Packet<'static> {
+        Packet {
+            marker: false,
+            payload_type: self.header.payload_type,
+            sequence: self.header.sequence,
+            timestamp: self.header.timestamp,
+            ssrc: self.header.ssrc,
+            payload: &UNSEEN[..usize::from(self.samples)],
+        }
+    }
+}
+
+impl Leg {
+    /// True while the kernel may relay this leg's packets.
+    pub(crate) fn is_in_kernel(&self) -> bool {
+        self.in_kernel
+            .as_ref()
+            .is_some_and(|own| own.last.is_some())
+    }
+
+    /// Lets the kernel relay the packets that follow `last`, if it can. That one has just been sent to the phone of `to`.
+    pub(crate) fn open_lane(
+        &mut self,
+        to: &mut Self,
+        last: Sound,
+        now: Instant,
+        rules: &Rules,
+        sink: &mut Sink,
+    ) {
+        if self.steady < limits::LANE_AFTER_PACKETS || !self.may_leave_to_kernel(to, now, rules) {
+            return;
+        }
+        let Some(media) = to.media.filter(|media| media.codec == last.codec) else {
+            return;
+        };
+        self.keep_lane(now, rules);
+        to.keep_lane(now, rules);
+        let relayed = self.relayed(&last.packet(), last.samples.into());
+        let Some(place) = to.outgoing.behind(&relayed) else {
+            return;
+        };
+        let packets = Packets {
+            received: last.next().header,
+            sent: to.header(place, media.payload_type, false),
+            samples: last.samples,
+        };
+        let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
+            return;
+        };
+        let is_target = to.target(now) == Some(other.lane.ends().phone.into());
+        if is_target && own.lane.open(&packets, &other.lane) {
+            (own.last, own.noted_at) = (Some(last), now);
+            sink.tally.legs_in_kernel += 1;
+        } else if now >= own.check_at {
+            // A route that was missing may be there by now.
+            own.check_at = next_check(now);
+            own.lane.check_route();
+            other.lane.check_route();
+        }
+    }
+
+    /// From now on the worker relays this leg's packets. It knows all that the kernel has sent to the phone of `to`.
+    pub(crate) fn close_lane(&mut self, to: &mut Self, now: Instant, sink: &mut Sink) {
+        let Some(own) = self.in_kernel.as_ref().filter(|own| own.last.is_some()) else {
+            return;
+        };
+        own.lane.close();
+        self.note_lane(to, now, sink);
+        if let Some(own) = &mut self.in_kernel {
+            own.last = None;
+        }
+        sink.tally.legs_in_kernel -= 1;
+    }
+
+    /// Takes note of the packets that the kernel has sent to the phone of `to`, and lets it send as many more.
+    pub(crate) fn note_lane(&mut self, to: &mut Self, now: Instant, sink: &mut Sink) {
+        while let Some((sound, came)) = self.take_from_lane(now) {
+            let packet = sound.packet();
+            self.count_received(&packet, true, came, sink);
+            let content = Content::Sound(packet.payload.len());
+            self.pauses.note(&packet, content, came);
+            let relayed = self.relayed(&packet, sound.samples.into());
+            to.outgoing.relay(&relayed, came);
+            to.count_sent(true, packet.payload.len(), sink);
+            sink.tally.packets_in_kernel += 1;
+        }
+    }
+
+    /// The slow round of an open lane. The lane is closed if the phone has paused, or when it is time for the check.
+    pub(crate) fn watch_lane(
+        &mut self,
+        to: &mut Self,
+        now: Instant,
+        rules: &Rules,
+        sink: &mut Sink,
+    ) {
+        self.note_lane(to, now, sink);
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
+        let goes_on = self.last_received.is_some_and(is_recent)
+            && self.pause(now).is_none()
+            && self.may_leave_to_kernel(to, now, rules);
+        if !goes_on || !self.check_lane(to, now) {
+            self.close_lane(to, now, sink);
+        }
+    }
+
+    /// The source of the phone's packets, once that is known. A lane to this leg is closed when it changes.
+    pub(crate) fn phone(&self) -> Option<SocketAddr> {
+        self.pin.pinned()
+    }
+
+    /// Describes a packet of sound that this leg has just received, for the stream of another leg.
+    pub(super) fn relayed(&self, packet: &Packet<'_>, samples: u32) -> Relayed {
+        Relayed {
+            from: self.key,
+            count: self.figures.packets_received - self.stale_dropped,
+            ssrc: packet.ssrc,
+            sequence: packet.sequence,
+            timestamp: packet.timestamp,
+            samples,
+            audio: true,
+        }
+    }
+
+    /// False if the route to the phone of `to` has changed, or if it is time to look at it and at the firewall.
+    fn check_lane(&mut self, to: &Self, now: Instant) -> bool {
+        let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
+            return false;
+        };
+        if now < own.check_at {
+            return own.lane.leads_to(&other.lane);
+        }
+        own.check_at = next_check(now);
+        other.lane.check_route();
+        false
+    }
+
+    /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
+    fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &Rules) -> bool {
+        let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
+        let is_needed = self.jitter.is_some() || self.ear.is_some();
+        let hears = to.media.is_some_and(|media| media.send && !media.fax);
+        rules.kernel.is_some()
+            && is_clear(self)
+            && is_clear(to)
+            && !is_needed
+            && !self.digits_received.is_key_pressed()
+            && hears
+            && !to.has_frames()
+            && !to.pin.is_unheard()
+            && !to.has_moved(now, rules)
+    }
+
+    /// Sees to it that this leg has a lane for the present address of its phone, if one can be had.
+    fn keep_lane(&mut self, now: Instant, rules: &Rules) {
+        let (Some(kernel), Some(SocketAddr::V4(phone)), SocketAddr::V4(local)) =
+            (&rules.kernel, self.phone(), self.lease.address())
+        else {
+            return;
+        };
+        let ends = Ends { phone, local };
+        if self.in_kernel.as_ref().map(|own| own.lane.ends()) != Some(ends) {
+            self.in_kernel = kernel.lane(ends).map(|lane| InKernel {
+                lane,
+                last: None,
+                noted_at: now,
+                check_at: next_check(now),
+            });
+        }
+    }
+
+    /// The next packet that the kernel has sent, and when it came.
+    fn take_from_lane(&mut self, now: Instant) -> Option<(Sound, Instant)> {
+        let own = self.in_kernel.as_mut()?;
+        let sound = own.last?.next();
+        let Some(came) = own.lane.take() else {
+            own.noted_at = now;
+            return None;
+        };
+        own.last = Some(sound);
+        // In a time namespace our clock differs from that of the kernel.
+        let earliest = own.noted_at.checked_sub(limits::TICK);
+        Some((sound, came.max(earliest.unwrap_or(now)).min(now)))
+    }
+}
+
+/// The times of the checks are random, so that few lanes are closed at any moment.
+fn next_check(now: Instant) -> Instant {
+    now + limits::LANE_CHECK.mul_f32(rand::random_range(0.5..1.0))
+}

@@ -1,0 +1,60 @@
+//! When a worker looks at the lanes of its legs: in each slow round, and before it does anything else with a leg.
+//!
+//! An open lane leads from a leg to its `peer`. It is closed before either of the two changes.
+
+use std::time::Instant;
+
+use super::{Sink, Worker};
+use crate::leg::{Leg, Rules};
+
+impl Worker {
+    /// The slow round of all open lanes.
+    pub(super) fn watch_lanes(&mut self, now: Instant) {
+        for slot in 0..self.legs.len() {
+            self.with_lane(slot, |from, to, rules, sink| {
+                from.watch_lane(to, now, rules, sink);
+            });
+        }
+    }
+
+    /// Closes the lane of the packets that a leg receives.
+    pub(super) fn close_lane(&mut self, slot: usize) {
+        self.with_lane(slot, |from, to, _, sink| {
+            from.close_lane(to, Instant::now(), sink);
+        });
+    }
+
+    /// Closes the lanes from a leg and to it.
+    pub(super) fn close_lanes(&mut self, slot: usize) {
+        for slot in self.with_source(slot) {
+            self.close_lane(slot);
+        }
+    }
+
+    /// Brings the figures of a leg up to date.
+    pub(super) fn note_lanes(&mut self, slot: usize) {
+        for slot in self.with_source(slot) {
+            self.with_lane(slot, |from, to, _, sink| {
+                from.note_lane(to, Instant::now(), sink);
+            });
+        }
+    }
+
+    /// A leg, and the one whose packets are relayed to it.
+    fn with_source(&self, slot: usize) -> impl Iterator<Item = usize> + use<> {
+        let leg = self.legs.get(slot).and_then(Option::as_ref);
+        std::iter::once(slot).chain(leg.and_then(|leg| leg.relayed_from))
+    }
+
+    /// Acts on a leg whose lane is open, and on the leg to which the lane leads.
+    fn with_lane(&mut self, slot: usize, act: impl FnOnce(&mut Leg, &mut Leg, &Rules, &mut Sink)) {
+        let leg = self.legs.get(slot).and_then(Option::as_ref);
+        if let Some(peer) = leg
+            .filter(|leg| leg.is_in_kernel())
+            .and_then(|leg| leg.peer)
+            && let Ok([Some(from), Some(to)]) = self.legs.get_disjoint_mut([slot, peer])
+        {
+            act(from, to, &self.rules, &mut self.sink);
+        }
+    }
+}
