@@ -24,6 +24,10 @@ const END_MAX: Duration = Duration::from_secs(10);
 /// A command that takes longer is ended, in seconds.
 const COMMAND_MAX: &str = "180";
 
+/// Lets a machine use eBPF. The one at this address may not, like many containers; the service has to start there too.
+const BPF: [&str; 2] = ["--capability=CAP_BPF", "--system-call-filter=bpf"];
+const WITHOUT_BPF: u8 = 13;
+
 /// Folders with the control groups that service managers use; the first one that is there counts.
 const GROUPS: [&str; 3] = [
     "/sys/fs/cgroup",
@@ -101,6 +105,7 @@ impl Lan {
             ])
             .args((!is_managed).then_some("--keep-unit"))
             .arg("--capability=CAP_NET_ADMIN")
+            .args(BPF.iter().filter(|_| last != WITHOUT_BPF))
             .arg(format!("--network-namespace-path=/run/netns/{namespace}"))
             .arg(format!("--hostname={name}"))
             .arg("--directory")

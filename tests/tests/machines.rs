@@ -275,6 +275,12 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     second.phone.dial("030123450");
     second.talks_with(&customer);
     operator.notes("1002 called 030 123450: the customer answered");
+    let filters = |machine: &Machine| machine.run("tc filter show dev lan ingress").1;
+    let mut filters = operator.machines.iter().map(filters);
+    assert!(
+        filters.any(|all| all.contains("strowgerd")),
+        "a kernel relays"
+    );
     (second, customer)
 }
 

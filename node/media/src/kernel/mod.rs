@@ -92,7 +92,7 @@ impl KernelRelay {
     pub(crate) fn start(own: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
         let started = Self::load(own);
         match &started {
-            Ok(_) => tracing::info!("the kernel relays the sound of ordinary talks"),
+            Ok(_) => tracing::info!("the kernel is ready to relay the sound of ordinary talks"),
             Err(error) => tracing::info!(
                 %error,
                 "the daemon relays all sound itself; for the kernel to do it, the daemon needs Linux 5.12 and the \

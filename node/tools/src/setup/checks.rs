@@ -191,7 +191,7 @@ fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Chec
     let is_loopback = config.listen.address.is_loopback();
     if !is_loopback && owner.is_some_and(|owner| !owner.is_root()) {
         let detail = "the daemon's user has none of its own, so that service addresses cannot be moved; run it \
-                      as a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW";
+                      as a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_BPF";
         return Check::new(NAME, Outcome::Warning, detail);
     }
     if is_loopback || networks::may_move_addresses() {
