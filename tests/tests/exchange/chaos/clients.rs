@@ -230,8 +230,8 @@ impl Clients {
         wrong
     }
 
-    /// An agent who was told to be signed in, or out, must be so at every node. If the agent is in
-    /// a call, this shows only after its end.
+    /// An agent who was told to be signed in, or out, must be so at every node. An agent who is
+    /// signed out at the end of the present call counts as signed out.
     fn judge_duty(&self, cluster: &Apart, agent: &str, told: &[Operation]) -> Option<String> {
         let mut on_duty = lock(&self.on_duty);
         let before = on_duty.get(agent).cloned().unwrap_or(duty_word(true));
@@ -243,7 +243,7 @@ impl Clients {
             for number in cluster.numbers() {
                 let agents = cluster.api(number).list("/v1/agents")?;
                 let row = agents.iter().find(|row| row["id"] == agent)?;
-                last = duty_word(row["state"] != "signed_out");
+                last = duty_word(row["state"] != "signed_out" && row["next_sign_out"] != true);
                 operations.push(Operation {
                     began,
                     ended: Some(Instant::now()),
