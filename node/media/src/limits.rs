@@ -88,7 +88,7 @@ pub const LANE_AFTER_PACKETS: u32 = 10;
 /// the process has died or stopped. The takeover of 200 talks by re-INVITE takes less than half of it.
 pub const LANE_LEAD: Duration = Duration::from_millis(600);
 
-/// At least this often a packet of each leg takes the way through the sockets. So the firewall knows that the talk
+/// About this often a packet of each leg takes the way through the sockets. So the firewall knows that the talk
 /// goes on, and a change of its rules or of a route holds for all talks after this time.
 pub const LANE_CHECK: Duration = Duration::from_secs(8);
 

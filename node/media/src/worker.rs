@@ -178,6 +178,8 @@ pub(crate) struct Worker {
     ticking: Option<usize>,
     clock: NtpClock,
     next_slow: Instant,
+    /// The first slot whose lane was checked in the last slow round.
+    check_turn: usize,
     receive: ReceiveBatch,
     send: SendBatch,
     sink: Sink,
@@ -232,6 +234,7 @@ impl Worker {
             ticking: None,
             clock: NtpClock::new(),
             next_slow: now + limits::SLOW_ROUND,
+            check_turn: 0,
             receive: ReceiveBatch::new(),
             send: SendBatch::new(),
             sink: Sink::new(events),

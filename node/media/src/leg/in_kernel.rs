@@ -28,8 +28,6 @@ pub(super) struct InKernel {
     last: Option<Sound>,
     /// The worker knows all packets that came before this time.
     noted_at: Instant,
-    /// The lane is closed then, so that one packet passes the firewall and the routes are looked at.
-    check_at: Instant,
 }
 
 /// A packet of sound in a codec that has a byte for each sample.
@@ -120,11 +118,6 @@ impl Leg {
         if is_target && own.lane.open(&packets, &other.lane) {
             (own.last, own.noted_at) = (Some(last), now);
             sink.tally.legs_in_kernel += 1;
-        } else if now >= own.check_at {
-            // A route that was missing may be there by now.
-            own.check_at = next_check(now);
-            own.lane.check_route();
-            other.lane.check_route();
         }
     }
 
@@ -155,7 +148,7 @@ impl Leg {
         }
     }
 
-    /// The slow round of an open lane. The lane is closed if the phone has paused, or when it is time for the check.
+    /// The slow round of an open lane. The lane is closed if the phone has paused, or if it leads the wrong way.
     pub(crate) fn watch_lane(
         &mut self,
         to: &mut Self,
@@ -168,8 +161,15 @@ impl Leg {
         let goes_on = self.last_received.is_some_and(is_recent)
             && self.pause(now).is_none()
             && self.may_leave_to_kernel(to, now, rules);
-        if !goes_on || !self.check_lane(to, now) {
+        if !goes_on || !self.lane_leads_to(to) {
             self.close_lane(to, now, sink);
+        }
+    }
+
+    /// Has the route to the phone looked up again.
+    pub(crate) fn check_route(&self) {
+        if let Some(own) = &self.in_kernel {
+            own.lane.check_route();
         }
     }
 
@@ -191,17 +191,10 @@ impl Leg {
         }
     }
 
-    /// False if the route to the phone of `to` has changed, or if it is time to look at it and at the firewall.
-    fn check_lane(&mut self, to: &Self, now: Instant) -> bool {
-        let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
-            return false;
-        };
-        if now < own.check_at {
-            return own.lane.leads_to(&other.lane);
-        }
-        own.check_at = next_check(now);
-        other.lane.check_route();
-        false
+    /// False if the route to the phone of `to` has changed since the lane was opened.
+    fn lane_leads_to(&self, to: &Self) -> bool {
+        let both = self.in_kernel.as_ref().zip(to.in_kernel.as_ref());
+        both.is_some_and(|(own, other)| own.lane.leads_to(&other.lane))
     }
 
     /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
@@ -233,7 +226,6 @@ impl Leg {
                 lane,
                 last: None,
                 noted_at: now,
-                check_at: next_check(now),
             });
         }
     }
@@ -251,9 +243,4 @@ impl Leg {
         let earliest = own.noted_at.checked_sub(limits::TICK);
         Some((sound, came.max(earliest.unwrap_or(now)).min(now)))
     }
-}
-
-/// The times of the checks are random, so that few lanes are closed at any moment.
-fn next_check(now: Instant) -> Instant {
-    now + limits::LANE_CHECK.mul_f32(rand::random_range(0.5..1.0))
 }

@@ -6,14 +6,26 @@ use std::time::Instant;
 
 use super::{Sink, Worker};
 use crate::leg::{Leg, Rules};
+use crate::limits::{LANE_CHECK, SLOW_ROUND};
+
+/// Slow rounds from one check of a lane to the next.
+const CHECK_ROUNDS: usize = (LANE_CHECK.as_millis() / SLOW_ROUND.as_millis()) as usize;
 
 impl Worker {
-    /// The slow round of all open lanes.
+    /// The slow round of all lanes. Some are closed for a check: their next packet passes the firewall.
     pub(super) fn watch_lanes(&mut self, now: Instant) {
         for slot in 0..self.legs.len() {
             self.with_lane(slot, |from, to, rules, sink| {
                 from.watch_lane(to, now, rules, sink);
             });
+        }
+        // A closed lane does not outlive the process. So the legs take turns, and few are closed at any moment.
+        self.check_turn = (self.check_turn + 1) % CHECK_ROUNDS;
+        for slot in (self.check_turn..self.legs.len()).step_by(CHECK_ROUNDS) {
+            self.close_lane(slot);
+            if let Some(Some(leg)) = self.legs.get(slot) {
+                leg.check_route();
+            }
         }
     }
 
