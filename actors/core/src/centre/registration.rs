@@ -129,9 +129,11 @@ pub struct RegistrationRow {
     pub is_crowded: bool,
 }
 
-/// Side effects of a REGISTER on the other contacts of its extension.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// The result of a REGISTER.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registered {
+    /// The contacts of its extension.
+    pub row: RegistrationRow,
     /// The contact that had to leave, if it is the first since the extension had fewer than it may.
     /// Later ones are not reported.
     pub displaced: Option<String>,
@@ -153,17 +155,13 @@ impl RegistrationRow {
         servers.any(|server| server.eq_ignore_ascii_case(name))
     }
 
-    /// Carries out `wish` completely or not at all.
+    /// The row after `wish`, which is carried out completely or not at all.
     ///
     /// If the extension then has too many contacts, older ones leave: those that did not answer a
     /// call first, then the least recently refreshed one of the host with the most. So a program
     /// that takes a new port at each start never locks itself out, and one that fills all places
     /// from its host displaces only its own.
-    pub fn register(
-        &mut self,
-        wish: &Register,
-        now: TimeMs,
-    ) -> Result<Registered, RegisterRefusal> {
+    pub fn after(&self, wish: &Register, now: TimeMs) -> Result<Registered, RegisterRefusal> {
         let mut bindings = self.bindings.clone();
         bindings.retain(|binding| binding.expires_at > now);
         let is_crowded = self.is_crowded && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
@@ -222,9 +220,13 @@ impl RegistrationRow {
             let gone = bindings.remove(place);
             displaced.get_or_insert(gone.contact);
         }
-        self.is_crowded = is_crowded || displaced.is_some();
-        self.bindings = bindings;
         Ok(Registered {
+            row: Self {
+                tenant: self.tenant.clone(),
+                extension: self.extension.clone(),
+                bindings,
+                is_crowded: is_crowded || displaced.is_some(),
+            },
             displaced: displaced.filter(|_| !is_crowded),
         })
     }
@@ -295,24 +297,36 @@ mod tests {
         }
     }
 
+    /// Carries out a REGISTER, and returns the contact that is reported as displaced.
+    fn register(
+        row: &mut RegistrationRow,
+        wish: &Register,
+        now: TimeMs,
+    ) -> Result<Option<String>, RegisterRefusal> {
+        let done = row.after(wish, now)?;
+        *row = done.row;
+        Ok(done.displaced)
+    }
+
     #[test]
     fn several_contacts_refresh_and_leave_on_their_own() {
         let mut row = empty();
         assert_eq!(
-            row.register(&wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]), TimeMs(0)),
-            Ok(Registered::default())
+            register(
+                &mut row,
+                &wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]),
+                TimeMs(0)
+            ),
+            Ok(None)
         );
         assert_eq!(row.bindings.len(), 2);
         assert_eq!(row.next_expiry(), Some(TimeMs(60_000)));
         assert_eq!(
-            row.register(&wish(2, &[("sip:a@h", 0)]), TimeMs(10)),
-            Ok(Registered::default())
+            register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)),
+            Ok(None)
         );
         assert_eq!(row.bindings.len(), 1);
-        assert_eq!(
-            row.register(&wish(3, &[]), TimeMs(200_000)),
-            Ok(Registered::default())
-        );
+        assert_eq!(register(&mut row, &wish(3, &[]), TimeMs(200_000)), Ok(None));
         assert!(row.bindings.is_empty(), "what has ended is not listed");
     }
 
@@ -320,29 +334,23 @@ mod tests {
     fn a_check_of_a_second_server_removes_no_contact() {
         let mut row = empty();
         let registered = wish(1, &[("sip:a@h", 60)]);
-        assert_eq!(
-            row.register(&registered, TimeMs(0)),
-            Ok(Registered::default())
-        );
+        assert_eq!(register(&mut row, &registered, TimeMs(0)), Ok(None));
         let mut look = wish(1, &[("sip:a@h", 0)]);
         look.call_id = String::from("c2");
         look.flow.local = ([127, 0, 0, 2], 5060).into();
-        assert_eq!(row.register(&look, TimeMs(1)), Ok(Registered::default()));
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
         assert_eq!(row.bindings.len(), 1, "another server, another Call-ID");
         look.flow.local = registered.flow.local;
         look.contacts[0].is_check = true;
-        assert_eq!(row.register(&look, TimeMs(1)), Ok(Registered::default()));
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
         assert_eq!(row.bindings.len(), 1, "the phone says that it only looks");
         look.contacts[0].is_check = false;
-        assert_eq!(row.register(&look, TimeMs(1)), Ok(Registered::default()));
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
         assert!(row.bindings.is_empty(), "it leaves where it registered");
-        assert_eq!(
-            row.register(&registered, TimeMs(2)),
-            Ok(Registered::default())
-        );
+        assert_eq!(register(&mut row, &registered, TimeMs(2)), Ok(None));
         let mut moved = wish(2, &[("sip:a@h", 0)]);
         moved.flow.local = ([127, 0, 0, 2], 5060).into();
-        assert_eq!(row.register(&moved, TimeMs(3)), Ok(Registered::default()));
+        assert_eq!(register(&mut row, &moved, TimeMs(3)), Ok(None));
         assert!(row.bindings.is_empty(), "it goes on with its registration");
     }
 
@@ -350,10 +358,14 @@ mod tests {
     fn an_older_request_changes_nothing() {
         let mut row = empty();
         assert_eq!(
-            row.register(&wish(5, &[("sip:a@h", 60)]), TimeMs(0)),
-            Ok(Registered::default())
+            register(&mut row, &wish(5, &[("sip:a@h", 60)]), TimeMs(0)),
+            Ok(None)
         );
-        let late = row.register(&wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]), TimeMs(1));
+        let late = register(
+            &mut row,
+            &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]),
+            TimeMs(1),
+        );
         assert_eq!(late, Err(RegisterRefusal::OutOfOrder));
         assert_eq!(row.bindings.len(), 1);
     }
@@ -364,7 +376,7 @@ mod tests {
         let contacts: Vec<String> = (0..11).map(|n| format!("sip:{n}@h")).collect();
         let list: Vec<(&str, u32)> = contacts.iter().map(|text| (text.as_str(), 60)).collect();
         assert_eq!(
-            row.register(&wish(1, &list), TimeMs(0)),
+            register(&mut row, &wish(1, &list), TimeMs(0)),
             Err(RegisterRefusal::TooMany)
         );
         assert!(row.bindings.is_empty());
@@ -388,12 +400,12 @@ mod tests {
     fn program_that_restarts_at_other_ports_displaces_only_itself() {
         let mut row = empty();
         let desk = from(9, 5060);
-        assert_eq!(row.register(&desk, TimeMs(0)), Ok(Registered::default()));
+        assert_eq!(register(&mut row, &desk, TimeMs(0)), Ok(None));
         let mut told = 0;
         for start in 1..=40 {
             let soft = from(8, 20_000 + start);
-            let done = row.register(&soft, TimeMs(u64::from(start)));
-            told += usize::from(done.expect("never locked out").displaced.is_some());
+            let done = register(&mut row, &soft, TimeMs(u64::from(start)));
+            told += usize::from(done.expect("never locked out").is_some());
             assert!(has(&row, &soft) && has(&row, &desk), "start {start}");
         }
         assert_eq!(row.bindings.len(), limits::BINDINGS_PER_EXTENSION);
@@ -404,13 +416,12 @@ mod tests {
     fn contact_that_does_not_answer_leaves_first() {
         let mut row = empty();
         for host in 1..=10 {
-            row.register(&from(host, 5060), TimeMs(u64::from(host)))
-                .expect("there is room");
+            register(&mut row, &from(host, 5060), TimeMs(u64::from(host))).expect("there is room");
         }
         row.bindings[6].is_silent = true;
-        row.register(&from(11, 5060), TimeMs(20)).expect("taken");
+        register(&mut row, &from(11, 5060), TimeMs(20)).expect("taken");
         assert!(!has(&row, &from(7, 5060)), "the silent one");
-        row.register(&from(12, 5060), TimeMs(21)).expect("taken");
+        register(&mut row, &from(12, 5060), TimeMs(21)).expect("taken");
         assert!(!has(&row, &from(1, 5060)), "then the oldest");
     }
 }

@@ -545,8 +545,11 @@ impl State {
     }
 }
 
-fn reply_key(node: NodeNumber, incarnation: IncarnationNumber, sequence: u64) -> Vec<u8> {
-    [node, incarnation, sequence].map(u64::to_be_bytes).concat()
+fn reply_key(node: NodeNumber, incarnation: IncarnationNumber, sequence: u64) -> [u8; 24] {
+    let mut key = [0; 24];
+    let parts = [node, incarnation, sequence].map(u64::to_be_bytes);
+    key.copy_from_slice(parts.as_flattened());
+    key
 }
 
 fn read_reply_key(key: &[u8]) -> Option<(NodeNumber, IncarnationNumber, u64)> {

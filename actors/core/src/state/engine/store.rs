@@ -246,10 +246,7 @@ pub fn marks_secret() -> Extension {
 
 /// Key of something of a tenant, by its name.
 pub(in crate::state) fn of_tenant(tenant: &TenantId, name: &str) -> Vec<u8> {
-    let mut key = tenant.as_str().as_bytes().to_vec();
-    key.push(0);
-    key.extend_from_slice(name.as_bytes());
-    key
+    [tenant.as_str().as_bytes(), &[0], name.as_bytes()].concat()
 }
 
 /// Key of a tenant's site version, in [`Table::Site`].

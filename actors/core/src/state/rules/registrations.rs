@@ -5,7 +5,9 @@ use std::net::IpAddr;
 
 use crate::call::{Cause, Desired, LegRole, LegRow};
 use crate::centre::phone::PhoneName;
-use crate::centre::registration::{Binding, Register, RegisterRefusal, RegistrationRow};
+use crate::centre::registration::{
+    Binding, Register, RegisterRefusal, Registered, RegistrationRow,
+};
 use crate::ids::{CallId, Extension, TenantId};
 use crate::site::Site;
 use crate::state::command::{Refusal, Reply};
@@ -32,25 +34,24 @@ impl State {
             return Reply::Refused(Refusal::Conflict(why));
         }
         let now = self.meta.now;
-        let mut row = self
-            .registrations
-            .get(&key)
-            .cloned()
-            .unwrap_or_else(|| RegistrationRow {
-                tenant: wish.tenant.clone(),
-                extension: wish.extension.clone(),
-                bindings: Vec::new(),
-                is_crowded: false,
-            });
-        let before = row.bindings.len();
+        let empty = RegistrationRow {
+            tenant: wish.tenant.clone(),
+            extension: wish.extension.clone(),
+            bindings: Vec::new(),
+            is_crowded: false,
+        };
+        let stored = self.registrations.get(&key);
+        let old = stored.unwrap_or(&empty);
+        let before = old.bindings.len();
         // A phone keeps its Call-ID until it starts anew (RFC 3261 §10.2).
-        let is_known = row.bindings.iter().any(|one| one.call_id == wish.call_id);
-        let done = match row.register(wish, now) {
+        let is_known = old.bindings.iter().any(|one| one.call_id == wish.call_id);
+        let Registered { row, displaced } = match old.after(wish, now) {
             Ok(done) => done,
             Err(RegisterRefusal::OutOfOrder) => return Reply::Refused(Refusal::OutOfOrder),
             Err(RegisterRefusal::TooMany) => return Reply::Refused(Refusal::TooManyContacts),
         };
-        if let Some(contact) = done.displaced {
+        let is_changed = stored != Some(&row);
+        if let Some(contact) = displaced {
             let fields = [("contact", Value::from(contact))];
             self.event("phone.displaced", &wish.extension, fields);
         }
@@ -63,7 +64,7 @@ impl State {
             };
             self.event(kind, &wish.extension, []);
         }
-        if self.registrations.get(&key) != Some(&row) {
+        if is_changed {
             self.store_registration(key.clone(), row);
         }
         let is_there = |one: &Binding| one.call_id == wish.call_id;
