@@ -11,15 +11,20 @@
 //! (RFC 7616 §3.4.6), in any form that phones write it: [`Answer::is_for`].
 
 use crate::limits;
+use crate::message::text::{split_once, trim};
 use crate::message::{HeaderName, Uri};
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256, Sha512_256};
 use std::collections::{HashMap, VecDeque};
+use std::fmt::Write;
 use std::net::IpAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 use subtle::ConstantTimeEq;
+
+/// Length of our nonces: time, chance and MAC.
+const NONCE_BYTES: usize = 8 + 1 + 8 + 1 + 24;
 
 /// A hash algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
@@ -51,19 +56,54 @@ impl Algorithm {
             .find(|algorithm| algorithm.as_str().eq_ignore_ascii_case(name))
     }
 
-    fn hash(self, text: &str) -> String {
+    /// The hash of these parts with colons between them.
+    fn hash(self, parts: &[&str]) -> Hex {
         match self {
-            Self::Sha512_256 => hex::encode(Sha512_256::digest(text.as_bytes())),
-            Self::Sha256 => hex::encode(Sha256::digest(text.as_bytes())),
-            Self::Md5 => hex::encode(Md5::digest(text.as_bytes())),
+            Self::Sha512_256 => hash_with::<Sha512_256>(parts),
+            Self::Sha256 => hash_with::<Sha256>(parts),
+            Self::Md5 => hash_with::<Md5>(parts),
         }
+    }
+}
+
+fn hash_with<D: Digest>(parts: &[&str]) -> Hex {
+    let mut digest = D::new();
+    for (place, part) in parts.iter().enumerate() {
+        if place > 0 {
+            digest.update(":");
+        }
+        digest.update(part);
+    }
+    Hex::of(&digest.finalize())
+}
+
+/// A hash of at most 32 bytes in lower case hexadecimal, which needs no memory of its own.
+struct Hex {
+    digits: [u8; 64],
+    length: usize,
+}
+
+impl Hex {
+    fn of(hash: &[u8]) -> Self {
+        let (mut digits, length) = ([0; 64], 2 * hash.len());
+        hex::encode_to_slice(hash, &mut digits[..length]).expect("two digits for each byte");
+        Self { digits, length }
+    }
+
+    fn as_str(&self) -> &str {
+        str::from_utf8(&self.digits[..self.length]).expect("digits are ASCII")
+    }
+
+    /// Compares in constant time.
+    fn is(&self, text: &str) -> bool {
+        self.digits[..self.length].ct_eq(text.as_bytes()).into()
     }
 }
 
 /// H(user:realm:password) in hex; stored instead of a password.
 #[must_use]
 pub fn ha1(algorithm: Algorithm, user: &str, realm: &str, password: &str) -> String {
-    algorithm.hash(&format!("{user}:{realm}:{password}"))
+    algorithm.hash(&[user, realm, password]).as_str().to_owned()
 }
 
 /// The challenges a server sends, best algorithm first.
@@ -92,11 +132,14 @@ impl Challenge {
         self.algorithms
             .iter()
             .map(|algorithm| {
-                format!(
-                    "Digest realm=\"{realm}\", nonce=\"{nonce}\", \
-                     algorithm={}, qop=\"auth\"{stale}",
-                    algorithm.as_str()
-                )
+                let scheme = ["Digest realm=\"", &realm, "\", nonce=\"", &nonce];
+                let choices = [
+                    "\", algorithm=",
+                    algorithm.as_str(),
+                    ", qop=\"auth\"",
+                    stale,
+                ];
+                [scheme, choices].as_flattened().concat()
             })
             .collect()
     }
@@ -246,9 +289,12 @@ impl Verifier {
 
     /// A new nonce that only `source` can use.
     fn nonce(&self, realm: &str, source: IpAddr, now: SystemTime) -> String {
-        let signed = format!("{:x}-{:08x}", seconds(now), rand::random::<u32>());
-        let mac = self.mac(&signed, realm, source);
-        format!("{signed}-{mac}")
+        let mut nonce = String::with_capacity(NONCE_BYTES);
+        // Writing to a string cannot fail.
+        let _ = write!(nonce, "{:x}-{:08x}", seconds(now), rand::random::<u32>());
+        let mac = self.mac(&nonce, realm, source);
+        nonce.extend(["-", mac.as_str()]);
+        nonce
     }
 
     /// Judges an answer that came from `source` against the HA1 of its user for its algorithm.
@@ -266,7 +312,7 @@ impl Verifier {
         };
         let expected = response_hash(answer, method, ha1);
         let given = answer.response.to_ascii_lowercase();
-        if !bool::from(expected.as_bytes().ct_eq(given.as_bytes())) {
+        if !expected.is(&given) {
             return Verdict::Bad;
         }
         let now_s = seconds(now);
@@ -291,8 +337,7 @@ impl Verifier {
     /// source.
     fn stamp_of(&self, answer: &Answer, source: IpAddr) -> Option<Stamp> {
         let (signed, mac) = answer.nonce.rsplit_once('-')?;
-        let expected = self.mac(signed, &answer.realm, source);
-        let ours = bool::from(expected.as_bytes().ct_eq(mac.as_bytes()));
+        let ours = self.mac(signed, &answer.realm, source).is(mac);
         let (made, chance) = signed.split_once('-')?;
         let stamp = Stamp {
             made_s: u64::from_str_radix(made, 16).ok()?,
@@ -301,12 +346,17 @@ impl Verifier {
         ours.then_some(stamp)
     }
 
-    fn mac(&self, signed: &str, realm: &str, source: IpAddr) -> String {
+    fn mac(&self, signed: &str, realm: &str, source: IpAddr) -> Hex {
+        let source = match source {
+            IpAddr::V4(source) => source.to_ipv6_mapped(),
+            IpAddr::V6(source) => source,
+        };
         let mut mac = self.keyed.clone();
-        let covered = [signed, &source.to_canonical().to_string(), realm].join("|");
-        mac.update(covered.as_bytes());
+        for part in [&source.octets(), signed.as_bytes(), b"|", realm.as_bytes()] {
+            mac.update(part);
+        }
         let full = mac.finalize().into_bytes();
-        hex::encode(full.get(..12).unwrap_or_default())
+        Hex::of(full.get(..12).unwrap_or_default())
     }
 }
 
@@ -358,16 +408,16 @@ impl Used {
     }
 }
 
-fn response_hash(answer: &Answer, method: &str, ha1: &str) -> String {
+fn response_hash(answer: &Answer, method: &str, ha1: &str) -> Hex {
     let algorithm = answer.algorithm;
-    let ha2 = algorithm.hash(&[method, &answer.uri].join(":"));
+    let ha2 = algorithm.hash(&[method, &answer.uri]);
     let nonce = &answer.nonce;
     match &answer.qop {
         Some(qop) => {
             let (nc, cnonce) = (&answer.nc, &answer.cnonce);
-            algorithm.hash(&[ha1, nonce, nc, cnonce, qop, &ha2].join(":"))
+            algorithm.hash(&[ha1, nonce, nc, cnonce, qop, ha2.as_str()])
         }
-        None => algorithm.hash(&[ha1, nonce, &ha2].join(":")),
+        None => algorithm.hash(&[ha1, nonce, ha2.as_str()]),
     }
 }
 
@@ -442,7 +492,7 @@ pub fn authorize(
         cnonce: format!("{:016x}", rand::random::<u64>()),
     };
     let secret = ha1(algorithm, user, &challenge.realm, password);
-    answer.response = response_hash(&answer, method, &secret);
+    answer.response = response_hash(&answer, method, &secret).as_str().to_owned();
     let mut out = format!(
         "Digest username=\"{}\", realm=\"{}\", nonce=\"{}\", uri=\"{uri}\", \
          response=\"{}\", algorithm={}",
@@ -481,10 +531,10 @@ impl<'a> Fields<'a> {
         if !scheme.eq_ignore_ascii_case("Digest") {
             return None;
         }
-        let pairs = crate::message::split_list(rest)
-            .filter_map(|pair| pair.split_once('='))
-            .map(|(name, value)| (name.trim(), value.trim()))
-            .collect();
+        // An answer has about nine.
+        let mut pairs = Vec::with_capacity(12);
+        let listed = crate::message::split_list(rest).filter_map(|pair| split_once(pair, b'='));
+        pairs.extend(listed.map(|(name, value)| (trim(name), trim(value))));
         Some(Self { pairs })
     }
 

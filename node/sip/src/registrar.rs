@@ -157,10 +157,9 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
 /// Contact names another host than the request came from, the phone is behind a NAT.
 #[must_use]
 pub fn listens_at(request: &Request, source: SocketAddr, contact: &Uri) -> Option<SocketAddr> {
-    let via = request.headers.via()?;
     let contact = contact.socket_address()?;
     let is_there = contact.ip().to_canonical() == source.ip().to_canonical();
-    (is_there && via.param("rport").is_none() && contact != source).then_some(contact)
+    (is_there && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
 }
 
 /// True for the REGISTER of a phone that checks its connection when it is asked to (RFC 5626 §6). One that registers

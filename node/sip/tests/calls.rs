@@ -507,9 +507,7 @@ async fn a_quiet_node_sends_nothing_but_answers_bye() {
     assert_eq!(at_callee.next().await, ended(By::Us, Some(16)));
     let (_late, mut at_late) = b.call(a.address, Some(sdp(1)));
     let invite = a.invite().await;
-    let refusal = invite
-        .response(503)
-        .with(HeaderName::RetryAfter, "1".to_owned());
+    let refusal = invite.response(503).with(HeaderName::RetryAfter, "1");
     invite.reject(&refusal);
     match at_late.next().await {
         LegEvent::Failed {

@@ -60,7 +60,7 @@ fn the_example_of_rfc_7616_section_3_9_1() {
             "http-auth@example.org",
             "Circle of Life",
         );
-        assert_eq!(response_hash(&answer, "GET", &secret), response);
+        assert_eq!(response_hash(&answer, "GET", &secret).as_str(), response);
     }
 }
 
@@ -85,7 +85,7 @@ fn the_corrected_example_of_rfc_7616_section_3_9_2() {
         "Secret, or not?",
     );
     assert_eq!(
-        response_hash(&answer, "GET", &secret),
+        response_hash(&answer, "GET", &secret).as_str(),
         "3798d4131c277846293534c3edc11bd8a5e4cdcbff78b05db9d95eeb1cec68a5"
     );
 }
@@ -105,7 +105,7 @@ fn the_example_of_rfc_2617_section_3_5() {
     };
     let secret = ha1(answer.algorithm, "Mufasa", &answer.realm, "Circle Of Life");
     let response = response_hash(&answer, "GET", &secret);
-    assert_eq!(response, "6629fae49393a05397450978507c4ef1");
+    assert_eq!(response.as_str(), "6629fae49393a05397450978507c4ef1");
 }
 
 #[test]
@@ -171,7 +171,9 @@ fn a_phone_goes_on_with_its_nonce_and_rising_counts() {
     let secret = ha1(Algorithm::Md5, "1001", "demo.invalid", "secret");
     for count in 1..=20 {
         answer.nc = format!("{count:08x}");
-        answer.response = response_hash(&answer, "REGISTER", &secret);
+        answer.response = response_hash(&answer, "REGISTER", &secret)
+            .as_str()
+            .to_owned();
         assert_eq!(verdict(&verifier, &answer, now), Verdict::Good, "{count}");
         assert_eq!(verdict(&verifier, &answer, now), Verdict::Stale, "{count}");
     }

@@ -520,7 +520,7 @@ impl Core {
                 let stands = |token| self.leg(token).is_some();
                 match self.table.client_timer(self, &key, kind, stands) {
                     Some(ClientOwner::Leg(token)) => {
-                        let method = key.0.rsplit('|').next().map(Method::from_name);
+                        let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {
                             cell.machine.lock().on_no_response(self, &method);
                         }
@@ -610,7 +610,7 @@ impl Core {
 
     /// The request of ours that a response belongs to.
     pub(crate) fn request_of(&self, response: &Response) -> Option<Request> {
-        let (via, cseq) = (response.headers.via()?, response.headers.cseq()?);
+        let (via, cseq) = (response.headers.via_ref()?, response.headers.cseq()?);
         self.table
             .request(&Key::of_sent(via.branch()?, &cseq.method))
     }

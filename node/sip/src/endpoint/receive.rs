@@ -95,7 +95,7 @@ impl Core {
     }
 
     fn on_response(&self, response: &Response, arrived: &Arrived<'_>) {
-        let (Some(via), Some(cseq)) = (response.headers.via(), response.headers.cseq()) else {
+        let (Some(via), Some(cseq)) = (response.headers.via_ref(), response.headers.cseq()) else {
             return self.stats.dropped(Drop::MisroutedResponse);
         };
         // RFC 3261 §18.1.2: a response whose top Via is not ours is dropped. The address in ours may

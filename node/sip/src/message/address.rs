@@ -3,11 +3,13 @@
 //! Each type is parsed from one value of a list (`split_list` separates lists) and can be written
 //! back.
 
+use super::text::{AsciiSet, BLANK, TOKEN, split_before, split_once, trim};
 use super::uri::{Uri, UriRef, parse_hostport};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt::{self, Write};
+use std::net::SocketAddr;
 
 /// A display name, a URI and header parameters, as in From, To, Contact and Route.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,16 +116,18 @@ struct NameAddrRef<'a> {
 
 impl<'a> NameAddrRef<'a> {
     fn parse(text: &'a str) -> Option<Self> {
-        let text = text.trim();
+        let text = trim(text);
         let (display, rest) = if text.starts_with('"') {
             let (quoted, rest) = text.split_at_checked(quoted_end(text)?)?;
             let inner = quoted.get(1..quoted.len().checked_sub(1)?)?;
             (Display::Quoted(inner), rest.trim_start())
-        } else if let Some(at) = text.find('<') {
-            let (name, rest) = text.split_at_checked(at)?;
-            let name = name.trim();
-            let fits = |c| is_token_char(c) || c == ' ' || c == '\t';
-            if !name.chars().all(fits) {
+        } else {
+            let (name, rest) = split_before(text, b'<');
+            if rest.is_empty() {
+                return Self::parse_bare(text);
+            }
+            let name = trim(name);
+            if !name.bytes().all(|byte| TOKEN.has(byte) || BLANK.has(byte)) {
                 return None;
             }
             let words = if name.is_empty() {
@@ -132,11 +136,9 @@ impl<'a> NameAddrRef<'a> {
                 Display::Words(name)
             };
             (words, rest)
-        } else {
-            return Self::parse_bare(text);
         };
-        let (uri, tail) = rest.strip_prefix('<')?.split_once('>')?;
-        let params = tail.trim();
+        let (uri, tail) = split_once(rest.strip_prefix('<')?, b'>')?;
+        let params = trim(tail);
         (params.is_empty() || valid_params(params)).then_some(Self {
             display,
             uri,
@@ -147,8 +149,7 @@ impl<'a> NameAddrRef<'a> {
     /// Parses an address without angle brackets. Then every parameter belongs to the header, and
     /// '?' and ',' are not allowed (RFC 3261 §20.10).
     fn parse_bare(text: &'a str) -> Option<Self> {
-        let cut = text.find(';').unwrap_or(text.len());
-        let (uri, params) = text.split_at_checked(cut)?;
+        let (uri, params) = split_before(text, b';');
         let uri = uri.trim_end();
         let fits = !uri.contains(['?', ',']) && (params.is_empty() || valid_params(params));
         fits.then_some(Self {
@@ -176,46 +177,18 @@ impl Via {
     /// Reads one Via value; `None` when it breaks the grammar.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let (transport, sent_by, params) = Self::parts(text)?;
-        let (host, port) = parse_hostport(&sent_by)?;
+        let via = ViaRef::split(text).filter(ViaRef::has_valid_params)?;
         Some(Self {
-            transport: transport.to_ascii_uppercase(),
-            host: host.to_owned(),
-            port,
-            params: tidy_params(params),
+            transport: via.transport.to_ascii_uppercase(),
+            host: via.host.into_owned(),
+            port: via.port,
+            params: tidy_params(via.params),
         })
     }
 
     /// True when the text is one well-formed Via value.
     pub(super) fn is_valid(text: &str) -> bool {
-        Self::parts(text).is_some_and(|(_, sent_by, _)| parse_hostport(&sent_by).is_some())
-    }
-
-    /// Transport, sent-by without white space, and parameters.
-    fn parts(text: &str) -> Option<(&str, Cow<'_, str>, &str)> {
-        let (name, rest) = text.trim().split_once('/')?;
-        let (version, rest) = rest.split_once('/')?;
-        if !name.trim().eq_ignore_ascii_case("SIP") || version.trim() != "2.0" {
-            return None;
-        }
-        let rest = rest.trim_start();
-        let cut = rest.find([' ', '\t'])?;
-        let (transport, rest) = rest.split_at_checked(cut)?;
-        if transport.is_empty() || !transport.chars().all(is_token_char) {
-            return None;
-        }
-        let cut = rest.find(';').unwrap_or(rest.len());
-        let (sent_by, params) = rest.split_at_checked(cut)?;
-        if !(params.is_empty() || valid_params(params)) {
-            return None;
-        }
-        let sent_by = sent_by.trim();
-        let sent_by = if sent_by.contains(char::is_whitespace) {
-            Cow::Owned(sent_by.split_whitespace().collect())
-        } else {
-            Cow::Borrowed(sent_by)
-        };
-        Some((transport, sent_by, params))
+        ViaRef::split(text).is_some_and(|via| via.has_valid_params())
     }
 
     /// The branch parameter.
@@ -229,36 +202,82 @@ impl Via {
     pub fn param(&self, name: &str) -> Option<Option<&str>> {
         param_of(&self.params, name)
     }
-
-    /// Records the real source of the request: `received` always, `rport` if the sender asked for
-    /// it (RFC 3261 §18.2.1, RFC 3581 §4).
-    pub fn mark_source(&mut self, source: std::net::SocketAddr) {
-        let wants_port = self.param("rport").is_some();
-        let mut params = String::with_capacity(self.params.len() + 64);
-        for (name, value) in params_iter(&self.params) {
-            let replaced = ["received", "rport"]
-                .iter()
-                .any(|n| name.eq_ignore_ascii_case(n));
-            if !replaced {
-                push_param(&mut params, name, value);
-            }
-        }
-        // Writing to a string cannot fail.
-        let _ = write!(params, ";received={}", source.ip());
-        if wants_port {
-            let _ = write!(params, ";rport={}", source.port());
-        }
-        self.params = params;
-    }
 }
 
-impl fmt::Display for Via {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "SIP/2.0/{} {}", self.transport, self.host)?;
-        if let Some(port) = self.port {
-            write!(f, ":{port}")?;
+/// The parts of a Via value, borrowed.
+pub(crate) struct ViaRef<'a> {
+    transport: &'a str,
+    /// Host of sent-by, without white space.
+    pub(crate) host: Cow<'a, str>,
+    /// Port of sent-by.
+    pub(crate) port: Option<u16>,
+    params: &'a str,
+}
+
+impl<'a> ViaRef<'a> {
+    /// Takes one value apart. Its parameters are not checked: those of a parsed message were.
+    pub(super) fn split(text: &'a str) -> Option<Self> {
+        let (name, rest) = split_once(trim(text), b'/')?;
+        let (version, rest) = split_once(rest, b'/')?;
+        if !trim(name).eq_ignore_ascii_case("SIP") || trim(version) != "2.0" {
+            return None;
         }
-        f.write_str(&self.params)
+        let (transport, rest) = BLANK.split_before(trim(rest));
+        if transport.is_empty() || !TOKEN.has_all(transport) {
+            return None;
+        }
+        let (sent_by, params) = split_before(rest, b';');
+        let (host, port) = if let Some((host, port)) = parse_hostport(trim(sent_by)) {
+            (Cow::Borrowed(host), port)
+        } else {
+            let joined: String = sent_by.split_whitespace().collect();
+            let (host, port) = parse_hostport(&joined)?;
+            (Cow::Owned(host.to_owned()), port)
+        };
+        Some(Self {
+            transport,
+            host,
+            port,
+            params,
+        })
+    }
+
+    fn has_valid_params(&self) -> bool {
+        self.params.is_empty() || valid_params(self.params)
+    }
+
+    /// The branch parameter.
+    pub(crate) fn branch(&self) -> Option<&'a str> {
+        param_of(self.params, "branch").flatten()
+    }
+
+    /// True if the sender asks for responses at its source port (RFC 3581).
+    pub(crate) fn has_rport(&self) -> bool {
+        param_of(self.params, "rport").is_some()
+    }
+
+    /// Appends the value with the real source of the request: `received` always, `rport` if the sender asked for
+    /// it (RFC 3261 §18.2.1, RFC 3581 §4).
+    pub(crate) fn write_marked(&self, source: SocketAddr, out: &mut String) {
+        out.push_str("SIP/2.0/");
+        out.extend(self.transport.chars().map(|c| c.to_ascii_uppercase()));
+        out.extend([" ", &self.host]);
+        // Writing to a string cannot fail.
+        if let Some(port) = self.port {
+            let _ = write!(out, ":{port}");
+        }
+        let mut has_rport = false;
+        for (name, value) in params_iter(self.params) {
+            if name.eq_ignore_ascii_case("rport") {
+                has_rport = true;
+            } else if !name.eq_ignore_ascii_case("received") {
+                push_param(out, name, value);
+            }
+        }
+        let _ = write!(out, ";received={}", source.ip());
+        if has_rport {
+            let _ = write!(out, ";rport={}", source.port());
+        }
     }
 }
 
@@ -302,8 +321,7 @@ impl ReasonValue {
     /// Reads one value.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let cut = text.find(';').unwrap_or(text.len());
-        let (protocol, params) = text.split_at_checked(cut)?;
+        let (protocol, params) = split_before(text, b';');
         Some(Self {
             protocol: protocol.trim().to_owned(),
             cause: param_of(params, "cause")
@@ -337,8 +355,7 @@ impl SessionExpires {
     /// Reads the value.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let cut = text.find(';').unwrap_or(text.len());
-        let (seconds, params) = text.split_at_checked(cut)?;
+        let (seconds, params) = split_before(text, b';');
         let refresher_uac = param_of(params, "refresher")
             .flatten()
             .map(|who| who.eq_ignore_ascii_case("uac"));
@@ -368,45 +385,71 @@ pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
         let end = list_end(text);
         let (item, tail) = text.split_at_checked(end).unwrap_or((text, ""));
         rest = tail.strip_prefix(',');
-        Some(item.trim())
+        Some(trim(item))
     })
 }
 
 fn list_end(text: &str) -> usize {
-    if !text.contains(',') {
+    const MARKS: AsciiSet = AsciiSet::of(",<>\"");
+    let (mut rest, mut depth) = (text, 0_u32);
+    if memchr::memchr(b',', text.as_bytes()).is_none() {
         return text.len();
     }
-    let (mut quoted, mut escaped, mut depth) = (false, false, 0_u32);
-    for (at, byte) in text.bytes().enumerate() {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' if quoted => escaped = true,
-            b'"' => quoted = !quoted,
-            b'<' if !quoted => depth += 1,
-            b'>' if !quoted => depth = depth.saturating_sub(1),
-            b',' if !quoted && depth == 0 => return at,
-            _ => {}
+    loop {
+        rest = MARKS.split_before(rest).1;
+        match rest.as_bytes().first() {
+            Some(b'<') => depth += 1,
+            Some(b'>') => depth = depth.saturating_sub(1),
+            Some(b',') if depth == 0 => return text.len() - rest.len(),
+            Some(_) => {}
+            None => return text.len(),
         }
+        rest = behind_mark(rest).unwrap_or("");
     }
-    text.len()
+}
+
+/// The text behind its first character, or behind the quoted string that it begins with. `None` if that is
+/// not closed.
+fn behind_mark(text: &str) -> Option<&str> {
+    if text.starts_with('"') {
+        text.get(quoted_end(text)?..)
+    } else {
+        text.get(1..)
+    }
+}
+
+/// The first parameter of `a=b;c`, and the rest from its `;` on. `None` if a quote in it is not closed.
+fn first_param(text: &str) -> Option<(&str, &str)> {
+    const MARKS: AsciiSet = AsciiSet::of(";\"");
+    let mut rest = MARKS.split_before(text).1;
+    while rest.starts_with('"') {
+        rest = MARKS.split_before(behind_mark(rest)?).1;
+    }
+    text.split_at_checked(text.len() - rest.len())
+}
+
+/// Name and value of `a=b` or `a`.
+fn name_and_value(param: &str) -> (&str, Option<&str>) {
+    match split_once(param, b'=') {
+        Some((name, value)) => (trim(name), Some(trim(value))),
+        None => (trim(param), None),
+    }
 }
 
 /// Index just behind the closing quote of a text that starts with one.
 pub(crate) fn quoted_end(text: &str) -> Option<usize> {
-    let mut escaped = false;
-    for (at, byte) in text.bytes().enumerate().skip(1) {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' => escaped = true,
-            b'"' => return Some(at + 1),
-            _ => {}
+    let mut at = 1;
+    loop {
+        at += memchr::memchr2(b'"', b'\\', text.as_bytes().get(at..)?)?;
+        if text.as_bytes().get(at) == Some(&b'"') {
+            return Some(at + 1);
         }
+        at += 2;
     }
-    None
 }
 
 pub(crate) fn unquote(inner: &str) -> String {
-    if !inner.contains('\\') {
+    if memchr::memchr(b'\\', inner.as_bytes()).is_none() {
         return inner.to_owned();
     }
     let mut out = String::with_capacity(inner.len());
@@ -427,28 +470,10 @@ pub(crate) fn params_iter(params: &str) -> impl Iterator<Item = (&str, Option<&s
     let mut rest = params;
     std::iter::from_fn(move || {
         loop {
-            let text = rest.trim_start().strip_prefix(';')?;
-            let mut quoted = false;
-            let mut escaped = false;
-            let end = text
-                .bytes()
-                .position(|b| {
-                    match b {
-                        _ if escaped => escaped = false,
-                        b'\\' if quoted => escaped = true,
-                        b'"' => quoted = !quoted,
-                        b';' if !quoted => return true,
-                        _ => {}
-                    }
-                    false
-                })
-                .unwrap_or(text.len());
-            let (item, tail) = text.split_at_checked(end)?;
+            let text = trim(rest).strip_prefix(';')?;
+            let (param, tail) = first_param(text).unwrap_or((text, ""));
             rest = tail;
-            let (name, value) = match item.split_once('=') {
-                Some((name, value)) => (name.trim(), Some(value.trim())),
-                None => (item.trim(), None),
-            };
+            let (name, value) = name_and_value(param);
             if !name.is_empty() {
                 return Some((name, value));
             }
@@ -477,7 +502,7 @@ fn push_param(out: &mut String, name: &str, value: Option<&str>) {
 
 /// Parameters without the white space around `;` and `=`.
 fn tidy_params(params: &str) -> String {
-    if !params.contains([' ', '\t']) {
+    if !BLANK.has_any(params) {
         return params.to_owned();
     }
     let mut out = String::with_capacity(params.len());
@@ -489,42 +514,23 @@ fn tidy_params(params: &str) -> String {
 
 /// Checks `;name[=value]…`: no empty parameter, names are tokens, quotes closed.
 fn valid_params(params: &str) -> bool {
-    let Some(first) = params.trim_start().strip_prefix(';') else {
-        return false;
-    };
-    let (mut quoted, mut escaped, mut start) = (false, false, 0);
-    for (at, byte) in first.bytes().enumerate() {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' if quoted => escaped = true,
-            b'"' => quoted = !quoted,
-            b';' if !quoted => {
-                if !first.get(start..at).is_some_and(valid_param) {
-                    return false;
-                }
-                start = at + 1;
-            }
-            _ => {}
+    let mut rest = trim(params);
+    while let Some((param, tail)) = rest.strip_prefix(';').and_then(first_param) {
+        if !valid_param(param) {
+            return false;
         }
+        if tail.is_empty() {
+            return true;
+        }
+        rest = tail;
     }
-    !quoted && first.get(start..).is_some_and(valid_param)
+    false
 }
 
-fn valid_param(item: &str) -> bool {
-    let (name, value) = match item.split_once('=') {
-        Some((name, value)) => (name.trim(), Some(value.trim())),
-        None => (item.trim(), None),
-    };
-    let value_fits = value.is_none_or(|v| {
-        !v.is_empty() && (v.starts_with('"') || !v.contains([' ', '\t', ',', '<', '>', '"']))
-    });
-    !name.is_empty() && name.chars().all(is_token_char) && value_fits
-}
-
-pub(crate) fn is_token_char(c: char) -> bool {
-    c.is_ascii_alphanumeric()
-        || matches!(
-            c,
-            '-' | '.' | '!' | '%' | '*' | '_' | '+' | '`' | '\'' | '~'
-        )
+fn valid_param(param: &str) -> bool {
+    const QUOTED_ONLY: AsciiSet = AsciiSet::of(" \t,<>\"");
+    let (name, value) = name_and_value(param);
+    let value_fits =
+        value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.has_any(v)));
+    !name.is_empty() && TOKEN.has_all(name) && value_fits
 }

@@ -24,13 +24,13 @@ pub fn response_to(request: &Request, status: u16, reason: &str, to_tag: Option<
         }
     }
     let reason = if reason.is_empty() {
-        reason_phrase(status)
+        reason_phrase(status).to_owned()
     } else {
-        reason
+        reason.replace(char::is_control, "")
     };
     Response {
         status,
-        reason: reason.chars().filter(|c| !c.is_control()).collect(),
+        reason,
         headers,
         body: Bytes::new(),
     }

@@ -3,8 +3,16 @@
 //! Values are single lines: folding was undone by the parser, and `push` removes line breaks, so
 //! that no value can smuggle in a further header.
 
-use super::address::{CSeq, NameAddr, ReasonValue, SessionExpires, Via, split_list};
+use super::address::{CSeq, NameAddr, ReasonValue, SessionExpires, Via, ViaRef, split_list};
+use super::text::split_before;
 use super::uri::Uri;
+use std::fmt;
+use std::ops::Range;
+
+/// A usual message has no more fields than this,
+const USUAL_FIELDS: usize = 16;
+/// and their values have no more bytes.
+const USUAL_VALUE_BYTES: usize = 512;
 
 macro_rules! header_names {
     ($($variant:ident $name:literal $($compact:literal)?),* $(,)?) => {
@@ -64,17 +72,26 @@ header_names! {
 }
 
 /// Header fields in order.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default)]
 pub struct Headers {
-    fields: Vec<(HeaderName, String)>,
+    /// The name of each field, and where its value is in `values`.
+    fields: Vec<(HeaderName, Range<usize>)>,
+    /// All values in one piece of memory, in any order.
+    values: String,
 }
 
 impl Headers {
     /// An empty list with room for a usual message.
     #[must_use]
     pub fn new() -> Self {
+        Self::with_room(USUAL_VALUE_BYTES)
+    }
+
+    /// An empty list with room for so many bytes of values.
+    pub(super) fn with_room(bytes: usize) -> Self {
         Self {
-            fields: Vec::with_capacity(16),
+            fields: Vec::with_capacity(USUAL_FIELDS),
+            values: String::with_capacity(bytes),
         }
     }
 
@@ -91,62 +108,81 @@ impl Headers {
     }
 
     /// Appends a field; line breaks in the value become spaces.
-    pub fn push(&mut self, name: HeaderName, value: impl Into<String>) {
-        self.fields.push((name, one_line(value.into())));
+    pub fn push(&mut self, name: HeaderName, value: impl AsRef<str>) {
+        let place = self.store(value.as_ref());
+        self.fields.push((name, place));
     }
 
     /// Puts a field before all others (Via, Route).
-    pub fn push_front(&mut self, name: HeaderName, value: impl Into<String>) {
-        self.fields.insert(0, (name, one_line(value.into())));
+    pub fn push_front(&mut self, name: HeaderName, value: impl AsRef<str>) {
+        let place = self.store(value.as_ref());
+        self.fields.insert(0, (name, place));
     }
 
     /// Replaces every field of this name by one.
-    pub fn set(&mut self, name: HeaderName, value: impl Into<String>) {
+    pub fn set(&mut self, name: HeaderName, value: impl AsRef<str>) {
         self.remove(&name);
         self.push(name, value);
     }
 
     /// Replaces the first value of this name in place; appends when there is none.
-    pub fn replace_first(&mut self, name: HeaderName, value: impl Into<String>) {
-        let value = one_line(value.into());
-        match self.fields.iter_mut().find(|(n, _)| *n == name) {
-            Some(field) => field.1 = value,
-            None => self.fields.push((name, value)),
-        }
+    pub fn replace_first(&mut self, name: HeaderName, value: impl AsRef<str>) {
+        let at = self.remove_first(&name).unwrap_or(self.fields.len());
+        let place = self.store(value.as_ref());
+        self.fields.insert(at, (name, place));
     }
 
     /// Removes every field of this name.
     pub fn remove(&mut self, name: &HeaderName) {
-        self.fields.retain(|(n, _)| n != name);
+        while self.remove_first(name).is_some() {}
+    }
+
+    /// Removes the first field of this name with its value, and returns its position.
+    fn remove_first(&mut self, name: &HeaderName) -> Option<usize> {
+        let at = self.fields.iter().position(|(n, _)| n == name)?;
+        let (_, gone) = self.fields.remove(at);
+        for (_, place) in &mut self.fields {
+            if place.start >= gone.end {
+                *place = place.start - gone.len()..place.end - gone.len();
+            }
+        }
+        self.values.drain(gone);
+        Some(at)
+    }
+
+    /// Adds a value as one line, and returns its place.
+    fn store(&mut self, value: &str) -> Range<usize> {
+        let start = self.values.len();
+        if memchr::memchr2(b'\r', b'\n', value.as_bytes()).is_some() {
+            self.values.push_str(&value.replace(['\r', '\n'], " "));
+        } else {
+            self.values.push_str(value);
+        }
+        start..self.values.len()
+    }
+
+    fn value(&self, place: &Range<usize>) -> &str {
+        self.values.get(place.clone()).unwrap_or("")
     }
 
     /// The first value of this name.
     #[must_use]
+    #[inline]
     pub fn get(&self, name: &HeaderName) -> Option<&str> {
-        self.fields
-            .iter()
-            .find(|(n, _)| n == name)
-            .map(|(_, v)| v.as_str())
+        let (_, place) = self.fields.iter().find(|(n, _)| n == name)?;
+        Some(self.value(place))
     }
 
     /// Every value of this name, one per field.
-    pub fn get_all<'a>(&'a self, name: &'a HeaderName) -> impl Iterator<Item = &'a str> {
-        self.fields
-            .iter()
-            .filter(move |(n, _)| n == name)
-            .map(|(_, v)| v.as_str())
+    pub fn get_all<'a>(&'a self, name: &HeaderName) -> impl Iterator<Item = &'a str> {
+        let named = self.fields.iter().filter(move |(n, _)| n == name);
+        named.map(|(_, place)| self.value(place))
     }
 
     /// Every value of this name, comma lists taken apart.
     #[must_use]
     pub fn list(&self, name: &HeaderName) -> Vec<&str> {
-        let mut out = Vec::new();
-        for (n, value) in &self.fields {
-            if n == name {
-                out.extend(split_list(value));
-            }
-        }
-        out
+        self.get_all(name).flat_map(split_list).collect()
     }
 
     /// True when a comma list of this name contains the token (in any case).
@@ -161,7 +197,7 @@ impl Headers {
 
     /// All fields in order.
     pub fn iter(&self) -> impl Iterator<Item = (&HeaderName, &str)> {
-        self.fields.iter().map(|(n, v)| (n, v.as_str()))
+        self.fields.iter().map(|(n, place)| (n, self.value(place)))
     }
 
     /// Call-ID; empty only in messages built without one.
@@ -199,6 +235,11 @@ impl Headers {
     pub fn via(&self) -> Option<Via> {
         let first = self.get(&HeaderName::Via)?;
         Via::parse(split_list(first).next()?)
+    }
+
+    /// The same without copies.
+    pub(crate) fn via_ref(&self) -> Option<ViaRef<'_>> {
+        ViaRef::split(split_list(self.get(&HeaderName::Via)?).next()?)
     }
 
     /// CSeq.
@@ -259,7 +300,7 @@ impl Headers {
 
     /// Writes all fields but Content-Length, which belongs to the body.
     pub(crate) fn write_to(&self, out: &mut String) {
-        for (name, value) in &self.fields {
+        for (name, value) in self.iter() {
             if *name == HeaderName::ContentLength {
                 continue;
             }
@@ -271,11 +312,17 @@ impl Headers {
     }
 }
 
-fn one_line(value: String) -> String {
-    if memchr::memchr2(b'\r', b'\n', value.as_bytes()).is_some() {
-        value.replace(['\r', '\n'], " ")
-    } else {
-        value
+impl PartialEq for Headers {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for Headers {}
+
+impl fmt::Debug for Headers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
     }
 }
 
@@ -284,10 +331,52 @@ fn tag_of(value: &str) -> Option<&str> {
     // Parameters start behind '>' when the address is bracketed, else at the first ';'. A quoted
     // display name may contain '>' as well, and rfind is still right because parameters of From
     // and To that contain one are quoted strings nobody sends.
-    let from = match value.rfind('>') {
-        Some(at) => at + 1,
-        None => value.find(';')?,
+    let rest = match value.bytes().rposition(|byte| byte == b'>') {
+        Some(at) => value.get(at + 1..)?,
+        None => split_before(value, b';').1,
     };
-    let rest = value.get(from..)?;
     super::address::param_of(rest, "tag").flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn changes_leave_other_values_alone_and_nothing_behind(
+            changes in prop::collection::vec((0..5_u8, "[vft]", "[aä\r]{0,3}"), 0..24),
+        ) {
+            let (mut headers, mut expected) = (Headers::new(), Vec::new());
+            for (change, name, value) in changes {
+                let name = HeaderName::from_text(&name);
+                let field = (name.clone(), value.replace('\r', " "));
+                let first = expected.iter().position(|(other, _)| *other == name);
+                match (change, first) {
+                    (0, _) => {
+                        expected.retain(|(other, _)| *other != name);
+                        headers.remove(&name);
+                    }
+                    (1, _) => {
+                        expected.insert(0, field);
+                        headers.push_front(name, value);
+                    }
+                    (2, Some(first)) => {
+                        expected[first] = field;
+                        headers.replace_first(name, value);
+                    }
+                    _ => {
+                        expected.push(field);
+                        headers.push(name, value);
+                    }
+                }
+            }
+            let found = headers.iter().map(|(name, value)| (name.clone(), value.to_owned()));
+            prop_assert_eq!(&found.collect::<Vec<_>>(), &expected);
+            let bytes: usize = expected.iter().map(|(_, value)| value.len()).sum();
+            prop_assert_eq!(headers.values.len(), bytes);
+        }
+    }
 }

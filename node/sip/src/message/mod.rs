@@ -11,10 +11,11 @@ mod build;
 mod headers;
 mod parse;
 mod replaces;
+pub(crate) mod text;
 mod uri;
 
-pub(crate) use address::unquote;
 pub use address::{CSeq, NameAddr, ReasonValue, SessionExpires, Via, split_list};
+pub(crate) use address::{ViaRef, unquote};
 pub(crate) use body::{Content, content_of};
 pub use build::{new_request, reason_phrase, response_to};
 pub use headers::{HeaderName, Headers};
@@ -23,7 +24,7 @@ pub use replaces::Replaces;
 pub use uri::{Scheme, Uri, escape_user, host_of};
 
 use bytes::Bytes;
-use std::fmt;
+use std::fmt::{self, Write};
 
 /// A request method.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -185,9 +186,8 @@ impl Response {
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut out = room_for(&self.headers, &self.body);
-        out.push_str("SIP/2.0 ");
-        out.push_str(&self.status.to_string());
-        out.push(' ');
+        // Writing to a string cannot fail.
+        let _ = write!(out, "SIP/2.0 {} ", self.status);
         out.push_str(&self.reason);
         out.push_str("\r\n");
         finish(out, &self.headers, &self.body)
@@ -202,7 +202,7 @@ impl Response {
 
     /// Adds a header; for building answers in one expression.
     #[must_use]
-    pub fn with(mut self, name: HeaderName, value: impl Into<String>) -> Self {
+    pub fn with(mut self, name: HeaderName, value: impl AsRef<str>) -> Self {
         self.headers.push(name, value);
         self
     }
@@ -239,9 +239,8 @@ fn room_for(headers: &Headers, body: &Bytes) -> String {
 
 fn finish(mut out: String, headers: &Headers, body: &Bytes) -> Bytes {
     headers.write_to(&mut out);
-    out.push_str("Content-Length: ");
-    out.push_str(&body.len().to_string());
-    out.push_str("\r\n\r\n");
+    // Writing to a string cannot fail.
+    let _ = write!(out, "Content-Length: {}\r\n\r\n", body.len());
     let mut bytes = out.into_bytes();
     bytes.extend_from_slice(body);
     Bytes::from(bytes)

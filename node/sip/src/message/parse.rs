@@ -4,12 +4,16 @@
 //! the check is answered if it still contains a return address; `Rejected::response` is that
 //! answer.
 
-use super::address::{CSeq, NameAddr, Via, is_token_char, param_of};
+use super::address::{CSeq, NameAddr, Via, param_of, split_list};
 use super::build::response_to;
+use super::text::{AsciiSet, TOKEN, split_before, split_once, trim};
 use super::{HeaderName, Headers, Message, Method, Request, Response, Uri};
 use crate::limits;
 use bytes::Bytes;
 use std::borrow::Cow;
+use std::sync::LazyLock;
+
+const NOT_IN_CALL_ID: AsciiSet = AsciiSet::of(" \t,;");
 
 /// A fault in a message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,7 +70,7 @@ pub fn parse(bytes: &[u8]) -> Result<Message, Rejected> {
         Some((start, rest)) => (start, Cow::Borrowed(rest)),
         None => return Err(ParseError::new("no start line", None).into()),
     };
-    if is_folded(&rest) {
+    if may_be_folded(&rest) {
         rest = Cow::Owned(unfold(&rest));
     }
     let (headers, mut fault) = header_lines(&rest);
@@ -123,9 +127,9 @@ fn length_of(value: &str) -> Result<usize, ParseError> {
 
 /// Index right after the blank line.
 pub(crate) fn head_end(bytes: &[u8]) -> Option<usize> {
-    let mut ends = memchr::memchr_iter(b'\r', bytes);
-    let at = ends.find(|at| bytes.get(*at..at + 4) == Some(b"\r\n\r\n"))?;
-    Some(at + 4)
+    static BLANK_LINE: LazyLock<memchr::memmem::Finder<'_>> =
+        LazyLock::new(|| memchr::memmem::Finder::new("\r\n\r\n"));
+    Some(BLANK_LINE.find(bytes)? + 4)
 }
 
 /// The lines of a head. Only CRLF ends a line: a lone CR or LF stays in its value and becomes a
@@ -150,10 +154,13 @@ fn first_line(text: &str) -> Option<(&str, &str)> {
     })
 }
 
-fn is_folded(text: &str) -> bool {
-    lines(text)
-        .skip(1)
-        .any(|line| line.starts_with([' ', '\t']))
+/// False if no line is folded. It reads on to the end: that lets the processor compare many bytes at once.
+fn may_be_folded(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    let pairs = bytes.iter().zip(bytes.get(1..).unwrap_or_default());
+    pairs.fold(false, |found, (byte, next)| {
+        found | ((*byte == b'\n') & ((*next == b' ') | (*next == b'\t')))
+    })
 }
 
 /// Joins folded lines (RFC 3261 §7.3.1).
@@ -174,7 +181,8 @@ fn unfold(text: &str) -> String {
 /// Reads header lines. The first fault is kept while reading goes on, so that a request can still
 /// be answered.
 fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
-    let mut headers = Headers::new();
+    // The names leave room for the source that is added to Via.
+    let mut headers = Headers::with_room(text.len());
     let mut fault = None;
     for line in lines(text) {
         if line.is_empty() {
@@ -196,18 +204,17 @@ fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
 }
 
 fn header_line(line: &str) -> Result<(HeaderName, &str), ParseError> {
-    let (name, value) = line
-        .split_once(':')
-        .ok_or(ParseError::new("header line without a colon", None))?;
+    let (name, value) = split_once(line, b':')
+        .ok_or_else(|| ParseError::new("header line without a colon", None))?;
     let name = name.trim_end();
-    if name.is_empty() || !name.chars().all(is_token_char) {
+    if name.is_empty() || !TOKEN.has_all(name) {
         return Err(ParseError::new("malformed header name", None));
     }
     let name = HeaderName::from_text(name);
     if value.len() > limits::HEADER_BYTES_MAX {
         return Err(ParseError::new("value too long", Some(&name)));
     }
-    Ok((name, value.trim()))
+    Ok((name, trim(value)))
 }
 
 fn response(line: &str, headers: Headers, body: &[u8]) -> Result<Response, Rejected> {
@@ -237,21 +244,23 @@ fn request(
     fault: Option<ParseError>,
 ) -> Result<Request, Rejected> {
     let version_at = start
-        .rfind("SIP/")
-        .ok_or(ParseError::new("not SIP", None))?;
+        .as_bytes()
+        .windows(4)
+        .rposition(|four| four == b"SIP/");
+    let version_at = version_at.ok_or(ParseError::new("not SIP", None))?;
     let version = start.get(version_at..).unwrap_or("");
-    let method = Method::from_name(start.split(' ').next().unwrap_or(""));
+    let method = Method::from_name(split_before(start, b' ').0);
     let mut request = Request {
         method,
-        uri: Uri::sip(None, "invalid", None),
+        uri: Uri::sip(None, "", None),
         headers,
         body: Bytes::new(),
     };
-    let method_fits = request.method.as_str().chars().all(is_token_char);
+    let method_fits = TOKEN.has_all(request.method.as_str());
     if request.method.as_str().is_empty() || !method_fits {
         return Err(ParseError::new("malformed method", None).into());
     }
-    let digits = version.trim_start_matches("SIP/").trim_end();
+    let digits = version.strip_prefix("SIP/").unwrap_or("").trim_end();
     if digits != "2.0" {
         return Err(refuse(
             &request,
@@ -280,10 +289,8 @@ fn request(
 }
 
 fn request_uri(start: &str) -> Result<Uri, ParseError> {
-    let mut words = start.split(' ');
-    let (Some(_), Some(uri), Some("SIP/2.0"), None) =
-        (words.next(), words.next(), words.next(), words.next())
-    else {
+    let behind_method = split_once(start, b' ').map(|(_, rest)| rest);
+    let Some((uri, "SIP/2.0")) = behind_method.and_then(|rest| split_once(rest, b' ')) else {
         return Err(ParseError::new("malformed request line", None));
     };
     let uri = Uri::parse(uri).ok_or(ParseError::new("malformed Request-URI", None))?;
@@ -363,6 +370,9 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
         (HeaderName::Route, limits::ROUTES_MAX),
         (HeaderName::RecordRoute, limits::ROUTES_MAX),
     ] {
+        if headers.get(&name).is_none() {
+            continue;
+        }
         let values = headers.list(&name);
         if values.len() > most {
             return Err(ParseError::new("too many values", Some(&name)));
@@ -378,9 +388,7 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
             }
             check_address(value, &name)?;
             let tail = value.rsplit('>').next().unwrap_or("");
-            let tail = tail
-                .get(tail.find(';').unwrap_or(tail.len())..)
-                .unwrap_or("");
+            let (_, tail) = split_before(tail, b';');
             let expires = param_of(tail, "expires").flatten();
             if expires.is_some_and(|text| text.parse::<u32>().is_err()) {
                 return Err(ParseError::new("expires out of range", Some(&name)));
@@ -429,20 +437,24 @@ fn check_common(headers: &Headers) -> Result<(), ParseError> {
     if call_id.len() > limits::CALL_ID_BYTES_MAX {
         return Err(ParseError::new("value too long", Some(&HeaderName::CallId)));
     }
-    if call_id.contains([' ', '\t', ',', ';']) {
+    if NOT_IN_CALL_ID.has_any(call_id) {
         return Err(ParseError::new(
             "malformed value",
             Some(&HeaderName::CallId),
         ));
     }
-    let vias = headers.list(&HeaderName::Via);
-    if vias.is_empty() {
+    let (mut vias, mut are_valid) = (0, true);
+    for via in headers.get_all(&HeaderName::Via).flat_map(split_list) {
+        vias += 1;
+        if vias > limits::VIAS_MAX {
+            return Err(ParseError::new("too many values", Some(&HeaderName::Via)));
+        }
+        are_valid = are_valid && Via::is_valid(via);
+    }
+    if vias == 0 {
         return Err(ParseError::new("missing", Some(&HeaderName::Via)));
     }
-    if vias.len() > limits::VIAS_MAX {
-        return Err(ParseError::new("too many values", Some(&HeaderName::Via)));
-    }
-    if !vias.iter().all(|via| !via.is_empty() && Via::is_valid(via)) {
+    if !are_valid {
         return Err(ParseError::new("malformed value", Some(&HeaderName::Via)));
     }
     Ok(())
@@ -470,5 +482,5 @@ fn body_of(headers: &Headers, body: &[u8]) -> Result<Bytes, ParseError> {
     let length = declared.unwrap_or(body.len());
     body.get(..length)
         .map(Bytes::copy_from_slice)
-        .ok_or(length_error("larger than the message"))
+        .ok_or_else(|| length_error("larger than the message"))
 }

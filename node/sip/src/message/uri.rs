@@ -3,8 +3,18 @@
 //! Parameters are kept as written and parsed on demand: a URI that we must send back (a remote
 //! target, a route) goes out exactly as it came in.
 
+use super::text::{AsciiSet, split_before, split_once};
 use serde::{Deserialize, Serialize};
-use std::fmt;
+use std::fmt::{self, Write};
+
+/// Characters that stand nowhere in a URI,
+const FORBIDDEN: AsciiSet = AsciiSet::of("<>\"\x7f").and_range(0, b' ');
+/// and those that do not stand in its user part.
+const NOT_IN_USER: AsciiSet = AsciiSet::of("@[]\\^");
+/// The characters of a host name or an IPv4 address.
+const HOST: AsciiSet = AsciiSet::of(".-_").and_alphanumerics();
+/// Parameters and headers begin with these.
+const BEHIND_PORT: AsciiSet = AsciiSet::of(";?");
 
 /// The scheme of a URI.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -68,11 +78,10 @@ impl SchemeRef<'_> {
 
 impl<'a> UriRef<'a> {
     pub(super) fn parse(text: &'a str) -> Option<Self> {
-        let forbidden = |b: u8| b <= b' ' || matches!(b, b'<' | b'>' | b'"' | 0x7f);
-        if text.bytes().any(forbidden) {
+        if FORBIDDEN.has_any(text) {
             return None;
         }
-        let (scheme, rest) = text.split_once(':')?;
+        let (scheme, rest) = split_once(text, b':')?;
         let scheme = parse_scheme(scheme)?;
         let cut = match scheme {
             SchemeRef::Sip | SchemeRef::Sips => return Self::parse_sip(scheme, rest),
@@ -93,20 +102,17 @@ impl<'a> UriRef<'a> {
     fn parse_sip(scheme: SchemeRef<'a>, rest: &'a str) -> Option<Self> {
         // The user part may itself contain ';', '?' and '/', so '@' is looked for first. Some phones
         // write another one into the headers (Refer-To with Replaces) without escaping it.
-        let (user, rest) = match rest.split_once('@') {
+        let (user, rest) = match split_once(rest, b'@') {
             Some((user, rest)) if valid_user(user) => (Some(user), rest),
             Some(_) => return None,
             None => (None, rest),
         };
-        let cut = rest.find([';', '?']).unwrap_or(rest.len());
-        let (hostport, tail) = rest.split_at_checked(cut)?;
-        let (params, headers) = match tail.find('?') {
-            Some(at) => tail.split_at_checked(at)?,
-            None => (tail, ""),
-        };
+        let (hostport, tail) = BEHIND_PORT.split_before(rest);
+        let (params, headers) = split_before(tail, b'?');
         let (host, port) = parse_hostport(hostport)?;
-        let is_malformed = params.contains(";;") || params.contains('@') || params.ends_with(';');
-        if is_malformed || !valid_escapes(params) {
+        let is_malformed =
+            || params.contains(";;") || params.contains('@') || params.ends_with(';');
+        if !params.is_empty() && (is_malformed() || !valid_escapes(params)) {
             return None;
         }
         Some(Self {
@@ -163,8 +169,7 @@ impl Uri {
     #[must_use]
     pub fn user_text(&self) -> Option<String> {
         let user = self.user.as_deref()?;
-        let user = user.split(':').next().unwrap_or(user);
-        Some(unescape(user))
+        Some(unescape(split_before(user, b':').0))
     }
 
     /// A parameter: the outer `None` means absent, the inner one without a value.
@@ -226,8 +231,8 @@ impl Uri {
         }
         out.push_str(&self.host);
         if let Some(port) = self.port {
-            out.push(':');
-            out.push_str(&port.to_string());
+            // Writing to a string cannot fail.
+            let _ = write!(out, ":{port}");
         }
         out.push_str(&self.params);
         out.push_str(&self.headers);
@@ -338,7 +343,7 @@ fn parse_scheme(text: &str) -> Option<SchemeRef<'_>> {
 }
 
 fn valid_user(user: &str) -> bool {
-    !user.is_empty() && !user.contains(['@', '[', ']', '\\', '^']) && valid_escapes(user)
+    !user.is_empty() && !NOT_IN_USER.has_any(user) && valid_escapes(user)
 }
 
 fn valid_escapes(text: &str) -> bool {
@@ -374,16 +379,12 @@ pub(super) fn parse_hostport(text: &str) -> Option<(&str, Option<u16>)> {
             None => return None,
         }
     } else {
-        match text.split_once(':') {
+        match split_once(text, b':') {
             Some((host, port)) => (host, Some(port)),
             None => (text, None),
         }
     };
-    let valid = host.starts_with('[')
-        || (!host.is_empty()
-            && host
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_')));
+    let valid = host.starts_with('[') || (!host.is_empty() && HOST.has_all(host));
     if !valid {
         return None;
     }

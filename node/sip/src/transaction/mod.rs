@@ -13,19 +13,33 @@ pub(crate) use client::ClientOwner;
 pub(crate) use server::{Acked, Arrival};
 pub(crate) use table::{Cancelled, Table, Unsent};
 
-use crate::message::{HeaderName, Method, NameAddr, Request, Response, new_request};
+use crate::message::{HeaderName, Method, NameAddr, Request, Response, ViaRef, new_request};
 use crate::timer::Due;
 use crate::token::BRANCH_COOKIE;
 use crate::transport::Flow;
 use bytes::Bytes;
 use std::fmt::Write;
+use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+/// The text of a key is seldom longer.
+const USUAL_KEY_BYTES: usize = 128;
+
 /// Names one transaction.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Key(pub(crate) Arc<str>);
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Key {
+    /// Of the text. Each message looks its transaction up several times, so the hash is worked out once.
+    hash: u64,
+    text: Arc<str>,
+}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.hash);
+    }
+}
 
 /// Class of an outgoing message, which decides whether a quiet node may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +65,20 @@ pub(crate) trait Wire {
 }
 
 impl Key {
+    fn new(text: &str) -> Self {
+        // Its key is drawn by chance, so that no sender can choose branches with equal hashes.
+        static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+        Self {
+            hash: HASHER.hash_one(text),
+            text: text.into(),
+        }
+    }
+
+    /// The method of the transaction's request.
+    pub(crate) fn method(&self) -> Option<Method> {
+        self.text.rsplit('|').next().map(Method::from_name)
+    }
+
     /// The server transaction a request belongs to; an ACK belongs to its INVITE's
     /// (RFC 3261 §17.2.3).
     pub(crate) fn of_request(request: &Request) -> Self {
@@ -68,7 +96,7 @@ impl Key {
         let no_port = if has_port { "" } else { ":0" };
         let text = || [branch, "|", sent_by, no_port, "|INVITE"].concat();
         let is_unique = branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE);
-        is_unique.then(|| Self(text().into()))
+        is_unique.then(|| Self::new(&text()))
     }
 
     fn server(request: &Request, method: &Method) -> Self {
@@ -76,31 +104,34 @@ impl Key {
             Method::Ack => "INVITE",
             other => other.as_str(),
         };
-        let via = request.headers.via();
-        let branch = via.as_ref().and_then(|via| via.branch()).unwrap_or("");
-        let sent_by = via.as_ref().map_or(String::new(), |via| {
-            [&via.host, ":", &via.port.unwrap_or(0).to_string()].concat()
-        });
-        let text = if branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE) {
-            [branch, "|", &sent_by, "|", method].concat()
-        } else {
+        let headers = &request.headers;
+        let via = headers.via_ref();
+        let branch = via.as_ref().and_then(ViaRef::branch).unwrap_or("");
+        let mut text = String::with_capacity(USUAL_KEY_BYTES);
+        text.push_str(branch);
+        // Writing to a string cannot fail.
+        if !(branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE)) {
             // RFC 2543 peers: everything that stays the same between INVITE, its retransmission
             // and its ACK.
-            let headers = &request.headers;
-            format!(
-                "|{}|{}|{}|{}|{sent_by}|{branch}|{method}",
+            let _ = write!(
+                text,
+                "|{}|{}|{}|{}",
                 request.uri,
                 headers.from_tag().unwrap_or(""),
                 headers.call_id(),
                 headers.cseq().map_or(0, |cseq| cseq.number),
-            )
-        };
-        Self(text.into())
+            );
+        }
+        if let Some(via) = &via {
+            let _ = write!(text, "|{}:{}", via.host, via.port.unwrap_or(0));
+        }
+        text.extend(["|", method]);
+        Self::new(&text)
     }
 
     /// The client transaction of a request we send.
     pub(crate) fn of_sent(branch: &str, method: &Method) -> Self {
-        Self([branch, "|", method.as_str()].concat().into())
+        Self::new(&[branch, "|", method.as_str()].concat())
     }
 }
 
@@ -151,20 +182,18 @@ fn derived(request: &Request, method: Method) -> Request {
 /// Returns the flow and puts `received` and `rport` into the request's top Via, which the
 /// response copies.
 pub(crate) fn response_flow(request: &mut Request, flow: Flow) -> Flow {
-    let Some(mut via) = request.headers.via() else {
+    let Some(via) = request.headers.via_ref() else {
         return flow;
     };
     // Behind a NAT the port of the Via leads nowhere, whether the phone knows `rport` or not.
     let sent_by = via.host.trim_start_matches('[').trim_end_matches(']');
     let sent_by = sent_by.parse::<std::net::IpAddr>();
     let behind_nat = sent_by.is_ok_and(|ip| ip.to_canonical() != flow.remote.ip().to_canonical());
-    let symmetric = behind_nat || via.param("rport").is_some();
+    let symmetric = behind_nat || via.has_rport();
     let port = via.port.unwrap_or(5060);
-    via.mark_source(flow.remote);
     let first = request.headers.get(&HeaderName::Via).unwrap_or("");
     let mut marked = String::with_capacity(first.len() + 64);
-    // Writing to a string cannot fail.
-    let _ = write!(marked, "{via}");
+    via.write_marked(flow.remote, &mut marked);
     for other in crate::message::split_list(first).skip(1) {
         marked.extend([", ", other]);
     }

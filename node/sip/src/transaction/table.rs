@@ -14,15 +14,42 @@ use crate::transport::{Flow, source_of};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+/// A map whose keys bring their hash with them.
+type ByHash<K, V> = HashMap<K, V, BuildHasherDefault<Hashed>>;
+
+/// Passes a hash on as it is.
+#[derive(Default)]
+struct Hashed(u64);
+
+impl Hasher for Hashed {
+    fn write(&mut self, bytes: &[u8]) {
+        let shift_in = |hash: u64, byte: &u8| hash.rotate_left(8) ^ u64::from(*byte);
+        self.0 = bytes.iter().fold(self.0, shift_in);
+    }
+
+    fn write_u64(&mut self, hash: u64) {
+        self.0 = hash;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
+
+/// The shard for a hash. It is chosen by bits in the middle, because the maps use those at both ends.
+fn shard_of(hash: u64) -> usize {
+    usize::try_from((hash >> 32) % limits::SHARDS as u64).unwrap_or(0)
+}
 
 #[derive(Default)]
 struct Shard {
-    servers: HashMap<Key, ServerTx>,
-    clients: HashMap<Key, ClientTx>,
+    servers: ByHash<Key, ServerTx>,
+    clients: ByHash<Key, ClientTx>,
 }
 
 /// The table has no room for another request.
@@ -43,11 +70,13 @@ pub(crate) enum Cancelled {
 
 pub(crate) struct Table {
     shards: Vec<Mutex<Shard>>,
-    merged: Vec<Mutex<HashMap<u64, Key>>>,
+    merged: Vec<Mutex<ByHash<u64, Key>>>,
     hasher: RandomState,
     live: AtomicUsize,
     /// Live server transactions by the hash of their source.
     by_source: Vec<AtomicUsize>,
+    /// Hashes of requests that were answered and forgotten lately.
+    forgotten: Vec<AtomicU64>,
     times: Intervals,
 }
 
@@ -61,6 +90,9 @@ impl Table {
             by_source: (0..limits::SOURCE_COUNTERS)
                 .map(|_| AtomicUsize::new(0))
                 .collect(),
+            forgotten: (0..limits::FORGOTTEN_PLACES)
+                .map(|_| AtomicU64::new(0))
+                .collect(),
             times,
         }
     }
@@ -70,16 +102,14 @@ impl Table {
     }
 
     fn shard(&self, key: &Key) -> &Mutex<Shard> {
-        let at = usize::try_from(self.hasher.hash_one(key) % limits::SHARDS as u64).unwrap_or(0);
         self.shards
-            .get(at)
+            .get(shard_of(key.hash))
             .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
     }
 
-    fn merged(&self, identity: u64) -> &Mutex<HashMap<u64, Key>> {
-        let at = usize::try_from(identity % limits::SHARDS as u64).unwrap_or(0);
+    fn merged(&self, identity: u64) -> &Mutex<ByHash<u64, Key>> {
         self.merged
-            .get(at)
+            .get(shard_of(identity))
             .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
     }
 
@@ -191,9 +221,28 @@ impl Table {
     pub(crate) fn respond_once(&self, wire: &dyn Wire, key: &Key, bytes: &Bytes) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
+            self.forgotten(key).store(key.hash, Ordering::Relaxed);
             server.send_once(wire, bytes);
             self.remove_server(&mut shard, key);
         }
+    }
+
+    /// True if a request like this one was forgotten lately by [`Table::respond_once`].
+    pub(crate) fn was_forgotten(&self, key: &Key) -> bool {
+        self.forgotten(key).load(Ordering::Relaxed) == key.hash
+    }
+
+    fn forgotten(&self, key: &Key) -> &AtomicU64 {
+        let at = usize::try_from(key.hash % limits::FORGOTTEN_PLACES as u64).unwrap_or(0);
+        self.forgotten
+            .get(at)
+            .unwrap_or_else(|| unreachable!("a remainder indexes as many places"))
+    }
+
+    /// The To tag for responses to a request. A repetition gets the same one (RFC 3261 §8.2.7).
+    pub(crate) fn tag(&self, key: &Key) -> String {
+        // The sender must not learn the hash itself.
+        format!("{:016x}", self.hasher.hash_one(key.hash))
     }
 
     /// From now on, repeats a refusal of this INVITE only when the INVITE is repeated.
@@ -429,7 +478,7 @@ mod tests {
         let is_taken = |last: u8, number: usize| {
             let at = |address: [u8; 4]| SocketAddr::from((address, 5_060));
             let flow = Flow::udp(at([192, 0, 2, 1]), at([10, 0, 0, last]));
-            let key = Key(format!("{last}|{number}").into());
+            let key = Key::new(&format!("{last}|{number}"));
             matches!(table.arrive(&Void, &key, &request, flow), Arrival::New)
         };
         let garbage = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_taken(1, *number));

@@ -1,0 +1,111 @@
+//! Searching and trimming the short texts of a message, byte by byte.
+//!
+//! The methods of `str` decode characters, and prepare each search as if the text were long. In header values
+//! that takes most of the time. All separators of SIP are ASCII, so a cut at one never splits a character.
+
+/// A set of ASCII characters.
+pub(crate) struct AsciiSet([bool; 256]);
+
+/// The characters of a token (RFC 3261 §25.1).
+pub(crate) const TOKEN: AsciiSet = AsciiSet::of("-.!%*_+`'~").and_alphanumerics();
+/// White space within a line.
+pub(crate) const BLANK: AsciiSet = AsciiSet::of(" \t");
+
+impl AsciiSet {
+    /// The set of these characters.
+    pub(crate) const fn of(members: &str) -> Self {
+        let (mut set, mut left) = (Self([false; 256]), members.as_bytes());
+        while let [first, rest @ ..] = left {
+            set = set.and_range(*first, *first);
+            left = rest;
+        }
+        set
+    }
+
+    /// This set with all letters and digits.
+    pub(crate) const fn and_alphanumerics(self) -> Self {
+        self.and_range(b'0', b'9')
+            .and_range(b'a', b'z')
+            .and_range(b'A', b'Z')
+    }
+
+    /// This set with the characters from `first` to `last`.
+    pub(crate) const fn and_range(mut self, mut first: u8, last: u8) -> Self {
+        assert!(last.is_ascii());
+        while first <= last {
+            self.0[first as usize] = true;
+            first += 1;
+        }
+        self
+    }
+
+    /// True for a member.
+    pub(crate) fn has(&self, byte: u8) -> bool {
+        self.0[usize::from(byte)]
+    }
+
+    /// True if the text consists of members, or is empty.
+    pub(crate) fn has_all(&self, text: &str) -> bool {
+        text.bytes().all(|byte| self.has(byte))
+    }
+
+    /// True if there is a member in the text.
+    pub(crate) fn has_any(&self, text: &str) -> bool {
+        text.bytes().any(|byte| self.has(byte))
+    }
+
+    /// The text before the first member, and the rest, which is empty without a member.
+    pub(crate) fn split_before<'t>(&self, text: &'t str) -> (&'t str, &'t str) {
+        split(text, text.bytes().position(|byte| self.has(byte)))
+    }
+}
+
+/// The same as [`str::trim`].
+#[inline]
+pub(crate) fn trim(text: &str) -> &str {
+    let text = text.trim_ascii();
+    let is_plain = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_graphic);
+    if is_plain(text.as_bytes().first()) && is_plain(text.as_bytes().last()) {
+        text
+    } else {
+        text.trim()
+    }
+}
+
+/// The text before the first `separator`, and the rest, which is empty without one.
+#[inline]
+pub(crate) fn split_before(text: &str, separator: u8) -> (&str, &str) {
+    split(text, text.bytes().position(|byte| byte == separator))
+}
+
+/// The same as [`str::split_once`].
+#[inline]
+pub(crate) fn split_once(text: &str, separator: u8) -> Option<(&str, &str)> {
+    let (before, rest) = split_before(text, separator);
+    Some((before, rest.get(1..)?))
+}
+
+#[inline]
+fn split(text: &str, at: Option<usize>) -> (&str, &str) {
+    let parts = at.and_then(|at| text.split_at_checked(at));
+    parts.unwrap_or((text, ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn results_are_those_of_the_standard_library(text in "[ \t\r\u{b}\u{a0}\u{2003}ä;=a]{0,8}") {
+            prop_assert_eq!(trim(&text), text.trim());
+            prop_assert_eq!(split_once(&text, b'='), text.split_once('='));
+            let blank = text.find([' ', '\t']);
+            prop_assert_eq!(BLANK.has_any(&text), blank.is_some());
+            prop_assert_eq!(BLANK.split_before(&text), text.split_at(blank.unwrap_or(text.len())));
+            prop_assert_eq!(TOKEN.has_all(&text), text.chars().all(|c| c == 'a'));
+        }
+    }
+}
