@@ -139,7 +139,7 @@ impl Core {
     pub fn lease_valid(&self) -> bool {
         self.fenced_off.lock().is_none()
             && !self.stalled.load(Ordering::Relaxed)
-            && (self.leads_alone() || self.leases.valid(BootTime::now()))
+            && (self.leases.valid(BootTime::now()) || self.leads_alone())
     }
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
@@ -157,19 +157,21 @@ impl Core {
     /// True while a quorum has confirmed this leader recently enough to accept new work.
     pub fn may_lead(&self) -> bool {
         !self.stalled.load(Ordering::Relaxed)
-            && (self.leads_alone() || !self.leases.confirmed_remaining(BootTime::now()).is_zero())
+            && (!self.leases.confirmed_remaining(BootTime::now()).is_zero() || self.leads_alone())
     }
 
     /// True on the leader of a cluster with one voter, which is a quorum by itself.
     fn leads_alone(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
+        let mut configs = metrics
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .iter();
         metrics.current_leader == Some(self.node)
-            && metrics
-                .membership_config
-                .membership()
-                .voter_ids()
-                .eq([self.node])
+            && configs.len() > 0
+            && configs.all(|voters| voters.iter().eq([&self.node]))
     }
 
     /// Confirms a leader that is the only voter: no acknowledgement from others would come.

@@ -112,8 +112,8 @@ pub const LOG_GATHER_MAX: usize = 1_024;
 /// Operations waiting for the log thread; appends wait when it is full.
 pub const LOG_QUEUE_MAX: usize = 4_096;
 
-/// Memory that a write batch begins with, so that it seldom has to be copied while it grows.
-pub const BATCH_USUAL_BYTES: usize = 32 << 10;
+/// Room that a write batch has beside its rows or entries, for the position in the log that is written with them.
+pub const BATCH_POSITION_BYTES: usize = 1 << 10;
 
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;

@@ -55,6 +55,9 @@ fn a_node_far_behind_gets_a_snapshot() {
     });
     let figures = nodes[late].cluster().figures();
     assert!(figures.snapshots_begun >= figures.snapshots_installed);
+    let secrets = |node: usize| nodes[node].cluster().rows().secrets_version();
+    assert!(secrets(late) > Some(0), "a snapshot may have other secrets");
+    assert_eq!(secrets(other), Some(0), "no entry has written one");
     write(nodes[late].cluster(), "goes-on");
     nodes[late].close();
     nodes[late].open(small_log);

@@ -195,6 +195,12 @@ pub trait RowsRead {
     /// Rows whose key starts with `prefix` and is greater than `after` (when given),
     /// in key order, at most `limit`.
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row>;
+
+    /// A number that rises after each change of [`Table::Secret`] on this node, so that a reader can keep the
+    /// secrets it has opened until then. `None` if these rows do not count their changes.
+    fn secrets_version(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// The rows as `apply` sees them: committed rows under the writes of this batch.

@@ -121,6 +121,16 @@ enum Operation {
     },
 }
 
+impl Operation {
+    /// Bytes of the entries that it appends.
+    fn entry_bytes(&self) -> usize {
+        match self {
+            Self::Append { entries, .. } => entries.iter().map(|(_, bytes)| bytes.len()).sum(),
+            Self::Vote { .. } | Self::Truncate { .. } | Self::Purge { .. } => 0,
+        }
+    }
+}
+
 impl LogStore {
     /// Opens the log of `group` and starts its thread, which ends when the last handle
     /// is dropped. `syncs` counts synced writes.
@@ -220,7 +230,8 @@ impl Shared {
     /// Writes the gathered operations as one batch, syncs it if any of them needs that, and
     /// answers the callers.
     fn write(&self, operations: Vec<Operation>) {
-        let mut batch = WriteBatch::with_capacity_bytes(limits::BATCH_USUAL_BYTES);
+        let bytes: usize = operations.iter().map(Operation::entry_bytes).sum();
+        let mut batch = WriteBatch::with_capacity_bytes(bytes + limits::BATCH_POSITION_BYTES);
         let mut sync = false;
         let mut flushed = 0;
         for operation in &operations {

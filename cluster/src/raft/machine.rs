@@ -17,7 +17,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{Machine, Meta, Proposal};
+use strowger_core::ports::{Machine, Meta, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::snapshot::{Chunk, Pin, SnapshotRows, Staged};
@@ -281,7 +281,7 @@ impl Worker {
         written: &mut Answers,
     ) -> Result<(), StoreError> {
         self.check_fault()?;
-        let mut batch = WriteBatch::with_capacity_bytes(limits::BATCH_USUAL_BYTES);
+        let mut batch = WriteBatch::default();
         let mut answers = Vec::new();
         let mut count = 0;
         let mut ended = Ok(());
@@ -304,15 +304,19 @@ impl Worker {
         // A damaged row was read while applying, so nothing of this batch may be kept.
         self.check_fault()?;
         // A batch that grows is copied again and again, each time to memory that the kernel has to find.
-        let bytes = self.overlay.bytes();
-        if batch.is_empty() && bytes > limits::BATCH_USUAL_BYTES {
-            batch = WriteBatch::with_capacity_bytes(bytes + limits::BATCH_USUAL_BYTES);
+        if batch.is_empty() {
+            let bytes = self.overlay.bytes() + limits::BATCH_POSITION_BYTES;
+            batch = WriteBatch::with_capacity_bytes(bytes);
         }
+        let has_secrets = self.overlay.has_written(Table::Secret);
         self.overlay.drain_into(&mut batch);
         let key = keys::own(self.group, APPLIED);
         self.store
             .put(&mut batch, Family::State, &key, &encode(&self.applied));
         self.store.write(batch, false)?;
+        if has_secrets {
+            self.store.note_new_secrets();
+        }
         let index = self.applied.log_id.map_or(0, |id| id.index);
         self.outputs
             .figures
@@ -468,6 +472,7 @@ impl Worker {
         }
         batch.delete_cf(self.store.family(Family::Local), keys::INSTALLING);
         self.store.write(batch, true)?;
+        self.store.note_new_secrets();
         // The rows are complete now; if the file cannot be deleted, that does no harm.
         let _ = std::fs::remove_file(&path);
         Ok(())

@@ -6,18 +6,26 @@ use crate::error::StoreError;
 
 const SUM: usize = 8;
 
-/// Appends the checksum to `value`.
-pub fn seal(family: Family, key: &[u8], value: &[u8]) -> Vec<u8> {
-    let mut sealed = Vec::with_capacity(value.len() + SUM);
-    seal_into(family, key, value, &mut sealed);
-    sealed
-}
+/// Makes values with their checksums, one after the other in the same memory.
+#[derive(Default)]
+pub struct Sealer(Vec<u8>);
 
-/// The same, in the memory of `sealed`, whose content is replaced.
-pub fn seal_into(family: Family, key: &[u8], value: &[u8], sealed: &mut Vec<u8>) {
-    sealed.clear();
-    sealed.extend_from_slice(value);
-    sealed.extend_from_slice(&sum(family, key, value));
+impl Sealer {
+    /// The value with its checksum appended.
+    pub fn seal(&mut self, family: Family, key: &[u8], value: &[u8]) -> &[u8] {
+        // A hash of one piece is quicker than one that is given its parts.
+        let length = (key.len() as u64).to_be_bytes();
+        let parts = [family.name().as_bytes(), &length, key, value];
+        let covered: usize = parts.iter().map(|part| part.len()).sum();
+        self.0.clear();
+        self.0.reserve(covered + SUM);
+        for part in parts {
+            self.0.extend_from_slice(part);
+        }
+        let hash = blake3::hash(&self.0);
+        self.0.extend_from_slice(&hash.as_bytes()[..SUM]);
+        &self.0[covered - value.len()..]
+    }
 }
 
 /// Removes and compares the checksum of `sealed`.
@@ -30,23 +38,11 @@ pub fn unseal(family: Family, key: &[u8], mut sealed: Vec<u8>) -> Result<Vec<u8>
         key: hex::encode(key),
     };
     let length = sealed.len().checked_sub(SUM).ok_or_else(corrupt)?;
-    let (value, found) = sealed.split_at(length);
-    if found != sum(family, key, value) {
+    if sealed != Sealer::default().seal(family, key, &sealed[..length]) {
         return Err(corrupt());
     }
     sealed.truncate(length);
     Ok(sealed)
-}
-
-fn sum(family: Family, key: &[u8], value: &[u8]) -> [u8; SUM] {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(family.name().as_bytes());
-    hasher.update(&(key.len() as u64).to_be_bytes());
-    hasher.update(key);
-    hasher.update(value);
-    let mut sum = [0; SUM];
-    hasher.finalize_xof().fill(&mut sum);
-    sum
 }
 
 #[cfg(test)]
@@ -55,7 +51,11 @@ mod tests {
 
     #[test]
     fn every_flipped_bit_is_noticed() {
-        let sealed = seal(Family::State, b"key", b"value");
+        let sealed = Sealer::default()
+            .seal(Family::State, b"key", b"value")
+            .to_vec();
+        let covered = blake3::hash(b"state\0\0\0\0\0\0\0\x03keyvalue");
+        assert_eq!(sealed, [b"value", &covered.as_bytes()[..SUM]].concat());
         assert_eq!(
             unseal(Family::State, b"key", sealed.clone()).expect("intact"),
             b"value"

@@ -75,6 +75,11 @@ pub fn row(group: GroupId, table: Table, key: &[u8]) -> Vec<u8> {
     in_table(group, table as u8, key)
 }
 
+/// The same in the memory of `full`, whose content is replaced.
+pub fn row_into(group: GroupId, table: Table, key: &[u8], full: &mut Vec<u8>) {
+    write_in_table(group, table as u8, key, full);
+}
+
 /// The table and the key that [`row`] was called with. `None` for rows of other groups, of the
 /// cluster itself, and of tables that this version does not know.
 pub fn of_row(group: GroupId, full: &[u8]) -> Option<(Table, &[u8])> {
@@ -93,10 +98,15 @@ pub const ROW_PREFIX: usize = 5;
 
 fn in_table(group: GroupId, table: u8, key: &[u8]) -> Vec<u8> {
     let mut full = Vec::with_capacity(ROW_PREFIX + key.len());
+    write_in_table(group, table, key, &mut full);
+    full
+}
+
+fn write_in_table(group: GroupId, table: u8, key: &[u8], full: &mut Vec<u8>) {
+    full.clear();
     full.extend_from_slice(&group.0.to_be_bytes());
     full.push(table);
     full.extend_from_slice(key);
-    full
 }
 
 /// The family a table lives in.

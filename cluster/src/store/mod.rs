@@ -16,6 +16,7 @@ mod threads;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -27,7 +28,7 @@ use rocksdb::{
 use crate::error::StoreError;
 use crate::event::FencedOff;
 use crate::limits;
-pub use checked::{seal, unseal};
+pub use checked::{Sealer, unseal};
 pub use overlay::Overlay;
 pub use rows::StoredRows;
 pub(crate) use strowger_core::encoding::encode;
@@ -82,6 +83,8 @@ pub struct Store {
     /// Locked while files are written anew on request, which can take minutes.
     rewriting: Mutex<()>,
     threads: Arc<Threads>,
+    /// See [`strowger_core::ports::RowsRead::secrets_version`].
+    secrets_version: AtomicU64,
 }
 
 /// Stores the first fault and wakes the tasks that wait for one.
@@ -169,6 +172,7 @@ impl Store {
             writing: Mutex::default(),
             rewriting: Mutex::default(),
             threads: Arc::default(),
+            secrets_version: AtomicU64::new(0),
         })
     }
 
@@ -235,7 +239,11 @@ impl Store {
 
     /// Adds a value with its checksum to `batch`.
     pub(crate) fn put(&self, batch: &mut WriteBatch, family: Family, key: &[u8], value: &[u8]) {
-        batch.put_cf(self.family(family), key, seal(family, key, value));
+        batch.put_cf(
+            self.family(family),
+            key,
+            Sealer::default().seal(family, key, value),
+        );
     }
 
     /// Writes `batch`; with `sync` it is on disk when this returns.
@@ -257,6 +265,11 @@ impl Store {
             writing.swap_remove(at);
         }
         Ok(written?)
+    }
+
+    /// Tells readers that sealed secrets have changed. Call it after the write.
+    pub(crate) fn note_new_secrets(&self) {
+        self.secrets_version.fetch_add(1, Ordering::SeqCst);
     }
 
     /// How long the oldest unfinished write has taken so far.
@@ -348,6 +361,14 @@ fn options() -> Options {
 fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
     Family::ALL.map(|family| {
         let mut options = Options::default();
+        if family == Family::State {
+            // Most tables there are written near the place of their last write, so the engine remembers that place.
+            let hints = format!(
+                "memtable_insert_with_hint_prefix_extractor=capped:{}",
+                keys::ROW_PREFIX
+            );
+            options = options.get_options_from_string(hints).unwrap_or_default();
+        }
         options.set_compression_type(match family {
             Family::Crm | Family::CrmIdx => rocksdb::DBCompressionType::Lz4,
             Family::Raft | Family::State | Family::Local => rocksdb::DBCompressionType::None,

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use rocksdb::WriteBatch;
 use strowger_core::ports::{Row, Rows, RowsRead, Table};
 
-use super::checked::seal_into;
+use super::checked::Sealer;
 use super::rows::StoredRows;
 use super::{Family, keys};
 
@@ -38,19 +38,25 @@ impl Overlay {
         bytes.map(|bytes| bytes + ROW_FRAME_BYTES).sum()
     }
 
+    /// True if one of the writes concerns this table.
+    pub(crate) fn has_written(&self, table: Table) -> bool {
+        self.written_from(table, &[], None).next().is_some()
+    }
+
     /// Moves the writes into `batch`, with the notes about what is to leave the disk.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
         let store = self.stored.store();
-        let mut sealed = Vec::new();
+        let (mut sealer, mut full) = (Sealer::default(), Vec::new());
+        let mut last = None;
         for ((table, key), value) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
-            let full = keys::row(self.stored.group(), table, &key);
+            // The engine finds a family by its name, and the rows of a table follow each other.
+            last.take_if(|(known, _)| *known != family);
+            let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
+            keys::row_into(self.stored.group(), table, &key, &mut full);
             match value {
-                Some(value) => {
-                    seal_into(family, &full, &value, &mut sealed);
-                    batch.put_cf(store.family(family), &full, &sealed);
-                }
-                None => batch.delete_cf(store.family(family), &full),
+                Some(value) => batch.put_cf(handle, &full, sealer.seal(family, &full, &value)),
+                None => batch.delete_cf(handle, &full),
             }
         }
         for (table, key) in std::mem::take(&mut self.remains) {

@@ -1,6 +1,7 @@
 //! Reads committed rows from any thread.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use rocksdb::{Direction, IteratorMode, ReadOptions};
 use strowger_core::ports::{Row, RowsRead, Table};
@@ -91,5 +92,9 @@ impl RowsRead for StoredRows {
             }
         }
         rows
+    }
+
+    fn secrets_version(&self) -> Option<u64> {
+        Some(self.store.secrets_version.load(Ordering::SeqCst))
     }
 }
