@@ -14,6 +14,7 @@
 //! exchanged for another.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{XChaCha20Poly1305, XNonce};
@@ -26,6 +27,7 @@ use strowger_core::ids::{
 };
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{AnswersFrom, DigestAlgorithm};
+use strowger_core::state::Of;
 use strowger_core::state::engine::store::{
     account_secret, earlier_secrets, look_up_secret, marks_secret, phone_secret, secret_key,
     webhook_secret,
@@ -149,8 +151,16 @@ pub struct Vault {
     /// Key of the later ones.
     renewed: [u8; 32],
     sip: [u8; 32],
-    opened: RwLock<BTreeMap<Vec<u8>, (blake3::Hash, Credentials)>>,
-    nobody: Credentials,
+    opened: RwLock<Opened>,
+    nobody: Arc<Credentials>,
+}
+
+/// The credentials that were read since the sealed secrets last changed.
+#[derive(Default)]
+struct Opened {
+    /// See [`RowsRead::secrets_version`].
+    version: u64,
+    credentials: BTreeMap<Of<Extension>, Arc<Credentials>>,
 }
 
 impl Vault {
@@ -164,13 +174,13 @@ impl Vault {
             renewed: derive(RENEWED_CONTEXT),
             sip: derive(SIP_CONTEXT),
             opened: RwLock::default(),
-            nobody: Credentials::of("", "", &password()),
+            nobody: Arc::new(Credentials::of("", "", &password())),
         }
     }
 
     /// Credentials that match no password. They are compared when an account does not exist.
-    pub fn nobody(&self) -> Credentials {
-        self.nobody.clone()
+    pub fn nobody(&self) -> Arc<Credentials> {
+        Arc::clone(&self.nobody)
     }
 
     /// The admin token of the cluster after so many renewals. Nobody can tell it from earlier ones.
@@ -424,28 +434,34 @@ impl Vault {
         Some(Credentials::from(hashes))
     }
 
-    /// The committed credentials of an extension. They are opened once and cached until the sealed
-    /// value changes.
+    /// The committed credentials of an extension. They are opened once and kept until any secret changes.
     pub fn credentials(
         &self,
         rows: &dyn RowsRead,
         tenant: &TenantId,
         extension: &Extension,
-    ) -> Option<Credentials> {
-        let key = secret_key(tenant, extension);
-        let sealed = rows.get(Table::Secret, &key)?;
-        let hash = blake3::hash(&sealed);
-        if let Some((known, credentials)) = self.opened.read().get(&key)
-            && *known == hash
+    ) -> Option<Arc<Credentials>> {
+        // Asked before the row is read: if that changes in between, the version that is kept with it is the old one.
+        let version = rows.secrets_version();
+        let key = (tenant.clone(), extension.clone());
         {
-            return Some(credentials.clone());
+            let opened = self.opened.read();
+            if version == Some(opened.version)
+                && let Some(known) = opened.credentials.get(&key)
+            {
+                return Some(Arc::clone(known));
+            }
         }
-        let credentials = self.open(tenant, extension, &sealed)?;
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, extension))?;
+        let credentials = Arc::new(self.open(tenant, extension, &sealed)?);
         let mut opened = self.opened.write();
-        if opened.len() >= limits::EXTENSIONS_MAX {
-            opened.clear();
+        if let Some(version) = version.filter(|version| *version >= opened.version) {
+            if version > opened.version || opened.credentials.len() >= limits::EXTENSIONS_MAX {
+                opened.version = version;
+                opened.credentials.clear();
+            }
+            opened.credentials.insert(key, Arc::clone(&credentials));
         }
-        opened.insert(key, (hash, credentials.clone()));
         Some(credentials)
     }
 
@@ -572,7 +588,8 @@ mod tests {
         }
     }
 
-    struct Rows(BTreeMap<Vec<u8>, Vec<u8>>);
+    /// Sealed secrets, and their version.
+    struct Rows(BTreeMap<Vec<u8>, Vec<u8>>, Option<u64>);
 
     impl RowsRead for Rows {
         fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
@@ -583,6 +600,34 @@ mod tests {
             let own = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
             let own = own.map(|(key, value)| (key.clone(), value.clone()));
             own.take(limit).collect()
+        }
+
+        fn secrets_version(&self) -> Option<u64> {
+            self.1
+        }
+    }
+
+    #[test]
+    fn credentials_are_kept_until_the_secrets_change() {
+        let (vault, tenant, own) = (vault(1), TenantId::from("t"), Extension::from("1001"));
+        for (stored, version, found) in [
+            (Some("first"), Some(0), Some("first")),
+            (Some("not read"), Some(0), Some("first")),
+            (Some("second"), Some(1), Some("second")),
+            // A reader that began before the change comes late.
+            (Some("first"), Some(0), Some("first")),
+            (Some("not read"), Some(1), Some("second")),
+            (Some("uncounted"), None, Some("uncounted")),
+            (None, Some(2), None),
+        ] {
+            let sealed = stored.map(|password| vault.seal(&tenant, &own, "r", password));
+            let row = sealed.map(|sealed| (secret_key(&tenant, &own), sealed));
+            let rows = Rows(row.into_iter().collect(), version);
+            let wanted = found.map(|password| Arc::new(Credentials::of("1001", "r", password)));
+            assert!(
+                vault.credentials(&rows, &tenant, &own) == wanted,
+                "{stored:?} {version:?}"
+            );
         }
     }
 
@@ -606,7 +651,7 @@ mod tests {
             row(&other, 1, "x"),
             present,
         ];
-        let known = vault.former_credentials(&Rows(rows.into()), &tenant, &own);
+        let known = vault.former_credentials(&Rows(rows.into(), None), &tenant, &own);
         let wanted = ["first", "second"].map(|password| Credentials::of("1001", "r", password));
         assert!(known == wanted);
     }

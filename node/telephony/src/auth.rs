@@ -5,9 +5,10 @@
 //!
 //! Whether a caller is challenged depends on the dialled number and on the domain in From,
 //! never on whether an account exists. The account is taken from the answer to the challenge,
-//! so that a phone may write `anonymous` into From. An account that does not exist costs the
-//! same work as a wrong password, and gets the same response.
+//! so that a phone may write `anonymous` into From. For an account that does not exist the
+//! same hashes are worked out as for a wrong password, and it gets the same response.
 
+use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
@@ -51,7 +52,6 @@ pub enum Sender {
 /// the cluster has only one tenant, every request is for that one.
 pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Site>)> {
     let state = shared.state.read();
-    let from = request.headers.from().map(|from| from.uri.host);
     let only = || {
         state
             .sites
@@ -61,7 +61,7 @@ pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Si
     };
     let row = state
         .tenant_of(&request.uri.host)
-        .or_else(|| from.and_then(|host| state.tenant_of(&host)))
+        .or_else(|| state.tenant_of(&request.headers.from()?.uri.host))
         .or_else(only)?;
     Some((row.site.tenant.clone(), Arc::clone(&row.site)))
 }
@@ -99,8 +99,8 @@ pub fn sender(
     if let Some(device) = device {
         return Sender::Known(line(device.clone(), claim));
     }
-    if Answer::of_request(request, site.realm()).is_some() {
-        return match verify(shared, site, None, request, flow) {
+    if let Some(answer) = Answer::of_request(request, site.realm()) {
+        return match verify(shared, site, None, &answer, (request, flow)) {
             Ok(extension) => Sender::Known(line(extension, claim)),
             Err(sender) => sender,
         };
@@ -189,23 +189,19 @@ pub fn is_ours(shared: &Shared, host: &str) -> bool {
         || shared.state.read().tenant_of(host).is_some()
 }
 
-/// Checks that a request was made with the password of an account of `expected`, or of any
+/// Checks that the answer in a request was made with the password of an account of `expected`, or of any
 /// extension. Returns the extension that the account is for.
 ///
 /// # Errors
 /// The response to send instead. It is the same for an account that does not exist as for a
 /// wrong password.
-pub fn verify(
+fn verify(
     shared: &Shared,
     site: &Arc<Site>,
     expected: Option<&Extension>,
-    request: &Request,
-    flow: &Flow,
+    answer: &Answer,
+    (request, flow): (&Request, &Flow),
 ) -> Result<Extension, Sender> {
-    let Some(answer) = Answer::of_request(request, site.realm()) else {
-        asks(shared, flow.remote.ip());
-        return Err(Sender::Challenge { stale: false });
-    };
     let is_called = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
     if !answer.is_for(&request.uri, |host| {
         is_called(host) || is_ours(shared, host)
@@ -228,11 +224,11 @@ pub fn verify(
                 && state.holds_logins_back(source, (&site.tenant, &lines));
         is_held_back && !attempt.is_at_home && !shared.trusts(source)
     };
-    let missing = unknown::name(site, expected, &account);
+    let missing = || unknown::name(site, expected, &account);
     if !shared.logins.may_try(attempt, now) || is_held_back() {
         shared.logins.put_off(attempt, now);
         let conditions = &shared.conditions;
-        shared.unknown.tries_on(conditions, flow.remote, missing);
+        shared.unknown.tries_on(conditions, flow.remote, missing());
         return Err(Sender::Wrong);
     }
     let line = match expected {
@@ -240,7 +236,7 @@ pub fn verify(
         None => spoken_for(lines, request),
     };
     match (
-        judge(shared, site, &account, &answer, (request, source)),
+        judge(shared, site, &account, answer, (request, source)),
         line,
     ) {
         (Verdict::Good, Some(line)) => {
@@ -256,10 +252,10 @@ pub fn verify(
         (Verdict::Good, None) if has_own_login(site, &account) => Err(Sender::Wrong),
         (verdict, _) => {
             let guesses = verdict == Verdict::Good
-                || !is_former(shared, site, &account, &answer, (request, source));
+                || !is_former(shared, site, &account, answer, (request, source));
             note_wrong(shared, attempt, guesses, now);
             let conditions = &shared.conditions;
-            shared.unknown.tried(conditions, flow.remote, missing);
+            shared.unknown.tried(conditions, flow.remote, missing());
             Err(Sender::Wrong)
         }
     }
@@ -284,7 +280,22 @@ fn asks(shared: &Shared, source: IpAddr) {
     }
 }
 
-/// Checks who sends a request other than INVITE, as [`verify`] does.
+/// A sender who has proved a password.
+pub struct LoggedIn {
+    /// The extension that the account is for.
+    pub extension: Extension,
+    /// The account is that of a phone that sets itself up.
+    pub is_of_phone: bool,
+}
+
+/// True if a request may have the answer to a challenge. Any other is refused by [`log_in`] at once.
+pub fn has_answer(request: &Request) -> bool {
+    let names = [HeaderName::Authorization, HeaderName::ProxyAuthorization];
+    names.iter().any(|name| request.headers.get(name).is_some())
+}
+
+/// Checks who sends a request other than INVITE: somebody with the password of an account of `expected`, or of any
+/// extension.
 ///
 /// # Errors
 /// The response to send instead.
@@ -293,22 +304,30 @@ pub fn log_in(
     site: &Arc<Site>,
     expected: Option<&Extension>,
     incoming: &IncomingRequest,
-) -> Result<Extension, Response> {
-    let flow = incoming.flow();
-    let known = verify(shared, site, expected, incoming.request(), &flow);
-    let known = known.map_err(|sender| {
-        if matches!(sender, Sender::Misdirected) {
-            return incoming.response(400);
+) -> Result<LoggedIn, Response> {
+    let (request, flow) = (incoming.request(), incoming.flow());
+    let source = flow.remote.ip();
+    let ask = |stale| challenge(shared, site, incoming.response(401), source, stale);
+    let Some(answer) = Answer::of_request(request, site.realm()) else {
+        if !incoming.is_repeated() {
+            asks(shared, source);
         }
-        let stale = matches!(sender, Sender::Challenge { stale: true });
-        let source = flow.remote.ip();
-        challenge(shared, site, incoming.response(401), source, stale)
+        return Err(ask(false));
+    };
+    let known = verify(shared, site, expected, &answer, (request, &flow));
+    let extension = known.map_err(|sender| match sender {
+        Sender::Misdirected => incoming.response(400),
+        Sender::Challenge { stale } => ask(stale),
+        Sender::Known(_) | Sender::Wrong => ask(false),
     })?;
     // Only somebody who knows the password learns what the site says about an extension.
-    if !site.admits(&known, transport_of(flow.protocol)) {
+    if !site.admits(&extension, transport_of(flow.protocol)) {
         return Err(in_clear(incoming));
     }
-    Ok(known)
+    Ok(LoggedIn {
+        extension,
+        is_of_phone: phone_of(site, &Extension::from(cut(&answer.user))).is_some(),
+    })
 }
 
 /// The answer to a phone that has to use TLS and does not. Phones show its reason phrase.
@@ -318,22 +337,14 @@ pub fn in_clear(incoming: &IncomingRequest) -> Response {
     response
 }
 
-/// True if a request names the login of a phone that sets itself up.
-pub fn is_of_phone(site: &Site, request: &Request) -> bool {
-    let answer = Answer::of_request(request, site.realm());
-    answer.is_some_and(|answer| phone_of(site, &Extension::from(cut(&answer.user))).is_some())
-}
-
 /// The phone that logs in by this name, if it is one that sets itself up.
 fn phone_of(site: &Site, account: &Extension) -> Option<Mac> {
-    let is_extension = site.extensions.contains_key(account);
-    phone_login::phone_of(account.as_str()).filter(|_| !is_extension)
+    phone_login::phone_of(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// The agent's page that logs in by this name, if it is one.
 fn page_of(site: &Site, account: &Extension) -> Option<PageLogin> {
-    let is_extension = site.extensions.contains_key(account);
-    PageLogin::read(account.as_str()).filter(|_| !is_extension)
+    PageLogin::read(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// True for a login that is not that of an extension.
@@ -379,7 +390,8 @@ pub(super) fn users_beside_from(request: &Request) -> impl Iterator<Item = Strin
     uris.filter_map(|uri| uri.user_text())
 }
 
-/// Judges the answer to a challenge. For an account that does not exist it does the same work.
+/// Judges the answer to a challenge, also for an account that does not exist. No row is read for that one: the
+/// credentials of the others come from memory, so the time of a read would tell them apart.
 fn judge(
     shared: &Shared,
     site: &Site,
@@ -391,18 +403,19 @@ fn judge(
     let credentials = match (page_of(site, account), phone_of(site, account)) {
         (Some(page), _) => {
             let password = page.password(&shared.vault);
-            Some(Credentials::of(account.as_str(), site.realm(), &password))
+            Some(Credentials::of(account.as_str(), site.realm(), &password).into())
         }
         (None, Some(phone)) => {
             let (phone, login) = ((&site.tenant, phone), account.as_str());
-            shared
+            let credentials = shared
                 .vault
-                .phone_credentials(&*rows, phone, login, site.realm())
+                .phone_credentials(&*rows, phone, login, site.realm());
+            credentials.map(Arc::new)
         }
-        (None, None) => {
-            let credentials = shared.vault.credentials(&*rows, &site.tenant, account);
-            credentials.filter(|_| site.extensions.contains_key(account))
+        (None, None) if site.extensions.contains_key(account) => {
+            shared.vault.credentials(&*rows, &site.tenant, account)
         }
+        (None, None) => None,
     };
     let credentials = credentials.unwrap_or_else(|| shared.vault.nobody());
     compare(shared, site, &credentials, answer, (request, source))
@@ -421,7 +434,7 @@ fn is_former(
     let vault = &shared.vault;
     let mut former = vault.former_credentials(&*rows, &site.tenant, account);
     if former.is_empty() {
-        former.push(vault.nobody());
+        former.push(Credentials::clone(&vault.nobody()));
     }
     let mut former = former.iter();
     former.any(|one| compare(shared, site, one, answer, sent) != Verdict::Bad)
@@ -481,7 +494,7 @@ fn is_at_home(
     if there.peek().is_none() {
         return false;
     }
-    let contact = request.headers.contact_uri();
+    let contact = LazyCell::new(|| request.headers.contact_uri());
     let given = request
         .headers
         .get(&HeaderName::Contact)

@@ -32,9 +32,7 @@ impl Handler for SipHandler {
     fn on_request(&self, request: IncomingRequest) {
         let shared = Arc::clone(&self.shared);
         match request.request().method {
-            Method::Register => {
-                tokio::spawn(registrar::serve(shared, request));
-            }
+            Method::Register => registrar::serve(shared, request),
             Method::Subscribe => {
                 tokio::spawn(subscriptions::serve(shared, request));
             }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use strowger_core::call::FlowRef;
 use strowger_core::centre::registration::{Binding, ContactWish, Register};
-use strowger_core::ids::Extension;
+use strowger_core::ids::{Extension, TenantId};
 use strowger_core::limits;
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::state::{Of, State};
@@ -20,6 +20,7 @@ use strowger_sip::registrar::{
 };
 use strowger_sip::transport::{Flow, Protocol};
 
+use super::auth::LoggedIn;
 use super::extensions::Begins;
 use super::pushed_out::{self, Registrant};
 use super::transports::transport_of;
@@ -79,39 +80,60 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
     }
 }
 
-/// Serves one REGISTER.
-pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
-    let response = answer(&shared, &request).await;
-    request.respond(&response);
+/// Serves one REGISTER. One that has no password yet gets no task of its own, and its challenge is not kept
+/// (RFC 3261 §26.3.2.4).
+pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
+    if auth::has_answer(incoming.request()) {
+        tokio::spawn(async move {
+            let response = match log_in(&shared, &incoming) {
+                Ok((tenant, sender)) => register(&shared, &incoming, tenant, sender).await,
+                Err(refusal) => refusal,
+            };
+            incoming.respond(&response);
+        });
+    } else if let Err(refusal) = log_in(&shared, &incoming) {
+        match refusal.status {
+            401 => incoming.answer_and_forget(&refusal),
+            _ => incoming.respond(&refusal),
+        }
+    }
 }
 
-async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
+/// Checks that the sender has a password of the extension in To. The error is the response to send.
+fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, LoggedIn), Response> {
     let request = incoming.request();
-    let flow = incoming.flow();
-    let claim = admission::claim_of(request);
-    if !shared.cluster.lease_valid() || shared.registering.is_full(claim) {
-        return busy(incoming);
+    if !shared.cluster.lease_valid() || shared.registering.is_full(admission::claim_of(request)) {
+        return Err(busy(incoming));
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
-        return incoming.response(404);
+        return Err(incoming.response(404));
     };
     let address_of_record = request.headers.to().and_then(|to| to.uri.user_text());
     let Some(user) = address_of_record.filter(|user| !user.is_empty()) else {
-        return incoming.response(404);
+        return Err(incoming.response(404));
     };
     let extension = Extension::from(user);
     let answers = request.headers.get(&HeaderName::Authorization).is_some();
-    let (phones, from) = (&shared.unanswered, flow.remote.ip());
+    let (phones, from) = (&shared.unanswered, incoming.flow().remote.ip());
     if answers {
         phones.answered(from, extension.as_str());
     }
     // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
-    if let Err(refused) = auth::log_in(shared, &site, Some(&extension), incoming) {
-        if !answers && site.extensions.contains_key(&extension) {
-            phones.asked(from, extension.as_str(), Instant::now());
-        }
-        return refused;
+    let sender = auth::log_in(shared, &site, Some(&extension), incoming);
+    let is_asked = sender.is_err() && !answers && !incoming.is_repeated();
+    if is_asked && site.extensions.contains_key(&extension) {
+        phones.asked(from, extension.as_str(), Instant::now());
     }
+    Ok((tenant, sender?))
+}
+
+async fn register(
+    shared: &Arc<Shared>,
+    incoming: &IncomingRequest,
+    tenant: TenantId,
+    sender: LoggedIn,
+) -> Response {
+    let (request, flow, extension) = (incoming.request(), incoming.flow(), sender.extension);
     let (own, source) = ((tenant.clone(), extension.clone()), flow.remote.ip());
     let may_begin = || {
         let (begins, now) = (Begins::Registration, Instant::now());
@@ -123,9 +145,8 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     if !shared.trusts(source) && !may_begin() {
         return busy(incoming);
     }
-    let is_of_phone = auth::is_of_phone(&site, request);
     let registered = shared.state.read().registrations.len();
-    let bounds = bounds(is_of_phone, flow.protocol, registered);
+    let bounds = bounds(sender.is_of_phone, flow.protocol, registered);
     let wanted = match parse_register(request, bounds) {
         Ok(wanted) => wanted,
         Err(why) => return why.complete(incoming.response(why.status())),
@@ -136,11 +157,11 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     };
     let checks_connection =
         has_own_connection(flow.protocol) && checks_connection(request, &wanted);
-    let is_trunk_host = legs::is_trunk_host(shared, flow.remote.ip());
     let server = server_named(&shared.state.read(), &request.uri.host);
     let wish = |contact| {
         let mut wish = wish(contact, request, &flow);
-        wish.listens_at.take_if(|_| is_trunk_host);
+        wish.listens_at
+            .take_if(|_| legs::is_trunk_host(shared, source));
         wish.server.clone_from(&server);
         wish
     };
@@ -158,6 +179,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
         contacts,
         remove_all,
     });
+    let claim = admission::claim_of(request);
     let Some(arrival) = shared.registering.enter(claim, Instant::now()) else {
         return busy(incoming);
     };

@@ -61,11 +61,11 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
         return incoming.response(404);
     };
     // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
-    let by = match auth::log_in(shared, &site, None, incoming) {
-        Ok(by) => by,
+    let sender = match auth::log_in(shared, &site, None, incoming) {
+        Ok(sender) => sender,
         Err(refused) => return refused,
     };
-    let (own, source) = ((tenant, by), flow.remote.ip());
+    let (own, source) = ((tenant, sender.extension), flow.remote.ip());
     let begins = Begins::Subscription;
     let extensions = &shared.extensions;
     if !shared.trusts(source) && !extensions.may_begin(begins, &own, source, Instant::now()) {
@@ -74,8 +74,11 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     if !package.is_accepted(request) {
         return incoming.response(406);
     }
-    let is_of_phone = auth::is_of_phone(&site, request);
-    let bounds = if is_of_phone { PHONE_BOUNDS } else { BOUNDS };
+    let bounds = if sender.is_of_phone {
+        PHONE_BOUNDS
+    } else {
+        BOUNDS
+    };
     let expires_s = match bounds.grant(request.headers.expires()) {
         Ok(expires_s) => expires_s,
         Err(why) => return why.complete(incoming.response(why.status())),

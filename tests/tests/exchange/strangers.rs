@@ -146,6 +146,16 @@ fn wait_listed(cluster: &Cluster, source: &str, is_listed: bool) {
     });
 }
 
+/// Waits until all nodes have the same site.
+fn wait_for_site(cluster: &Cluster) {
+    eventually(SOON, "all nodes have the new passwords", || {
+        let version = |api: &Api| api.get("/v1/site").ok()?.json["version"].as_u64();
+        let apis = cluster.apis();
+        let versions: BTreeSet<_> = apis.iter().map(version).collect();
+        (versions.len() == 1 && !versions.contains(&None)).then_some(())
+    });
+}
+
 /// How many of these servers answer somebody at 127.0.3.`last` whom they do not know.
 fn answering(last: u8, servers: &[SocketAddr]) -> usize {
     // At a new port, so that no late answer counts.
@@ -233,12 +243,7 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
         assert_eq!(code, 0, "{err}");
     }
     let office = Writer::at(6);
-    eventually(SOON, "all nodes have the new passwords", || {
-        let version = |api: &Api| api.get("/v1/site").ok()?.json["version"].as_u64();
-        let apis = cluster.apis();
-        let versions: BTreeSet<_> = apis.iter().map(version).collect();
-        (versions.len() == 1 && !versions.contains(&None)).then_some(())
-    });
+    wait_for_site(cluster);
     for n in 30_001..30_020 {
         let (account, old) = (n.to_string(), format!("old-{n}"));
         assert_eq!(office.log_in(server, (&account, &old)), 401);
@@ -252,6 +257,72 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
     wait_listed(cluster, &guesser.local().ip().to_string(), true);
     wait_listed(cluster, &office.local().ip().to_string(), false);
     assert_eq!(office.log_in(server, ("30020", "new-30020")), 200);
+}
+
+/// Each node has opened the old password, and must not go on using it.
+#[test]
+fn changed_password_holds_at_nodes_that_knew_the_old_one() {
+    let cluster = Cluster::start("basic.toml");
+    let (file, writer) = (cluster.site_folder().join("one.csv"), Writer::at(1));
+    for word in ["old-30001", "new-30001"] {
+        let rows = format!("extension,password\n30001,{word}\n");
+        std::fs::write(&file, rows).expect("a temporary folder");
+        let (code, _, err) = cluster.command(&["extension", "import", &file.display().to_string()]);
+        assert_eq!(code, 0, "{err}");
+        wait_for_site(&cluster);
+        for server in cluster.sip().iter().copied() {
+            // The version of the site is seen a moment before its passwords.
+            eventually(SOON, "the node has the password", || {
+                (writer.log_in(server, ("30001", word)) == 200).then_some(())
+            });
+        }
+    }
+    for server in cluster.sip().iter().copied() {
+        assert_eq!(writer.log_in(server, ("30001", "old-30001")), 401);
+    }
+}
+
+#[test]
+fn repeated_register_is_challenged_anew_and_counted_once() {
+    let cluster = Cluster::start("basic.toml");
+    let (server, writer) = (cluster.service(0), Writer::at(1));
+    let (uri, from) = (
+        format!("sip:{}", server.ip()),
+        format!("sip:1001@{}", server.ip()),
+    );
+    let request = writer.request("REGISTER", &uri, &from);
+    // So many requests without an answer are told in the log. Repetitions are not.
+    let challenges = [(); 4].map(|()| writer.ask(server, &request));
+    for _ in 0..4 {
+        let other = format!("sip:1002@{}", server.ip());
+        writer.ask(server, &writer.request("REGISTER", &uri, &other));
+    }
+    let told = eventually(
+        SOON,
+        "the log tells of a phone that does not answer",
+        || {
+            let mut lines = cluster.log(cluster.holder(server)).into_iter();
+            lines.find(|line| line["fields"]["code"] == "SW0311")
+        },
+    );
+    assert_eq!(told["fields"]["extension"], "1002");
+    let values = challenges
+        .each_ref()
+        .map(|one| one.header("WWW-Authenticate"));
+    assert_ne!(values[0], values[1], "nothing was kept of the first");
+    assert_eq!(challenges[0].header("To"), challenges[1].header("To"));
+    for challenged in &challenges {
+        let value = answer_to(
+            challenged,
+            ("REGISTER", &uri),
+            ("1001", &cluster.password("1001")),
+        );
+        let again = writer
+            .request("REGISTER", &uri, &from)
+            .with("Authorization", value);
+        assert_eq!(writer.status(server, &again), 200);
+        assert_eq!(writer.status(server, &again), 200, "the result is kept");
+    }
 }
 
 #[test]

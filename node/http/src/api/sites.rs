@@ -253,7 +253,7 @@ pub(super) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
     let known = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
     let mut secrets = Vec::new();
     for (extension, word) in &read.passwords {
-        if known(extension) != Some(Credentials::of(extension.as_str(), realm, word)) {
+        if known(extension).as_deref() != Some(&Credentials::of(extension.as_str(), realm, word)) {
             let sealed = context.vault.seal(tenant, extension, realm, word);
             secrets.push((extension.clone(), sealed));
         }
