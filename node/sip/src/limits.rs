@@ -56,10 +56,6 @@ pub const SOURCE_COUNTERS: usize = 4_096;
 pub const LEGS_MAX: usize = 65_536;
 /// Shards of the transaction and leg tables; a power of two.
 pub const SHARDS: usize = 16;
-
-/// Places for the hashes of requests that were answered and forgotten. Each hash has one place, and takes it from
-/// an earlier one. A repetition of that earlier request then passes for a new one.
-pub const FORGOTTEN_PLACES: usize = 1 << 14;
 /// Connections of one endpoint, whatever they carry, if the system has descriptors for them. Beyond it the oldest
 /// unneeded connection is closed; if all are needed, the newest is.
 pub const CONNECTIONS_MAX: usize = 16_384;

@@ -309,9 +309,7 @@ pub fn log_in(
     let source = flow.remote.ip();
     let ask = |stale| challenge(shared, site, incoming.response(401), source, stale);
     let Some(answer) = Answer::of_request(request, site.realm()) else {
-        if !incoming.is_repeated() {
-            asks(shared, source);
-        }
+        asks(shared, source);
         return Err(ask(false));
     };
     let known = verify(shared, site, expected, &answer, (request, &flow));

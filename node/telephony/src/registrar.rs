@@ -80,8 +80,8 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
     }
 }
 
-/// Serves one REGISTER. One that has no password yet gets no task of its own, and its challenge is not kept
-/// (RFC 3261 §26.3.2.4).
+/// Serves one REGISTER. One that has no password yet gets no task of its own. Its challenge is kept all the same: some
+/// senders give up if a repetition is answered with another one.
 pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     if auth::has_answer(incoming.request()) {
         tokio::spawn(async move {
@@ -92,10 +92,7 @@ pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
             incoming.respond(&response);
         });
     } else if let Err(refusal) = log_in(&shared, &incoming) {
-        match refusal.status {
-            401 => incoming.answer_and_forget(&refusal),
-            _ => incoming.respond(&refusal),
-        }
+        incoming.respond(&refusal);
     }
 }
 
@@ -120,8 +117,7 @@ fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, Logg
     }
     // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
     let sender = auth::log_in(shared, &site, Some(&extension), incoming);
-    let is_asked = sender.is_err() && !answers && !incoming.is_repeated();
-    if is_asked && site.extensions.contains_key(&extension) {
+    if sender.is_err() && !answers && site.extensions.contains_key(&extension) {
         phones.asked(from, extension.as_str(), Instant::now());
     }
     Ok((tenant, sender?))

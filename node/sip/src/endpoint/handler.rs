@@ -165,7 +165,7 @@ impl IncomingRequest {
     /// A response with all required headers, To tag included.
     #[must_use]
     pub fn response(&self, status: u16) -> Response {
-        final_response(&self.core, &self.key, &self.request, status)
+        final_response(&self.core, &self.request, status)
     }
 
     /// Our Contact for the peer.
@@ -178,20 +178,6 @@ impl IncomingRequest {
     pub fn respond(mut self, response: &Response) {
         self.settled = true;
         self.core.answer(&self.key, response);
-    }
-
-    /// True if this request has come before, and was answered with [`Self::answer_and_forget`]. When very many others
-    /// have come in between, it may be false all the same.
-    #[must_use]
-    pub fn is_repeated(&self) -> bool {
-        self.core.table.was_forgotten(&self.key)
-    }
-
-    /// Sends the final response, and ends the transaction: if the sender repeats the request, it is handed over again.
-    pub fn answer_and_forget(mut self, response: &Response) {
-        self.settled = true;
-        let bytes = response.to_bytes();
-        self.core.table.respond_once(&*self.core, &self.key, &bytes);
     }
 }
 
@@ -261,7 +247,7 @@ impl IncomingInvite {
     /// A response with all required headers, To tag included.
     #[must_use]
     pub fn response(&self, status: u16) -> Response {
-        final_response(&self.core, &self.key, &self.request, status)
+        final_response(&self.core, &self.request, status)
     }
 
     /// Refuses the call before it has a leg (challenge, overload). The returned flag becomes true
@@ -344,8 +330,8 @@ impl Drop for IncomingInvite {
     }
 }
 
-fn final_response(core: &Core, key: &Key, request: &Request, status: u16) -> Response {
-    let tag = core.table.tag(key);
+fn final_response(core: &Core, request: &Request, status: u16) -> Response {
+    let tag = format!("{:016x}", rand::random::<u64>());
     let mut response = response_to(request, status, "", Some(&tag));
     response
         .headers

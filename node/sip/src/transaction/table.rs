@@ -17,7 +17,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// A map whose keys bring their hash with them.
 type ByHash<K, V> = HashMap<K, V, BuildHasherDefault<Hashed>>;
@@ -75,8 +75,6 @@ pub(crate) struct Table {
     live: AtomicUsize,
     /// Live server transactions by the hash of their source.
     by_source: Vec<AtomicUsize>,
-    /// Hashes of requests that were answered and forgotten lately.
-    forgotten: Vec<AtomicU64>,
     times: Intervals,
 }
 
@@ -89,9 +87,6 @@ impl Table {
             live: AtomicUsize::new(0),
             by_source: (0..limits::SOURCE_COUNTERS)
                 .map(|_| AtomicUsize::new(0))
-                .collect(),
-            forgotten: (0..limits::FORGOTTEN_PLACES)
-                .map(|_| AtomicU64::new(0))
                 .collect(),
             times,
         }
@@ -221,28 +216,9 @@ impl Table {
     pub(crate) fn respond_once(&self, wire: &dyn Wire, key: &Key, bytes: &Bytes) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
-            self.forgotten(key).store(key.hash, Ordering::Relaxed);
             server.send_once(wire, bytes);
             self.remove_server(&mut shard, key);
         }
-    }
-
-    /// True if a request like this one was forgotten lately by [`Table::respond_once`].
-    pub(crate) fn was_forgotten(&self, key: &Key) -> bool {
-        self.forgotten(key).load(Ordering::Relaxed) == key.hash
-    }
-
-    fn forgotten(&self, key: &Key) -> &AtomicU64 {
-        let at = usize::try_from(key.hash % limits::FORGOTTEN_PLACES as u64).unwrap_or(0);
-        self.forgotten
-            .get(at)
-            .unwrap_or_else(|| unreachable!("a remainder indexes as many places"))
-    }
-
-    /// The To tag for responses to a request. A repetition gets the same one (RFC 3261 §8.2.7).
-    pub(crate) fn tag(&self, key: &Key) -> String {
-        // The sender must not learn the hash itself.
-        format!("{:016x}", self.hasher.hash_one(key.hash))
     }
 
     /// From now on, repeats a refusal of this INVITE only when the INVITE is repeated.
