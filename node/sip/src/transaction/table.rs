@@ -48,7 +48,8 @@ fn shard_of(hash: u64) -> usize {
 
 #[derive(Default)]
 struct Shard {
-    servers: ByHash<Key, ServerTx>,
+    /// Boxed, since there are many, and a map that grows moves all of them.
+    servers: ByHash<Key, Box<ServerTx>>,
     clients: ByHash<Key, ClientTx>,
 }
 
@@ -175,7 +176,7 @@ impl Table {
         of_source.fetch_add(1, Ordering::Relaxed);
         shard
             .servers
-            .insert(key.clone(), ServerTx::new(request, flow, None));
+            .insert(key.clone(), Box::new(ServerTx::new(request, flow, None)));
         Arrival::New
     }
 
@@ -270,7 +271,11 @@ impl Table {
     /// Drops a server transaction that will never be answered here.
     pub(crate) fn abandon(&self, key: &Key) {
         let mut shard = self.shard(key).lock();
-        if shard.servers.get(key).is_some_and(ServerTx::is_open) {
+        if shard
+            .servers
+            .get(key)
+            .is_some_and(|server| server.is_open())
+        {
             self.remove_server(&mut shard, key);
         }
     }
