@@ -31,6 +31,7 @@ use crate::intake::Intake;
 use crate::limits;
 use crate::liveness::{Peers, death, election, silence};
 use crate::propose::{Haste, Origin};
+use crate::raft::backlog::Answers;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::network::Network;
@@ -184,8 +185,8 @@ impl Cluster {
         owner.lock.lock().take();
     }
 
-    pub(crate) fn store(&self) -> Arc<Store> {
-        self.core.store.clone()
+    pub(crate) fn applier(&self) -> &Applier {
+        &self.core.applier
     }
 
     /// This node's number.
@@ -208,7 +209,7 @@ impl Cluster {
         &self.core.identity.name
     }
 
-    /// Committed rows, as of the last applied entry.
+    /// Committed rows, as of the last applied entry. Those of the machine's private tables may be older.
     pub fn rows(&self) -> Arc<dyn RowsRead + Send + Sync> {
         Arc::new(StoredRows::new(self.core.store.clone(), self.core.group))
     }
@@ -604,10 +605,12 @@ async fn start(
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
     }
+    let answers = Answers::default();
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
         log: log.clone(),
+        answers: answers.clone(),
         is_own_affair: config.is_own_affair,
     };
     let raft = Raft::new(
@@ -631,6 +634,7 @@ async fn start(
         data_dir: config.data_dir.clone(),
         raft,
         log,
+        answers,
         applier,
         outputs,
         syncs,

@@ -42,7 +42,7 @@ impl Cluster {
     /// # Errors
     /// [`StoreError`] when they cannot be read, or nothing was applied yet.
     pub async fn copy(&self) -> Result<RowsCopy, StoreError> {
-        let (meta, pin) = Pin::take(self.store(), GroupId::FIRST).await?;
+        let (meta, pin) = self.applier().view().await?;
         let last = meta.last_log_id.ok_or(StoreError::Format {
             what: "the applied position",
             why: "nothing was applied yet".to_owned(),

@@ -27,6 +27,7 @@ use crate::liveness::clocks::Clocks;
 use crate::liveness::death::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, silence, succession};
+use crate::raft::backlog::Answers;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::{Raft, StoredMembership, wall_clock_ms};
@@ -46,6 +47,7 @@ pub struct Core {
     pub data_dir: PathBuf,
     pub raft: Raft,
     pub log: LogStore,
+    pub answers: Answers,
     pub applier: Applier,
     pub outputs: ApplyOutputs,
     pub syncs: Arc<AtomicU64>,
@@ -429,6 +431,8 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         if membership != members {
             // Old and new quorums may not overlap, so there may be leases that this node does not know of.
             core.leases.unsure(BootTime::now());
+            let voters = membership.membership().get_joint_config();
+            core.answers.set_voters(voters.clone());
             watch_members(&core, &membership, &mut watches, &watcher);
             members = membership;
             let _ = core.events.send(ClusterEvent::Membership);

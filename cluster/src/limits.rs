@@ -118,6 +118,12 @@ pub const BATCH_POSITION_BYTES: usize = 1 << 10;
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
+/// Applied entries whose rows nobody else reads are written when there are so many of them. That many may have
+/// to be applied again after a crash.
+pub const HELD_ENTRIES_MAX: u64 = 256;
+/// They are also written when they have changed so many rows, which takes a few milliseconds.
+pub const HELD_ROWS_MAX: usize = 4_096;
+
 /// Bytes of rows in one chunk of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 

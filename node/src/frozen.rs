@@ -21,6 +21,8 @@ fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, what: &str) 
 #[test]
 fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<Checkpoint>(Listing::default(), "Checkpoint");
+    let read = |bytes: &[u8]| encoding::decode::<Checkpoint>(bytes).ok();
+    let listing = listing.in_order("CheckpointInOrder", 59, encoding::encode_in_order, read);
     let listing = add::<WithKeys>(listing, "WithKeys");
     let listing = add::<Hashes>(listing, "Hashes");
     let listing = add::<Forward>(listing, "Forward");

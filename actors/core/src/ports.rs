@@ -208,6 +208,11 @@ pub trait Rows: RowsRead {
     /// Sets the value at `key`.
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>);
 
+    /// The same for a key that has no row. If it is removed again soon, the disk need not see it at all.
+    fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        self.put(table, key, value);
+    }
+
     /// Removes `key`; nothing happens when it is absent.
     fn delete(&mut self, table: Table, key: &[u8]);
 
@@ -267,13 +272,20 @@ pub trait Machine: Send + 'static {
     /// arguments.
     fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>>;
 
+    /// True if readers beside the machine do not need the latest rows of this table. Entries that change
+    /// only such tables may be written later, together with others; after a crash they are applied again.
+    fn is_private(&self, table: Table) -> bool {
+        let _ = table;
+        false
+    }
+
     /// Forgets everything held in memory and loads the contact-centre state from `rows`. Called at
     /// start and after a snapshot has been installed.
     fn restore(&mut self, rows: &dyn RowsRead);
 
     /// Called after the rows of the entries up to `index` have been written:
-    /// readers of rows now see them, so wake-ups may go out. Never called inside
-    /// a batch.
+    /// readers of rows now see them, except in private tables, so wake-ups may go out.
+    /// Never called inside a batch.
     fn published(&mut self, index: u64);
 
     /// A hash of the contact-centre state, equal on every node that has applied the same log.

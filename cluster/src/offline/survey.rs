@@ -78,7 +78,8 @@ pub struct Survey {
     pub applied: Option<u64>,
     /// The voters at the last applied entry.
     pub voters: Vec<NodeNumber>,
-    /// BLAKE3 hash over all replicated rows: equal on nodes that have applied the same entries.
+    /// BLAKE3 hash over all replicated rows: equal on nodes that have applied the same entries. Of kept
+    /// replies it covers only the keys.
     pub rows_hash: [u8; 32],
     /// Size of each table, by name; `log` stands for the log entries.
     pub tables: BTreeMap<&'static str, TableSize>,
@@ -314,7 +315,9 @@ impl Surveyor<'_> {
                 Ok(value) => value,
                 Err(error) => return own.survey.note(place(), error.to_string()),
             };
-            for part in [&*key, &value] {
+            // Programs of two versions may write the same reply in two forms.
+            let is_reply = Table::from_number(number) == Some(Table::Reply);
+            for part in [&*key, if is_reply { &[] } else { &value }] {
                 let length = u64::try_from(part.len()).unwrap_or(u64::MAX);
                 own.hasher.update(&length.to_be_bytes());
                 own.hasher.update(part);

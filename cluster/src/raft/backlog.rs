@@ -5,11 +5,14 @@
 //! request, and syncs its disk once for all of them. If an entry is not committed within
 //! [`limits::SPARE_AWAITED`], the follower is needed after all, and gets its backlog at once.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
+use parking_lot::Mutex;
+use strowger_core::ports::NodeNumber;
 use tokio::time::Instant;
 
 use super::{Types, weight};
@@ -18,7 +21,42 @@ use crate::limits;
 /// A request to a follower.
 pub type Request = AppendEntriesRequest<Types>;
 
-/// Whether a follower is spare: the others had committed an entry before its answer came. Cheap to clone.
+/// Up to which entry each node is known to have the log on disk. Cheap to clone.
+///
+/// The library commits an entry a little after the answer that makes a majority. An answer that comes in between
+/// was not needed either, and only this can tell. Nothing is committed because of it.
+#[derive(Clone, Default)]
+pub struct Answers(Arc<Mutex<Known>>);
+
+#[derive(Default)]
+struct Known {
+    /// The voters; two sets of them while the members change.
+    voters: Vec<BTreeSet<NodeNumber>>,
+    reached: BTreeMap<NodeNumber, u64>,
+}
+
+impl Answers {
+    /// These are the voters from now on.
+    pub fn set_voters(&self, voters: Vec<BTreeSet<NodeNumber>>) {
+        let reached = BTreeMap::new();
+        *self.0.lock() = Known { voters, reached };
+    }
+
+    /// `node` has the entries up to `last`.
+    pub fn note(&self, node: NodeNumber, last: u64) {
+        self.0.lock().reached.insert(node, last);
+    }
+
+    /// True if a majority has the entry `index`.
+    pub fn has_majority(&self, index: u64) -> bool {
+        let known = self.0.lock();
+        let has = |node: &&NodeNumber| known.reached.get(node).is_some_and(|last| *last >= index);
+        let agree = |voters: &BTreeSet<_>| 2 * voters.iter().filter(has).count() > voters.len();
+        !known.voters.is_empty() && known.voters.iter().all(agree)
+    }
+}
+
+/// Whether a follower is spare: a majority had an entry before its answer came. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Spare(Arc<AtomicBool>);
 
@@ -28,12 +66,9 @@ impl Spare {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// The follower has answered for the entries up to `last`. The log was committed up to `before` when
-    /// they were sent, and is up to `after` now.
-    pub fn answered(&self, last: u64, before: u64, after: u64) {
-        if before < last {
-            self.0.store(after >= last, Ordering::Relaxed);
-        }
+    /// The follower has answered for entries that were not committed when they were sent.
+    pub fn answered(&self, after_a_majority: bool) {
+        self.0.store(after_a_majority, Ordering::Relaxed);
     }
 }
 
@@ -89,5 +124,32 @@ impl Backlog {
     /// The one request that stands for all.
     pub fn into_request(self) -> Request {
         self.request
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn majority_is_one_of_each_set_of_voters() {
+        let (three, five, other) = (vec![1, 2, 3], vec![1, 2, 3, 4, 5], vec![1, 4, 5]);
+        for (voters, having, is_majority) in [
+            (vec![], vec![1, 2], false),
+            (vec![&three], vec![1, 2], true),
+            (vec![&three], vec![1, 4], false),
+            (vec![&five], vec![1, 2], false),
+            (vec![&five], vec![1, 2, 5], true),
+            (vec![&three, &other], vec![1, 2], false),
+            (vec![&three, &other], vec![1, 2, 4], true),
+        ] {
+            let answers = Answers::default();
+            let sets = voters.iter().map(|set| set.iter().copied().collect());
+            answers.set_voters(sets.collect());
+            (1..=5).for_each(|node| answers.note(node, 6));
+            having.iter().for_each(|node| answers.note(*node, 7));
+            let found = answers.has_majority(7);
+            assert_eq!(found, is_majority, "{having:?} of {voters:?}");
+        }
     }
 }

@@ -186,6 +186,11 @@ impl LogStore {
         self.shared.state.lock().committed.map_or(0, |id| id.index)
     }
 
+    /// The entry up to which the log is on disk.
+    pub fn flushed(&self) -> u64 {
+        self.shared.state.lock().flushed
+    }
+
     /// The entry up to which the log has been deleted; 0 when it still has its beginning.
     pub fn purged(&self) -> u64 {
         self.shared.state.lock().purged.map_or(0, |id| id.index)
@@ -464,7 +469,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     /// Only notes the position. It reaches the disk with the next entries, behind those it covers.
-    /// A stop may lose it; then the applied position, which the rows contain, says the same.
+    /// A stop may lose it. Then the applied position, which the rows contain, usually says the same;
+    /// entries behind both are in the log, and are committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.shared.state.lock().committed = committed;
         Ok(())

@@ -2,8 +2,9 @@
 //!
 //! The thread owns the [`Machine`]; the library reaches it through [`Applier`]. Rows and applied
 //! position are written in one unsynced batch: if a power cut loses it, its entries are applied
-//! again from the log. Invariant: `published` and all replies come after the write, never before
-//! it.
+//! again from the log. Entries that change only rows which nobody else reads
+//! ([`Machine::is_private`]) are held back, and share the batch of later ones. Invariant: `published`
+//! and all replies come after the write of every other row, never before it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -115,6 +116,8 @@ enum Ask {
         done: oneshot::Sender<io::Result<()>>,
     },
     Hash(oneshot::Sender<(u64, [u8; 16])>),
+    /// Write the entries that are held back.
+    Write(oneshot::Sender<Result<(), StoreError>>),
 }
 
 /// The library's handle on the apply thread.
@@ -147,6 +150,7 @@ impl Applier {
             overlay: Overlay::new(rows.clone()),
             rows,
             applied: Applied::default(),
+            held: 0,
             data_dir: data_dir.to_owned(),
             outputs,
         };
@@ -172,9 +176,18 @@ impl Applier {
         answer.await.map_err(|_| closed())
     }
 
+    /// Fixes a view of the rows of all entries that are applied, and reads their position.
+    ///
+    /// # Errors
+    /// [`StoreError`] when the rows cannot be written, or the position cannot be read.
+    pub async fn view(&self) -> Result<(SnapshotMeta, Pin), StoreError> {
+        let written = self.ask(Ask::Write).await;
+        written.map_err(|_| StoreError::Closed)??;
+        Pin::take(self.store.clone(), self.group).await
+    }
+
     async fn pin(&self) -> io::Result<Snapshot> {
-        let pinned = Pin::take(self.store.clone(), self.group).await;
-        let (meta, pin) = pinned.map_err(|error| {
+        let (meta, pin) = self.view().await.map_err(|error| {
             self.store.fault().raise(&error);
             io::Error::other(error)
         })?;
@@ -192,6 +205,8 @@ struct Worker {
     overlay: Overlay,
     rows: StoredRows,
     applied: Applied,
+    /// Entries that are applied, and whose rows are only in `overlay`.
+    held: u64,
     data_dir: PathBuf,
     outputs: ApplyOutputs,
 }
@@ -220,8 +235,11 @@ impl Worker {
                     let index = self.applied.log_id.map_or(0, |id| id.index);
                     let _ = tell.send((index, self.machine.state_hash()));
                 }
+                Ask::Write(tell) => drop(tell.send(self.write_held())),
             }
         }
+        // If this fails, the next start applies those entries again.
+        let _ = self.write_held();
     }
 
     fn load(&mut self) -> Result<(), StoreError> {
@@ -231,6 +249,7 @@ impl Worker {
             None => Applied::default(),
         };
         self.overlay = Overlay::new(self.rows.clone());
+        self.held = 0;
         self.machine.restore(&self.rows);
         self.check_fault()?;
         self.check_level(&[])?;
@@ -285,7 +304,9 @@ impl Worker {
         let mut answers = Vec::new();
         let mut count = 0;
         let mut ended = Ok(());
+        let mut is_ordinary = true;
         for (entry, responder) in entries {
+            is_ordinary &= is_of_machine(&entry);
             let replies = match self.apply_entry(&entry, &mut batch) {
                 Ok(replies) => replies,
                 Err(error @ StoreError::Beyond(_)) => {
@@ -303,19 +324,9 @@ impl Worker {
         }
         // A damaged row was read while applying, so nothing of this batch may be kept.
         self.check_fault()?;
-        // A batch that grows is copied again and again, each time to memory that the kernel has to find.
-        if batch.is_empty() {
-            let bytes = self.overlay.bytes() + limits::BATCH_POSITION_BYTES;
-            batch = WriteBatch::with_capacity_bytes(bytes);
-        }
-        let has_secrets = self.overlay.has_written(Table::Secret);
-        self.overlay.drain_into(&mut batch);
-        let key = keys::own(self.group, APPLIED);
-        self.store
-            .put(&mut batch, Family::State, &key, &encode(&self.applied));
-        self.store.write(batch, false)?;
-        if has_secrets {
-            self.store.note_new_secrets();
+        self.held += count;
+        if !(is_ordinary && ended.is_ok() && self.may_hold()) {
+            self.write(batch)?;
         }
         let index = self.applied.log_id.map_or(0, |id| id.index);
         self.outputs
@@ -326,6 +337,46 @@ impl Worker {
         self.machine.published(index);
         *written = answers;
         ended
+    }
+
+    /// True if nobody needs the rows that are not written yet, and they are not many.
+    fn may_hold(&self) -> bool {
+        let mut tables = self.overlay.tables().iter();
+        self.held < limits::HELD_ENTRIES_MAX
+            && self.overlay.rows() < limits::HELD_ROWS_MAX
+            && !self.overlay.has_remains()
+            && tables.all(|table| self.machine.is_private(*table))
+    }
+
+    fn write_held(&mut self) -> Result<(), StoreError> {
+        if self.held == 0 {
+            return Ok(());
+        }
+        // After a fault the rows in memory may be those of half an entry.
+        self.check_fault()?;
+        let result = self.write(WriteBatch::default());
+        self.note_fault(result.as_ref().err());
+        result
+    }
+
+    /// Writes `batch` together with the rows of all applied entries and their position.
+    fn write(&mut self, mut batch: WriteBatch) -> Result<(), StoreError> {
+        // A batch that grows is copied again and again, each time to memory that the kernel has to find.
+        if batch.is_empty() {
+            let bytes = self.overlay.bytes() + limits::BATCH_POSITION_BYTES;
+            batch = WriteBatch::with_capacity_bytes(bytes);
+        }
+        let has_secrets = self.overlay.tables().contains(&Table::Secret);
+        self.overlay.drain_into(&mut batch);
+        let key = keys::own(self.group, APPLIED);
+        self.store
+            .put(&mut batch, Family::State, &key, &encode(&self.applied));
+        self.held = 0;
+        self.store.write(batch, false)?;
+        if has_secrets {
+            self.store.note_new_secrets();
+        }
+        Ok(())
     }
 
     fn apply_entry(
@@ -378,6 +429,8 @@ impl Worker {
 
     /// Stores the rows of a snapshot in a synced file, then installs them from there.
     fn receive(&mut self, meta: SnapshotMeta, rows: SnapshotRows) -> Result<(), StoreError> {
+        // Rows that are held back must not be written over those of the snapshot.
+        self.write_held()?;
         let at = |source| StoreError::File {
             path: self.data_dir.clone(),
             source,
@@ -477,6 +530,11 @@ impl Worker {
         let _ = std::fs::remove_file(&path);
         Ok(())
     }
+}
+
+/// True if the entry has commands for the machine; others concern the cluster itself.
+fn is_of_machine(entry: &Entry) -> bool {
+    matches!(&entry.payload, EntryPayload::Normal(data) if matches!(*data.0, Payload::Batch { .. }))
 }
 
 /// Ends the process at a named step if a test asks for it through the environment.

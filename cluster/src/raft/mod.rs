@@ -1,7 +1,7 @@
 //! Everything that uses the Raft library. No other folder names it, so that it can be upgraded or
 //! replaced and then checked with our own fault tests.
 
-mod backlog;
+pub mod backlog;
 pub mod log;
 pub mod machine;
 pub mod network;

@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strowger_core::ports::NodeNumber;
 
-use super::backlog::Spare;
+use super::backlog::{Answers, Spare};
 use super::log::LogStore;
 use super::news::News;
 use super::snapshot::{SnapshotRows, encode_chunk};
@@ -40,6 +40,8 @@ pub struct Network {
     pub transport: Arc<Transport>,
     /// Tells how far the log is committed.
     pub log: LogStore,
+    /// Shared by the clients of all peers.
+    pub answers: Answers,
     /// As in [`crate::ClusterConfig`].
     pub is_own_affair: fn(&[u8]) -> bool,
 }
@@ -50,6 +52,7 @@ pub struct PeerClient {
     target: NodeNumber,
     transport: Arc<Transport>,
     log: LogStore,
+    answers: Answers,
     spare: Spare,
     is_own_affair: fn(&[u8]) -> bool,
 }
@@ -71,11 +74,14 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, target: NodeNumber, peer: &Peer) -> PeerClient {
         self.transport.set_address(target, &peer.address);
+        // Another leader may have replaced entries that it had.
+        self.answers.note(target, 0);
         PeerClient {
             node: self.node,
             target,
             transport: self.transport.clone(),
             log: self.log.clone(),
+            answers: self.answers.clone(),
             spare: Spare::default(),
             is_own_affair: self.is_own_affair,
         }
@@ -203,9 +209,15 @@ impl RaftNetworkV2<Types> for PeerClient {
         let before = self.log.committed();
         let asked = self.ask(Kind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
-        if let Some(last) = rpc.entries.last() {
-            self.spare
-                .answered(last.index(), before, self.log.committed());
+        let last = rpc.entries.last().map_or(0, RaftEntry::index);
+        // An answer for entries that were committed already says nothing about who is quicker.
+        if before < last {
+            self.answers.note(self.node, self.log.flushed());
+            let is_late = self.log.committed() >= last || self.answers.has_majority(last);
+            self.spare.answered(is_late);
+            if matches!(answer, AppendEntriesResponse::Success) {
+                self.answers.note(self.target, last);
+            }
         }
         Ok(answer)
     }

@@ -1,5 +1,6 @@
 //! The rows as `apply` sees them: the writes of the present batch hide the stored rows.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -13,10 +14,20 @@ use super::{Family, keys};
 /// More than a row in a batch has beside its key and value: lengths, group, table and checksum.
 const ROW_FRAME_BYTES: usize = 48;
 
-/// The writes of one batch (`None` means deleted), in front of the stored rows.
+/// A row as it is to be written.
+struct Written {
+    /// `None` means deleted.
+    value: Option<Vec<u8>>,
+    /// The store is known to have no row with this key.
+    is_new: bool,
+}
+
+/// The writes of one batch, in front of the stored rows.
 pub struct Overlay {
     stored: StoredRows,
-    written: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
+    written: BTreeMap<(Table, Vec<u8>), Written>,
+    /// The tables of these writes.
+    tables: Vec<Table>,
     /// Rows whose old versions are to leave the disk.
     remains: BTreeSet<(Table, Vec<u8>)>,
 }
@@ -27,6 +38,7 @@ impl Overlay {
         Self {
             stored,
             written: BTreeMap::new(),
+            tables: Vec::new(),
             remains: BTreeSet::new(),
         }
     }
@@ -34,13 +46,23 @@ impl Overlay {
     /// About how many bytes the writes take in a batch.
     pub(crate) fn bytes(&self) -> usize {
         let rows = self.written.iter();
-        let bytes = rows.map(|((_, key), value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        let bytes = rows.map(|((_, key), row)| key.len() + row.value.as_ref().map_or(0, Vec::len));
         bytes.map(|bytes| bytes + ROW_FRAME_BYTES).sum()
     }
 
-    /// True if one of the writes concerns this table.
-    pub(crate) fn has_written(&self, table: Table) -> bool {
-        self.written_from(table, &[], None).next().is_some()
+    /// The tables that the writes concern.
+    pub(crate) fn tables(&self) -> &[Table] {
+        &self.tables
+    }
+
+    /// How many rows are to be written or deleted.
+    pub(crate) fn rows(&self) -> usize {
+        self.written.len()
+    }
+
+    /// True if something is noted that is to leave the disk.
+    pub(crate) fn has_remains(&self) -> bool {
+        !self.remains.is_empty()
     }
 
     /// Moves the writes into `batch`, with the notes about what is to leave the disk.
@@ -48,7 +70,8 @@ impl Overlay {
         let store = self.stored.store();
         let (mut sealer, mut full) = (Sealer::default(), Vec::new());
         let mut last = None;
-        for ((table, key), value) in std::mem::take(&mut self.written) {
+        self.tables.clear();
+        for ((table, key), Written { value, .. }) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
             // The engine finds a family by its name, and the rows of a table follow each other.
             last.take_if(|(known, _)| *known != family);
@@ -83,14 +106,27 @@ impl Overlay {
         self.written
             .range((start, Bound::Unbounded))
             .take_while(move |((at, key), _)| *at == table && key.starts_with(&prefix))
-            .map(|((_, key), value)| (key, value))
+            .map(|((_, key), row)| (key, &row.value))
+    }
+
+    fn write(&mut self, table: Table, key: &[u8], row: Written) {
+        if !self.tables.contains(&table) {
+            self.tables.push(table);
+        }
+        match self.written.entry((table, key.to_vec())) {
+            Entry::Vacant(place) => drop(place.insert(row)),
+            Entry::Occupied(before) if before.get().is_new && row.value.is_none() => {
+                before.remove();
+            }
+            Entry::Occupied(mut before) => before.get_mut().value = row.value,
+        }
     }
 }
 
 impl RowsRead for Overlay {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         match self.written.get(&(table, key.to_vec())) {
-            Some(value) => value.clone(),
+            Some(row) => row.value.clone(),
             None => self.stored.get(table, key),
         }
     }
@@ -131,11 +167,18 @@ impl RowsRead for Overlay {
 
 impl Rows for Overlay {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
-        self.written.insert((table, key.to_vec()), Some(value));
+        let (value, is_new) = (Some(value), false);
+        self.write(table, key, Written { value, is_new });
+    }
+
+    fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        let (value, is_new) = (Some(value), true);
+        self.write(table, key, Written { value, is_new });
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) {
-        self.written.insert((table, key.to_vec()), None);
+        let (value, is_new) = (None, false);
+        self.write(table, key, Written { value, is_new });
     }
 
     fn wipe_later(&mut self, table: Table, key: &[u8]) {
@@ -175,5 +218,32 @@ mod tests {
         assert_eq!(scan(Some(b"a2"), 1), [row("a25", "new")]);
         assert_eq!(overlay.get(Table::Call, b"a1"), None);
         assert_eq!(overlay.get(Table::Call, b"b1"), Some(b"old".to_vec()));
+    }
+
+    #[test]
+    fn new_row_that_is_deleted_again_is_not_written() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let store = Store::open(dir.path()).expect("open");
+        let stored = StoredRows::new(store.clone(), GroupId::FIRST);
+        let mut overlay = Overlay::new(stored.clone());
+        let write = |overlay: &mut Overlay| {
+            let mut batch = WriteBatch::default();
+            overlay.drain_into(&mut batch);
+            let rows = batch.len();
+            store.write(batch, false).expect("write");
+            rows
+        };
+        for key in [b"stored", b"passes"] {
+            overlay.put_new(Table::Reply, key, vec![1]);
+        }
+        overlay.put(Table::Reply, b"passes", vec![2]);
+        overlay.delete(Table::Reply, b"passes");
+        assert_eq!(write(&mut overlay), 1);
+        // The first deletion still has to reach the store.
+        overlay.delete(Table::Reply, b"stored");
+        overlay.put_new(Table::Reply, b"stored", vec![3]);
+        overlay.delete(Table::Reply, b"stored");
+        assert_eq!(write(&mut overlay), 1);
+        assert_eq!(stored.scan(Table::Reply, &[], None, 9), []);
     }
 }

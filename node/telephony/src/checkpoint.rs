@@ -174,7 +174,7 @@ impl Checkpoint {
     /// As a row holds it: sealed if there are keys in it or beside it.
     pub fn bytes(self, encryption: Encryption, vault: &Vault) -> Vec<u8> {
         if encryption.keys.is_none() && !self.has_secrets() {
-            return encoding::encode(&self);
+            return encoding::encode_in_order(&self);
         }
         let whole = WithKeys {
             checkpoint: self,

@@ -75,6 +75,29 @@ impl Listing {
         self
     }
 
+    /// The same for a type that is written without the names of its fields. It has so many `parts`: fields and
+    /// variants, those of nested types included.
+    ///
+    /// # Panics
+    /// As [`Listing::of`], or `T` has gained a field.
+    #[must_use]
+    pub fn in_order<T: Serialize + DeserializeOwned + 'static>(
+        self,
+        what: &str,
+        parts: usize,
+        encode: fn(&T) -> Vec<u8>,
+        decode: fn(&[u8]) -> Option<T>,
+    ) -> Self {
+        let alone = Self::default().of(what, encode, decode);
+        assert_eq!(
+            alone.trace.lines().count(),
+            parts,
+            "{what} is written without the names of its fields, so older programs cannot pass over a new one. \
+             Put the field last, write the record with names whenever that field is set, and correct this number."
+        );
+        self.of(what, encode, decode)
+    }
+
     fn lines(&self) -> BTreeSet<String> {
         let shapes = self.trace.lines();
         shapes.chain(self.samples.iter().cloned()).collect()

@@ -41,6 +41,15 @@ mod first {
 }
 
 #[test]
+#[should_panic(expected = "older programs cannot pass over a new one")]
+fn new_field_of_a_record_without_names_is_noticed() {
+    let encode = |value: &first::Inner| serde_json::to_vec(value).expect("plain values");
+    let decode = |bytes: &[u8]| serde_json::from_slice(bytes).ok();
+    // Its three fields and the content of `Id` are four.
+    drop(Listing::default().in_order("Inner", 3, encode, decode));
+}
+
+#[test]
 fn every_field_and_variant_at_any_depth_is_described() {
     let expected = "\
 Deep::Leaf(bool)

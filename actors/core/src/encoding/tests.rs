@@ -8,7 +8,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 
-use super::{decode, encode, encode_into, is_default};
+use super::{decode, encode, encode_in_order, encode_into, is_default};
 use crate::call::CallRow;
 use crate::skill::SkillRule;
 use crate::state::command::Command;
@@ -58,12 +58,25 @@ fn records_are_message_pack_with_names() {
     assert_eq!(encode(&[200_u8; 4]), b"\xc4\x04\xc8\xc8\xc8\xc8");
 }
 
+#[test]
+fn records_in_order_have_no_names_of_fields() {
+    let mut record = record();
+    assert_eq!(encode_in_order(&record), b"\x93\xa3amy\xc0\xa7Waiting");
+    record.late = true;
+    record.doing = Doing::Talking { since: 3, by: None };
+    let bytes = encode_in_order(&record);
+    assert_eq!(bytes, b"\x94\xa3amy\xc0\x81\xa7Talking\x92\x03\xc0\xc3");
+    assert_eq!(decode::<Record>(&bytes).ok(), Some(record));
+}
+
 #[track_caller]
 fn returns<T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug>(value: T) {
     let mut bytes = vec![b'S'];
     encode_into(&value, &mut bytes);
     assert_eq!(encode(&value), bytes[1..]);
     assert_eq!(decode::<T>(&bytes[1..]).expect("just written"), value);
+    let in_order = encode_in_order(&value);
+    assert_eq!(decode::<T>(&in_order).expect("just written"), value);
 }
 
 #[test]

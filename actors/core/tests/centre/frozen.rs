@@ -22,7 +22,7 @@ use strowger_core::centre::orphaned_leg::OrphanedLegRow;
 use strowger_core::centre::phone::FailingRow;
 use strowger_core::centre::place::PlaceRow;
 use strowger_core::centre::progress::{Duty, ProgressRow};
-use strowger_core::centre::registration::RegistrationRow;
+use strowger_core::centre::registration::{Binding, Register, RegistrationRow};
 use strowger_core::centre::spending::{BillRow, SpendingRow};
 use strowger_core::centre::subscription::SubscriptionRow;
 use strowger_core::centre::trunk::TrunkRow;
@@ -33,6 +33,7 @@ use strowger_core::crm::{
     Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, OptOut, Owed, Record, Reject,
     Task, Version,
 };
+use strowger_core::encoding::encode_in_order;
 use strowger_core::hours::HoursRow;
 use strowger_core::mailbox::MessageRow;
 use strowger_core::ports::Table;
@@ -125,6 +126,8 @@ fn table(listing: Listing, table: Table) -> Listing {
 fn commands_and_rows_keep_their_encodings() {
     let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
     let all = Table::ALL.into_iter().fold(commands, table);
+    let all = all.in_order::<Register>("RegisterInOrder", 27, encode_in_order, decode_row);
+    let all = all.in_order::<Binding>("BindingInOrder", 23, encode_in_order, decode_row);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
 }

@@ -13,6 +13,7 @@ use strowger_core::ports::{Machine, Meta, Outcome, Proposal, Proposer, Rows, Row
 
 /// Counts commands per key and keeps the last reply of each proposer, as the real
 /// machine does. A command is `key` or `key=value`, or `wipe key`; the reply is the count and index.
+/// A key that begins with `private` is written to a table that only the machine reads.
 #[derive(Default)]
 pub struct Counter {
     total: u64,
@@ -54,6 +55,10 @@ impl Machine for Counter {
             .collect()
     }
 
+    fn is_private(&self, table: Table) -> bool {
+        matches!(table, Table::Meta | Table::Reply | Table::Registration)
+    }
+
     fn restore(&mut self, rows: &dyn RowsRead) {
         let total = rows.get(Table::Meta, TOTAL).unwrap_or_default();
         self.total = String::from_utf8_lossy(&total).parse().unwrap_or(0);
@@ -81,7 +86,12 @@ impl Counter {
         }
         let text = String::from_utf8_lossy(&proposal.command).into_owned();
         let (key, value) = text.split_once('=').unwrap_or((&text, ""));
-        for table in [Table::Call, Table::Cdr] {
+        let tables: &[Table] = if key.starts_with("private") {
+            &[Table::Registration]
+        } else {
+            &[Table::Call, Table::Cdr]
+        };
+        for &table in tables {
             if let Some(key) = text.strip_prefix("wipe ") {
                 rows.delete(table, key.as_bytes());
                 rows.wipe_later(table, key.as_bytes());

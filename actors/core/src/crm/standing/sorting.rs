@@ -274,7 +274,7 @@ pub fn read_sorting(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Optio
     decode_row(&rows.get(Table::Standing, &sorting_key(tenant))?)
 }
 
-/// The log index up to which the rows are written.
+/// The log index up to which the rows are written. Later entries that are applied have changed no customer.
 pub fn applied(rows: &(impl RowsRead + ?Sized)) -> u64 {
     let meta = rows.get(Table::Meta, META_KEY);
     let meta = meta.and_then(|row| decode_row::<MetaRow>(&row));

@@ -4,8 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
+use serde::Serialize;
+
 use crate::access::{AuditRow, Author};
+use crate::centre::registration::{Binding, Register};
 use crate::crm::Person;
+use crate::encoding::encode_in_order;
 use crate::ids::{CallId, Extension, NodeId, RecordingId, TenantId};
 use crate::limits;
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
@@ -140,7 +144,7 @@ impl ExchangeMachine {
             };
         }
         let key = reply_key(request.node, request.incarnation, request.sequence);
-        rows.put(Table::Reply, &key, reply.to_vec());
+        rows.put_new(Table::Reply, &key, reply.to_vec());
         window.replies.insert(request.sequence, reply.to_vec());
         if window.replies.len() > limits::REPLIES_PER_PROPOSER
             && let Some((sequence, _)) = window.replies.pop_first()
@@ -217,6 +221,14 @@ impl Machine for ExchangeMachine {
             self.sink.wake(urgent);
         }
         replies
+    }
+
+    fn is_private(&self, table: Table) -> bool {
+        // All that the refresh of a registration writes.
+        matches!(
+            table,
+            Table::Meta | Table::Registration | Table::Timer | Table::Reply
+        )
     }
 
     fn restore(&mut self, rows: &dyn RowsRead) {
@@ -560,9 +572,23 @@ fn read_reply_key(key: &[u8]) -> Option<(NodeNumber, IncarnationNumber, u64)> {
     Some((next()?, next()?, next()?))
 }
 
+/// The most frequent command and its reply, which are written without the names of their fields. They have a type of
+/// their own, so that this writer is not compiled for all other commands and replies too.
+#[derive(Serialize)]
+enum Frequent<'a> {
+    Register(&'a Register),
+    Registered {
+        now: TimeMs,
+        bindings: &'a [Binding],
+    },
+}
+
 /// Encodes a command for a proposal.
 pub fn encode_command(command: &Command) -> Vec<u8> {
-    encode_row(command)
+    match command {
+        Command::Register(register) => encode_in_order(&Frequent::Register(register)),
+        _ => encode_row(command),
+    }
 }
 
 /// Decodes a command; `None` when this version does not know it.
@@ -601,7 +627,12 @@ fn raised_to(command: &[u8]) -> Option<u32> {
 }
 
 fn encode_reply(reply: &Reply) -> Vec<u8> {
-    encode_row(reply)
+    match reply {
+        &Reply::Registered { now, ref bindings } => {
+            encode_in_order(&Frequent::Registered { now, bindings })
+        }
+        _ => encode_row(reply),
+    }
 }
 
 /// Decodes a reply.

@@ -19,7 +19,8 @@ impl State {
     /// A phone registers, refreshes, asks or leaves.
     pub(in crate::state) fn register(&mut self, wish: &Register) -> Reply {
         let key = (wish.tenant.clone(), wish.extension.clone());
-        let known = self.site(&wish.tenant).is_some_and(|site| {
+        let site = self.site(&wish.tenant);
+        let known = site.is_some_and(|site| {
             site.extensions
                 .get(&wish.extension)
                 .is_some_and(|spec| spec.contact.is_none())
@@ -28,7 +29,6 @@ impl State {
             return Reply::Refused(Refusal::NotFound(format!("extension {}", wish.extension)));
         }
         // The node has looked at this before, but the site may have changed since.
-        let site = self.site(&wish.tenant);
         if site.is_some_and(|site| !site.admits(&wish.extension, wish.flow.transport)) {
             let why = format!("{} has to register over TLS", wish.extension);
             return Reply::Refused(Refusal::Conflict(why));

@@ -1,0 +1,58 @@
+//! Entries that change only rows which nobody else reads are written later, and are never lost by that.
+
+use std::process::Command;
+
+use strowger_cluster::{Cluster, limits};
+use strowger_core::ports::Table;
+use strowger_kit::cluster::{block, founder, write};
+
+fn is_stored(cluster: &Cluster, key: &str) -> bool {
+    let rows = cluster.rows();
+    rows.get(Table::Registration, key.as_bytes()).is_some()
+}
+
+#[test]
+fn held_rows_are_written_when_somebody_needs_them() {
+    let mut node = founder(|_| {});
+    let cluster = node.cluster();
+    write(cluster, "private-1");
+    assert!(!is_stored(cluster, "private-1"));
+    write(cluster, "public");
+    assert!(is_stored(cluster, "private-1"), "with a row that is read");
+
+    let reply = write(cluster, "private-2");
+    let copy = block(cluster.copy()).expect("a copy");
+    assert_eq!(reply, format!("3@{}", copy.taken().index));
+    assert!(is_stored(cluster, "private-2"), "for a backup");
+    drop(copy);
+
+    for _ in 0..limits::HELD_ENTRIES_MAX {
+        write(cluster, "private-3");
+    }
+    assert!(is_stored(cluster, "private-3"), "when they are many");
+
+    write(cluster, "private-4");
+    node.close();
+    node.open(|_| {});
+    assert!(is_stored(node.cluster(), "private-4"), "at the end");
+}
+
+#[test]
+fn held_entries_are_applied_once_after_a_crash() {
+    let mut node = founder(|_| {});
+    for command in ["public", "private-1", "private-2"] {
+        write(node.cluster(), command);
+    }
+    assert!(!is_stored(node.cluster(), "private-1"));
+    // The files of a running node are what its death would leave.
+    let left = tempfile::tempdir().expect("directory");
+    let mut copying = Command::new("cp");
+    copying.arg("-aT").arg(node.dir.path()).arg(left.path());
+    assert!(copying.status().expect("cp runs").success());
+    node.close();
+    node.dir = left;
+    node.open(|_| {});
+    let reply = write(node.cluster(), "public");
+    assert!(reply.starts_with("4@"), "{reply}");
+    assert!(is_stored(node.cluster(), "private-1") && is_stored(node.cluster(), "private-2"));
+}
