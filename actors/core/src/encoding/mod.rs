@@ -54,8 +54,8 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     finish(draft)
 }
 
-/// The bytes of `value` without the names of its fields, which follow each other in their order. They are about
-/// half as many, and [`decode`] reads them in half the time.
+/// The bytes of `value` without the names of its fields, which follow each other in their order. They are
+/// fewer, and [`decode`] reads them a little faster.
 ///
 /// A reader cannot pass over a field that it does not know here, nor tell which one is left out. So this is only for
 /// records whose fields all programs of the feature level know, and of which only the last may be left out. It is not
