@@ -5,7 +5,6 @@ use super::State;
 use crate::call::{Desired, LegRole, Stage};
 use crate::centre::agent::{Activity, AgentState};
 use crate::centre::callback::{CallbackIndex, CallbackState};
-use crate::centre::line::Line;
 
 impl State {
     /// Checks the invariants; returns what is broken, in words.
@@ -50,7 +49,10 @@ impl State {
                     call.id
                 ));
             }
-            if call.legs.iter().all(|leg| !leg.is_live()) {
+            // A call that a program began may find no phone to ring after a takeover. It ends at its deadline.
+            let had_caller = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
+            let may_be_empty = call.moved && call.stage == Stage::Clearing && !had_caller;
+            if call.legs.iter().all(|leg| !leg.is_live()) && !may_be_empty {
                 broken.push(format!("{} has no live leg", call.id));
             }
             if let Some(who) = call.stage.step().missing_party(call) {
@@ -63,11 +65,6 @@ impl State {
             }
             if matches!(call.stage, Stage::Waiting) != self.position(call).is_some() {
                 broken.push(format!("{} waits without a place", call.id));
-            }
-        }
-        for (queue, places) in &self.waiting {
-            if self.lines.get(queue).map(Line::len) != Some(places.len()) {
-                broken.push(format!("the places in {} differ from its callers", queue.1));
             }
         }
         for row in self.addresses.values() {
@@ -90,14 +87,7 @@ impl State {
         if self.watched != self.derived_watched() {
             broken.push(String::from("the watched extensions differ from the rows"));
         }
-        let undialled = self.calls.values().filter(|call| call.is_undialled());
-        if !undialled.map(|call| &call.id).eq(&self.undialled) {
-            broken.push(String::from("emergency calls to be dialled are forgotten"));
-        }
-        let moved = self.calls.values().filter(|call| call.moved);
-        if !moved.map(|call| &call.id).eq(&self.moved) {
-            broken.push(String::from("the moved calls differ from the rows"));
-        }
+        self.check_indexes(&mut broken);
         self.check_places(&mut broken);
         self.check_callbacks(&mut broken);
         self.check_offers(&mut broken);

@@ -190,6 +190,19 @@ fn a_begun_call_outlives_its_node_at_every_moment() {
 }
 
 #[test]
+fn call_ends_if_its_phone_has_left_before_a_takeover() {
+    let mut world = phones();
+    let call = begun(&mut world, "1002", "1003");
+    world.register("1002", "desk", 0);
+    world.node_down(world.row(call).owner.0, 1);
+    world.reconcile();
+    assert!(world.row(call).is_over());
+    world.advance(limits::CLEARING_MS);
+    assert_eq!(world.cdr(call).answered_at, None);
+    assert!(world.state(|state| state.calls.is_empty()));
+}
+
+#[test]
 fn the_next_owner_calls_the_other_side() {
     let mut world = phones();
     let other = "sip:1002@desk".to_owned();

@@ -665,6 +665,16 @@ fn close_down(world: &mut World) {
     world.advance(60_000);
 }
 
+/// The passages in which two texts differ first. The whole texts would fill pages.
+fn difference(one: &str, other: &str) -> Option<[String; 2]> {
+    (one != other).then(|| {
+        let pairs = one.chars().zip(other.chars());
+        let equal = pairs.take_while(|(one, other)| one == other).count();
+        let from = equal.saturating_sub(200);
+        [one, other].map(|text| text.chars().skip(from).take(400).collect())
+    })
+}
+
 proptest! {
     #![proptest_config(cases(30))]
 
@@ -695,7 +705,7 @@ proptest! {
         for one in &steps {
             play(&mut world, one);
             let restarted = Copy::restored(&world.copy.rows);
-            prop_assert_eq!(restarted.words(), world.copy.words());
+            prop_assert_eq!(difference(&restarted.words(), &world.copy.words()), None);
         }
         let mut other = Copy::new();
         for (meta, batch) in &world.log {

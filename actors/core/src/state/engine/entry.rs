@@ -1,6 +1,7 @@
 //! The first and the last of an entry: the state is read at start, with all that is derived from its rows, and the
 //! rows that an entry has touched are written at its end.
 
+use crate::call::CallRow;
 use crate::centre::callback::CallbackIndex;
 use crate::encoding::{decode_row, encode_row};
 use crate::ids::CallId;
@@ -116,55 +117,81 @@ impl State {
 
     /// Rebuilds what is derived from rows.
     fn derive(&mut self) {
+        let indexes = self.indexes();
+        (self.moved, self.joined) = (indexes.moved, indexes.joined);
+        (self.emergencies, self.undialled) = (indexes.emergencies, indexes.undialled);
+        (self.waiting, self.lines) = (indexes.waiting, indexes.lines);
+        (self.occupied, self.stations) = (indexes.occupied, indexes.stations);
         let calls: Vec<CallId> = self.calls.keys().copied().collect();
         for call in calls {
-            self.index_call(call);
+            self.charge(call);
         }
         self.index_channels();
         self.callback_index = CallbackIndex::of(self.callbacks.values());
         self.index_hours();
         self.watched = self.derived_watched();
-        for ((tenant, id), agent) in &self.agents {
-            if let Some(extension) = &agent.extension {
-                let station = (tenant.clone(), extension.clone());
-                self.stations.entry(station).or_default().insert(id.clone());
-            }
-        }
         self.dispatch = self.derived_dispatch();
     }
 
-    /// Rebuilds what is derived from a call's row.
-    fn index_call(&mut self, id: CallId) {
-        let Some(call) = self.calls.get(&id) else {
-            return;
-        };
+    /// Says which indexes of calls and agents a restart would change. A node that has restarted would then decide
+    /// otherwise than the others.
+    pub(in crate::state) fn check_indexes(&self, broken: &mut Vec<String>) {
+        let anew = self.indexes();
+        for (is_equal, what) in [
+            (anew.moved == self.moved, "moved calls"),
+            (anew.joined == self.joined, "legs that joined other calls"),
+            (anew.emergencies == self.emergencies, "emergency calls"),
+            (anew.undialled == self.undialled, "emergency calls to dial"),
+            (anew.waiting == self.waiting, "waiting calls"),
+            (anew.lines == self.lines, "places in queues"),
+            (anew.occupied == self.occupied, "phones in calls"),
+            (anew.stations == self.stations, "agents at extensions"),
+        ] {
+            if !is_equal {
+                broken.push(format!("the {what} differ from the rows"));
+            }
+        }
+    }
+
+    /// A state without rows that has the indexes of this one's calls and agents.
+    fn indexes(&self) -> Self {
+        let mut anew = Self::default();
+        for call in self.calls.values() {
+            anew.index_call(call);
+        }
+        for ((tenant, id), agent) in &self.agents {
+            if let Some(extension) = &agent.extension {
+                let station = (tenant.clone(), extension.clone());
+                anew.stations.entry(station).or_default().insert(id.clone());
+            }
+        }
+        anew
+    }
+
+    fn index_call(&mut self, call: &CallRow) {
+        let id = call.id;
         if call.moved {
             self.moved.insert(id);
         }
         if call.emergency.is_some() {
             self.emergencies.insert(id);
-            if call.is_undialled() {
-                self.undialled.insert(id);
-            }
         }
-        let live = call.legs.iter().filter(|leg| leg.is_live());
-        let stations: Vec<_> = live
-            .filter_map(|leg| Self::station_of(call, &leg.role))
-            .collect();
+        if call.is_undialled() {
+            self.undialled.insert(id);
+        }
         if let Some(visit) = call.visit.as_ref().filter(|_| call.has_place()) {
             let key = (call.tenant.clone(), visit.queue.clone());
             let line = self.lines.entry(key.clone()).or_default();
             line.insert(visit.priority, visit.since, visit.order);
             self.waiting.entry(key).or_default().insert(visit.order, id);
         }
-        for station in stations {
-            self.occupied.entry(station).or_default().insert(id);
+        for leg in call.legs.iter().filter(|leg| leg.is_live()) {
+            if let Some(station) = Self::station_of(call, &leg.role) {
+                self.occupied.entry(station).or_default().insert(id);
+            }
+            if leg.epochs > 0 {
+                self.joined.insert(leg.id, id);
+            }
         }
-        let joined = call
-            .legs
-            .iter()
-            .filter(|leg| leg.is_live() && leg.epochs > 0);
-        self.joined.extend(joined.map(|leg| (leg.id, id)));
-        self.charge(id);
     }
 }

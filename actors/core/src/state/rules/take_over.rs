@@ -282,6 +282,7 @@ impl State {
                 row.cause = Some(Cause::NODE_LOST);
             }
             self.close_lost_bill(leg.id);
+            self.joined.remove(&leg.id);
             self.discharge(id, leg);
             self.vacate_leg(id, &leg.role);
             let who = (leg.role.clone(), leg.forwarded.clone());
