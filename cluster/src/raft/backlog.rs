@@ -66,9 +66,12 @@ impl Spare {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// The follower has answered for entries that were not committed when they were sent.
-    pub fn answered(&self, after_a_majority: bool) {
-        self.0.store(after_a_majority, Ordering::Relaxed);
+    /// The follower has answered for the entries up to `last`, which were sent when the log was committed up to
+    /// `committed`. An answer for entries that were committed already says nothing about who is quicker.
+    pub fn answered(&self, last: u64, committed: u64, after_a_majority: bool) {
+        if committed < last {
+            self.0.store(after_a_majority, Ordering::Relaxed);
+        }
     }
 }
 

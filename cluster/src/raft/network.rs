@@ -209,12 +209,10 @@ impl RaftNetworkV2<Types> for PeerClient {
         let before = self.log.committed();
         let asked = self.ask(Kind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
-        let last = rpc.entries.last().map_or(0, RaftEntry::index);
-        // An answer for entries that were committed already says nothing about who is quicker.
-        if before < last {
+        if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
             self.answers.note(self.node, self.log.flushed());
             let is_late = self.log.committed() >= last || self.answers.has_majority(last);
-            self.spare.answered(is_late);
+            self.spare.answered(last, before, is_late);
             if matches!(answer, AppendEntriesResponse::Success) {
                 self.answers.note(self.target, last);
             }

@@ -245,7 +245,7 @@ mod tests {
             news.pass(request(index..index + 1, index), now);
         }
         news.tell_held();
-        news.spare.answered(true);
+        news.spare.answered(19, 18, true);
         news
     }
 
@@ -294,7 +294,9 @@ mod tests {
     fn no_entry_waits_for_a_needed_follower_or_after_a_lull() {
         let now = Instant::now() + limits::NEWS_EAGER;
         let mut needed = spare_follower(now);
-        needed.spare.answered(false);
+        needed.spare.answered(19, 19, false);
+        assert!(needed.spare.is(), "committed entries show nothing");
+        needed.spare.answered(19, 18, false);
         assert!(needed.pass(request(20..21, 19), now).is_some());
         let later = now + limits::NEWS_LATE_BUSY;
         assert!(
