@@ -752,3 +752,14 @@ async fn ten_thousand_extensions_are_imported_in_ten_seconds() {
     println!("10,000 extensions imported in {took:?}");
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn busy_task_does_not_take_its_pause_for_a_lost_majority() {
+    let bench = bench().await;
+    let mut lost = std::pin::pin!(bench.context.majority_lost());
+    assert!(futures_util::poll!(&mut lost).is_pending());
+    // So long a task may need to encode a large change, and meanwhile it does not look.
+    std::thread::sleep(strowger_node::limits::MAJORITY_WAIT * 2);
+    assert!(futures_util::poll!(&mut lost).is_pending());
+    bench.context.stop.cancel();
+}

@@ -64,9 +64,12 @@ impl NodeContext {
     /// Waits until no majority was reached for a while.
     pub async fn majority_lost(&self) {
         let mut reached_at = tokio::time::Instant::now();
-        while reached_at.elapsed() < limits::MAJORITY_WAIT {
+        loop {
+            // It looks first: the time may have passed only because this task was busy.
             if self.reaches_majority() {
                 reached_at = tokio::time::Instant::now();
+            } else if reached_at.elapsed() >= limits::MAJORITY_WAIT {
+                return;
             }
             tokio::time::sleep(limits::MAJORITY_LOOK).await;
         }
