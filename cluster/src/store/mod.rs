@@ -149,6 +149,10 @@ impl Store {
     /// As [`Store::open`].
     pub fn open_with(path: &Path, files_max: i32) -> Result<Arc<Self>, StoreError> {
         let mut options = options();
+        // Compaction takes a whole core for seconds, and nobody waits for it. So its threads give way to calls.
+        let mut threads = rocksdb::Env::new()?;
+        threads.lower_thread_pool_cpu_priority();
+        options.set_env(&threads);
         options.set_max_open_files(files_max);
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -393,4 +397,29 @@ pub(crate) fn decode<T: serde::de::DeserializeOwned>(
         what,
         why: error.to_string(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The nice values of this process's threads with this name (proc_pid_stat(5), field 19).
+    fn nice_values(name: &str) -> Vec<i32> {
+        let threads = std::fs::read_dir("/proc/self/task").expect("Linux");
+        let nice = |thread: std::fs::DirEntry| {
+            let stat = std::fs::read_to_string(thread.path().join("stat")).ok()?;
+            let (_, fields) = stat.split_once(&format!("({name}) "))?;
+            fields.split(' ').nth(16)?.parse().ok()
+        };
+        threads.flatten().filter_map(nice).collect()
+    }
+
+    #[test]
+    fn compaction_gives_way_to_calls() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store = Store::open(folder.path()).expect("opened");
+        store.db().put(b"key", b"value").expect("written");
+        store.db().compact_range::<&[u8], &[u8]>(None, None);
+        assert!(nice_values("rocksdb:low").contains(&19));
+    }
 }
