@@ -91,17 +91,28 @@ impl Files {
             folders.map(|folder| Self::in_folder(&folder))
         };
         let of_node = || ask(endpoint.as_ref());
-        if near.is_some() {
+        let found = if near.is_some() {
             // A file that this user may not read is used only if there is no other. The error then
             // says which users may.
             let told = of_node();
             let first = self.or(told.clone().readable());
-            let found = folders().fold(first, Self::or).or(told);
-            found.or(Self::of_silent_node(Path::new(NODE_FILE)))
+            folders().fold(first, Self::or).or(told)
         } else {
-            let found = folders().fold(self, Self::or).or(of_node());
-            found.or(Self::of_silent_node(Path::new(NODE_FILE)))
-        }
+            folders().fold(self, Self::or).or(of_node())
+        };
+        let found = found.or(Self::of_silent_node(Path::new(NODE_FILE)));
+        found.or_ca_beside_token()
+    }
+
+    /// A data folder has both files. Without the CA, no other node could be asked while the one here is dead.
+    fn or_ca_beside_token(self) -> Self {
+        let token = self
+            .token
+            .as_deref()
+            .filter(|token| is_in_safe_folder(token));
+        let beside = token.map(|token| token.with_file_name(CA));
+        let ca = self.ca.or(beside.filter(|path| path.is_file()));
+        Self { ca, ..self }
     }
 
     /// The files of the node that should run on this machine. Its node file says where they are, also while it is
@@ -207,11 +218,15 @@ fn memories(token_file: &Path) -> impl Iterator<Item = PathBuf> {
     let mut name = token_file.file_name().unwrap_or_default().to_owned();
     name.push(".nodes");
     let beside = token_file.with_file_name(name);
-    // Where everybody may write, as in /tmp, somebody else could have put it there to be sent the token.
-    let folder = token_file.with_file_name(".").metadata();
-    let is_safe = folder.is_ok_and(|about| about.mode() & 0o002 == 0);
     let own = own_folder().map(|folder| folder.join(ELSEWHERE));
-    is_safe.then_some(beside).into_iter().chain(own)
+    let beside = is_in_safe_folder(token_file).then_some(beside);
+    beside.into_iter().chain(own)
+}
+
+/// False where everybody may write, as in /tmp: somebody else could put a file beside the token to be sent it.
+fn is_in_safe_folder(token_file: &Path) -> bool {
+    let folder = token_file.with_file_name(".").metadata();
+    folder.is_ok_and(|about| about.mode() & 0o002 == 0)
 }
 
 /// Remembers the URLs of the nodes that were learned with the token in this file. If they cannot be written down,
@@ -435,6 +450,20 @@ mod tests {
         let later = std::time::SystemTime::now() + Duration::from_secs(60);
         file.set_modified(later).expect("it is ours");
         assert!(remembered(&token, &first).is_none());
+    }
+
+    #[test]
+    fn ca_beside_the_token_is_used_unless_everybody_may_write() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (token, ca) = (Some(folder.path().join(TOKEN)), folder.path().join(CA));
+        let named = Files { token, ca: None };
+        let found = || named.clone().or_ca_beside_token().ca;
+        assert_eq!(found(), None);
+        std::fs::write(&ca, "").expect("written");
+        assert_eq!(found(), Some(ca));
+        let open = std::fs::Permissions::from_mode(0o1777);
+        std::fs::set_permissions(folder.path(), open).expect("it is ours");
+        assert_eq!(found(), None);
     }
 
     #[test]

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::api::{Alarm, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk};
+use strowger_core::api::{
+    Alarm, CallSound, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk,
+};
 
 use super::Session;
 use crate::error::{Exit, Failure};
@@ -50,6 +52,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     let mut nodes: Vec<Node> = session.client.get("/v1/nodes")?;
     let figures: Vec<Figures> = session.client.get("/v1/figures")?;
     let overview: Overview = session.client.get("/v1/overview")?;
+    let calls = visible::<CallSound>(session, "/v1/calls")?.unwrap_or_default();
     let mut checks = vec![
         urls_answer(session),
         nodes_answer(&nodes),
@@ -61,7 +64,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         figures_add_up(&figures),
         invariants_hold(&overview),
         reach::phones_stay(&overview.alarms),
-        reach::talks_have_sound(&overview.alarms),
+        reach::talks_have_sound(&overview.alarms, &calls),
         reach::callers_get_in(&overview.alarms),
         recordings_are_doubled(&overview.alarms),
         sounds::recordings_have_sound(&cluster),

@@ -691,6 +691,7 @@ fn doctor_says_what_is_wrong() {
         ("GET /v1/figures", 200, "[]"),
         ("GET /v1/overview", 200, overview),
         ("GET /v1/trunks", 200, "[]"),
+        ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = fine.run(&["doctor", "--output", "json"]);
@@ -706,6 +707,7 @@ fn doctor_says_what_is_wrong() {
         ("GET /v1/figures", 200, figures),
         ("GET /v1/overview", 200, overview),
         ("GET /v1/trunks", 200, "[]"),
+        ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = wrong.run(&["doctor"]);

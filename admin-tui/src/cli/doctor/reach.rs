@@ -1,7 +1,7 @@
 //! Checks that people reach each other: phones are there, talks have sound, and callers from outside get in. The nodes
 //! see that and raise alarms.
 
-use strowger_core::api::Alarm;
+use strowger_core::api::{Alarm, CallSound};
 
 use super::{Check, Outcome, check, with_remedy};
 
@@ -11,10 +11,20 @@ pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
     told_in(alarms, &["SW0645"], ("phones stay registered", fine))
 }
 
-/// Talks that are silent in both directions or in one.
-pub(super) fn talks_have_sound(alarms: &[Alarm]) -> Check {
-    let fine = "nobody is missed in a talk now";
-    told_in(alarms, &["SW0644", "SW0636"], ("talks have sound", fine))
+/// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are
+/// a warning.
+pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
+    let (name, fine) = ("talks have sound", "nobody is missed in a talk now");
+    let told = told_in(alarms, &["SW0644", "SW0636"], (name, fine));
+    let lacks = |call: &&CallSound| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
+    let silent = calls.iter().filter(lacks).count();
+    if told.outcome != Outcome::Fine || silent == 0 {
+        return told;
+    }
+    let all = calls.len();
+    let what =
+        format!("sound is missing in {silent} of {all} live calls; see `strowger call list`");
+    check(name, &[what], String::new()).counts_as(Outcome::Warning)
 }
 
 /// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
@@ -62,10 +72,21 @@ mod tests {
         };
         let told = |outcome| (Outcome::Fine, outcome, "it fails; mend it".to_owned());
         let (warning, wrong) = (told(Outcome::Warning), told(Outcome::Wrong));
-        assert_eq!(found(talks_have_sound, "SW0644", "critical"), wrong);
-        assert_eq!(found(talks_have_sound, "SW0636", "warning"), warning);
+        let sound = |alarms: &[Alarm]| talks_have_sound(alarms, &[]);
+        assert_eq!(found(sound, "SW0644", "critical"), wrong);
+        assert_eq!(found(sound, "SW0636", "warning"), warning);
         assert_eq!(found(phones_stay, "SW0645", "critical"), wrong);
         assert_eq!(found(phones_stay, "SW0645", "warning"), warning);
         assert_eq!(found(callers_get_in, "SW0646", "warning"), warning);
+    }
+
+    #[test]
+    fn silent_call_is_a_warning_without_an_alarm() {
+        let mut calls = [CallSound::default(), CallSound::default()];
+        assert_eq!(talks_have_sound(&[], &calls).outcome, Outcome::Fine);
+        calls[1].no_sound_from.push("2000".to_owned());
+        let found = talks_have_sound(&[], &calls);
+        assert_eq!(found.outcome, Outcome::Warning);
+        assert!(found.detail.contains("1 of 2"), "{}", found.detail);
     }
 }
