@@ -149,7 +149,8 @@ impl Store {
     /// As [`Store::open`].
     pub fn open_with(path: &Path, files_max: i32) -> Result<Arc<Self>, StoreError> {
         let mut options = options();
-        // Compaction takes a whole core for seconds, and nobody waits for it. So its threads give way to calls.
+        // Compaction takes a whole core for seconds, and no call waits for it. So its threads give way to calls.
+        // On a full machine, erased data therefore stays in the files for longer.
         let mut threads = rocksdb::Env::new()?;
         threads.lower_thread_pool_cpu_priority();
         options.set_env(&threads);
