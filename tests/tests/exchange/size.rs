@@ -32,6 +32,10 @@ const LOST_PER_MILLE: u64 = 1;
 const OCCUPANCY: f64 = 0.9;
 /// If the machine is too slow for the rate, so many callers wait, and the others come later.
 const WAITING_MAX: u32 = 150;
+/// Calls a second before and after the hurried day. The busiest hour of 500 agents has about a fifth of that.
+const CALM_RATE: u32 = 15;
+/// After this time the transactions of a rush are gone: 64 · T1.
+const RUSH_ENDS: Duration = Duration::from_secs(32);
 /// SIPp is ended by the test, and not after a time or a number of calls.
 const ENDLESS: u32 = 1_000_000_000;
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
@@ -101,11 +105,14 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
 
 /// An ordinary day: each of 500 agents answers 200 callers of a queue. Its calls follow each other without a break,
 /// and are as much shorter as they are more frequent. Phones register again as often as they do on any day.
+///
+/// The waits during such a rush show mostly how full the machine is. So a hundredth as many callers come at a calm pace
+/// before it and after it: their waits show whether the day has left the exchange slower.
 #[test]
-#[ignore = "seven minutes; AGENTS, CALLS, RATE, PHONES and REFRESH_S are its sizes: `make show D=size-day`"]
+#[ignore = "a quarter of an hour; AGENTS, CALLS, RATE, PHONES and REFRESH_S are its sizes: `make show D=size-day`"]
 fn a_day_of_500_agents_beside_50_000_phones() {
     let (agents, phones) = (asked("AGENTS", 500_u32), asked("PHONES", 50_000_u32));
-    let (calls, rate) = (asked("CALLS", 200 * agents), asked("RATE", 300_u32));
+    let (calls, rate) = (asked("CALLS", 200 * agents), asked("RATE", 150_u32));
     let refresh_s = asked("REFRESH_S", 300_u32);
     let talk = Duration::from_secs_f64(OCCUPANCY * f64::from(agents) / f64::from(rate));
     println!(
@@ -130,13 +137,28 @@ fn a_day_of_500_agents_beside_50_000_phones() {
         registering(node).calls(ENDLESS, rate).together(50)
     });
     let _agents = answering("answer").pause(talk).start();
-    let mut callers = Crowd::start("calls", &servers, rate, |node, rate| {
-        let own = share(calls, node);
-        sipp("call", 5_170 + node, servers[node as usize], "4008")
-            .calls(own.len() as u32, rate)
-            .rows(own.map(|n| format!("c{n:06};0")))
-            .together((agents + WAITING_MAX) / 3)
-    });
+    let calling = |name, calls, rate| {
+        Crowd::start(name, &servers, rate, |node, rate| {
+            let own = share(calls, node);
+            sipp("call", 5_170 + node, servers[node as usize], "4008")
+                .calls(own.len() as u32, rate)
+                .rows(own.map(|n| format!("c{n:06};0")))
+                .together((agents + WAITING_MAX) / 3)
+        })
+    };
+    let calm = |name, refreshes: &mut Crowd, wrong: &mut Vec<String>| {
+        std::thread::sleep(RUSH_ENDS);
+        refreshes.new_waits();
+        let count = (calls / 100).max(CALM_RATE);
+        let mut callers = calling(name, count, CALM_RATE.min(rate));
+        callers.wait_for(count.into());
+        println!("{name}:");
+        callers.report();
+        refreshes.report();
+        callers.finish(wrong)
+    };
+    let mut made = calm("calm calls before the day", &mut refreshes, &mut wrong);
+    let mut callers = calling("calls", calls, rate);
     nodes.begin();
     for part in 1..=PARTS {
         callers.wait_for(u64::from(calls) * u64::from(part) / u64::from(PARTS));
@@ -144,7 +166,8 @@ fn a_day_of_500_agents_beside_50_000_phones() {
         callers.report();
         refreshes.report();
     }
-    let made = callers.finish(&mut wrong);
+    made += callers.finish(&mut wrong);
+    made += calm("calm calls after the day", &mut refreshes, &mut wrong);
     refreshes.stop(&mut wrong);
     let api = cluster.api(1);
     let registered = api.metric("strowger_registrations", &[]);

@@ -45,14 +45,20 @@ impl Crowd {
         self.wait(|counts| counts.created >= begun);
     }
 
-    /// Prints how long the answers since the last report took.
-    pub fn report(&mut self) {
+    /// How long the answers took that have come since this was last asked, ms.
+    pub fn new_waits(&mut self) -> Vec<f64> {
         let mut took_ms = Vec::new();
         for (sipp, reported) in &mut self.sipps {
             let all = sipp.responses();
             took_ms.extend(all.iter().skip(*reported).map(|one| one.took_ms));
             *reported = all.len();
         }
+        took_ms
+    }
+
+    /// Prints how long the answers since the last report took.
+    pub fn report(&mut self) {
+        let took_ms = self.new_waits();
         let [p50, p99, most] = [0.5, 0.99, 1.0].map(|share| quantile(&took_ms, share));
         self.p99_ms.push(p99);
         println!(
