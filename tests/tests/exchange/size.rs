@@ -32,7 +32,7 @@ const LOST_PER_MILLE: u64 = 1;
 const OCCUPANCY: f64 = 0.9;
 /// If the machine is too slow for the rate, so many callers wait, and the others come later.
 const WAITING_MAX: u32 = 150;
-/// Calls a second before and after the hurried day. The busiest hour of 500 agents has about a fifth of that.
+/// Calls a second before and after the hurried day. In a shift of eight hours, 500 agents get three or four.
 const CALM_RATE: u32 = 15;
 /// After this time the transactions of a rush are gone: 64 · T1.
 const RUSH_ENDS: Duration = Duration::from_secs(32);
