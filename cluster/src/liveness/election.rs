@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
+use openraft::errors::Fatal;
 use openraft::raft::TransferLeaderRequest;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
@@ -78,7 +79,8 @@ pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, mine);
     match core.raft.handle_transfer_leader(request).await {
-        Ok(Ok(())) => {}
+        // Raft has stopped if this node is ending too.
+        Ok(Ok(())) | Err(Fatal::Stopped) => {}
         Ok(Err(error)) => tracing::info!(%error, "the forced election was not needed"),
         Err(error) => tracing::warn!(%error, "the forced election could not start"),
     }
