@@ -29,6 +29,10 @@ use crate::types::{EngineConfig, LegKey};
 /// The poll token of the waker; legs have `slot * 2`, plus one for RTCP.
 const WAKE: u64 = u64::MAX;
 
+/// Added to the nice value of each worker's thread (sched(7)). A late packet is heard, but a late SIP message is not.
+/// On a full processor a worker gets nine times the share of another thread, so the others still run.
+const NICE: i32 = -10;
+
 /// Everything a worker is built from.
 pub(crate) struct Parts {
     pub(crate) number: usize,
@@ -156,9 +160,18 @@ pub(crate) fn spawn(parts: Parts) -> io::Result<JoinHandle<()>> {
     let poller = Poller::new()?;
     poller.add_waker(&parts.waker, WAKE)?;
     let name = format!("media-{}", parts.number);
-    Builder::new()
-        .name(name)
-        .spawn(move || Worker::new(parts, poller, Instant::now()).run())
+    Builder::new().name(name).spawn(move || {
+        if let Err(error) = rustix::process::nice(NICE)
+            && parts.number == 0
+        {
+            tracing::info!(
+                %error,
+                "sound has no priority over other work, so it may stutter on a busy machine; for priority the \
+                 daemon needs LimitNICE=-10 in its unit, or `ulimit -e 30`"
+            );
+        }
+        Worker::new(parts, poller, Instant::now()).run();
+    })
 }
 
 pub(crate) struct Worker {

@@ -44,6 +44,25 @@ fn impossible_configurations_are_refused() {
 }
 
 #[test]
+fn sound_has_priority_where_the_system_allows_it() {
+    use rustix::process::{Pid, getpriority_process, nice};
+    let own = getpriority_process(None).expect("it has one");
+    let allowed = std::thread::spawn(|| nice(-10)).join().expect("no panic");
+    let (engine, _events) = engine(30_368..=30_369, 1);
+    engine.open(LegKey(1), local(2)).expect("free");
+    engine.stats(LegKey(1)).expect("the worker runs");
+
+    let threads = std::fs::read_dir("/proc/self/task").expect("Linux");
+    let mut of_workers = threads.flatten().filter_map(|thread| {
+        let name = std::fs::read_to_string(thread.path().join("comm")).ok()?;
+        let id = Pid::from_raw(thread.file_name().to_str()?.parse().ok()?);
+        getpriority_process(id).ok().filter(|_| name == "media-0\n")
+    });
+    assert!(of_workers.any(|value| value == allowed.unwrap_or(own)));
+    assert_eq!(getpriority_process(None), Ok(own), "only the workers");
+}
+
+#[test]
 fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
     let (engine, events) = engine(30_300..=30_305, 1);
     let ports: Vec<u16> = (1..=3)
