@@ -92,7 +92,8 @@ pub fn measure(text: &mut String) {
         text,
         "## Silence when a node dies\n\nThree daemons and the phones in four network namespaces \
          on one bridge of this machine, all on the same 2 cores; {} calls talk by way of one \
-         node, and {PAIRS} more are between baresip phones without sound. The figure is \
+         node, and {PAIRS} more are between baresip phones without sound. The thread that sends the \
+         phones' packets has priority, since real phones have processors of their own. The figure is \
          the longest time from one RTP packet to \
          the next of each stream that reaches a phone, captured there by dumpcap, from {} s before \
          the fault to {} s after it. Packets are 20 ms apart, and that is not subtracted: a stream \

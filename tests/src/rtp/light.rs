@@ -58,6 +58,9 @@ impl Light {
 }
 
 fn run(added: &Receiver<End>) {
+    // Real phones have processors of their own, and send in time however busy the exchange is. Without the right to
+    // this priority, a pause of this thread is measured as one of the exchange.
+    let _ = rustix::process::nice(-10);
     let mut moments: Vec<Vec<End>> = (0..MOMENTS).map(|_| Vec::new()).collect();
     let mut buffer = [0; 2_048];
     let mut due = Instant::now();
