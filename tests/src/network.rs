@@ -49,6 +49,12 @@ pub fn alone() -> File {
     turn("strowger-tests.lock")
 }
 
+/// Waits until no other test runs that loads the processors fully. Three such tests at once leave each node so
+/// little time that it loses its lease. A test calls this first, before it takes a [`Network`].
+pub fn turn_at_full_load() -> File {
+    turn("strowger-tests-load.lock")
+}
+
 /// Waits for the lock of this name. It lets tests of all threads and processes run one after
 /// the other.
 fn turn(name: &str) -> File {

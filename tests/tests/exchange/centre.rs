@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 use strowger_tests::agent_calls::{AgentCalls, Gap, quantile};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::network::turn_at_full_load;
 use strowger_tests::poll::{eventually, within_time};
 use strowger_tests::sipp::{Running, Sipp};
 
@@ -203,6 +204,7 @@ fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
 }
 
 fn centre(load: &Load) {
+    let _turn = turn_at_full_load();
     let mut cluster = Cluster::start("centre.toml");
     eventually(SOON, "fifty agents are ready", || {
         (agents_in(&cluster, "ready")? == AGENTS).then_some(())

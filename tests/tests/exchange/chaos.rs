@@ -25,6 +25,7 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords};
 use strowger_tests::apart::{Apart, service};
 use strowger_tests::dice::Dice;
+use strowger_tests::network::turn_at_full_load;
 
 use self::checks::Checks;
 use self::clients::Clients;
@@ -110,6 +111,7 @@ fn any_seed() -> u64 {
 }
 
 fn run(extent: &Extent, seed: u64) {
+    let _turn = turn_at_full_load();
     println!(
         "seed {seed}: {} faults against {} nodes",
         extent.faults, extent.nodes

@@ -8,6 +8,7 @@ use serde_json::Value;
 use strowger_tests::apart::site::{Site, passwords};
 use strowger_tests::apart::{Apart, service};
 use strowger_tests::dice::Dice;
+use strowger_tests::network::turn_at_full_load;
 use strowger_tests::poll::within_time;
 
 use super::checks::Checks;
@@ -87,6 +88,7 @@ fn change(cluster: &Apart, file: &Path, dice: &mut Dice, changed: &mut Changed) 
 }
 
 fn run(changes: usize, calls: usize, seed: u64) {
+    let _turn = turn_at_full_load();
     println!("seed {seed}: {changes} changes of the site");
     let Some(cluster) = Apart::start(site(3).text(), &passwords()) else {
         return;
