@@ -395,6 +395,11 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
 async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePermit) {
     let leader = core.leader();
     let here = leader == Some(core.node);
+    let Some(leader) = leader.filter(|_| !here || core.may_lead()) else {
+        // They never count as sent, so a proposer whose time ends just now is still sure of the result.
+        let refuse = |waiting: Waiting| (waiting.asker, Answer::NotAppended);
+        return deliver(batch.into_iter().map(refuse).collect());
+    };
     let mut sent = Vec::with_capacity(batch.len());
     let mut haste = Haste::InCompany;
     for waiting in batch {
@@ -422,10 +427,10 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
         return;
     }
     let count = proposals.len();
-    let answers = match leader {
-        Some(_) if here => append(&core, proposals).await,
-        Some(leader) => forward(&core, leader, (haste, proposals)).await,
-        None => Err(Answer::NotAppended),
+    let answers = if here {
+        append(&core, proposals).await
+    } else {
+        forward(&core, leader, (haste, proposals)).await
     };
     drop(slot);
     let answers = answers.unwrap_or_else(|all| vec![all; count]);
@@ -448,9 +453,6 @@ fn deliver(mut answers: Vec<(Asker, Answer)>) {
 
 /// Appends one entry on the leader and waits until it is applied.
 async fn append(core: &Core, proposals: Vec<Proposal>) -> Result<Vec<Answer>, Answer> {
-    if !core.may_lead() {
-        return Err(Answer::NotAppended);
-    }
     let count = proposals.len();
     let payload = Payload::Batch {
         stamp_ms: core.clock.now_ms(),

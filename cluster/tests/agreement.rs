@@ -145,6 +145,15 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     });
     let outcome = block(alone.propose(b"lost".to_vec(), Duration::from_millis(500)));
     assert_eq!(outcome, Outcome::NoQuorum, "surely not appended");
+    // The answer is just as sure when the time ends in the middle of an attempt.
+    let hurried = (0..2_000).map(|n| async move {
+        tokio::time::sleep(Duration::from_micros(250 * n)).await;
+        let deadline = Duration::from_micros(100 * (n % 40));
+        alone.propose(b"lost".to_vec(), deadline).await
+    });
+    let outcomes = block(futures_util::future::join_all(hurried));
+    let unsure = outcomes.iter().filter(|one| **one != Outcome::NoQuorum);
+    assert_eq!(unsure.count(), 0);
     nodes[one].open(|_| {});
     write(nodes[leader].cluster(), "after");
     assert!(!rows(nodes[leader].cluster()).contains_key("lost"));
