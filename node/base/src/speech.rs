@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -153,26 +153,40 @@ fn written_text(
     text.parts.iter().map(part).collect()
 }
 
-/// The recordings, decoded.
+/// The recordings. Each is decoded when it is first said: a node that starts has talks to connect, and nobody
+/// should wait in silence for words that may never be needed.
 pub struct Speech {
-    clips: HashMap<(Language, Word), Clip>,
+    recordings: HashMap<(Language, Word), Recording>,
+}
+
+struct Recording {
+    wav: &'static [u8],
+    /// Holds `None` if the file cannot be read.
+    decoded: OnceLock<Option<Clip>>,
 }
 
 impl Speech {
-    /// Reads the recordings.
+    /// Lists the recordings of all languages.
     pub fn load() -> Self {
-        let mut clips = HashMap::new();
+        let mut recordings = HashMap::new();
         for language in Language::ALL {
-            for (word, wav) in recorded(language) {
-                match Clip::from_wav(wav) {
-                    Ok(clip) => {
-                        clips.insert((language, *word), clip);
-                    }
-                    Err(why) => warn!(?language, word, %why, "a recording cannot be read"),
-                }
+            for &(word, wav) in recorded(language) {
+                let decoded = OnceLock::new();
+                recordings.insert((language, word), Recording { wav, decoded });
             }
         }
-        Self { clips }
+        Self { recordings }
+    }
+
+    /// The sound of a word; `None` if it has no recording.
+    fn clip(&self, language: Language, word: Word) -> Option<&Clip> {
+        let recording = self.recordings.get(&(language, word))?;
+        let decode = || {
+            Clip::from_wav(recording.wav)
+                .inspect_err(|why| warn!(?language, word, %why, "a recording cannot be read"))
+                .ok()
+        };
+        recording.decoded.get_or_init(decode).as_ref()
     }
 
     /// An announcement as one sound. A word without a recording is left out.
@@ -196,9 +210,7 @@ impl Speech {
 
     /// These words as one sound, in samples. A word without a recording is left out.
     pub fn sound(&self, language: Language, words: &[Word]) -> Vec<i16> {
-        let clips = words
-            .iter()
-            .filter_map(|word| self.clips.get(&(language, *word)));
+        let clips = words.iter().filter_map(|word| self.clip(language, word));
         clips.flat_map(Clip::pcm).copied().collect()
     }
 }
@@ -280,7 +292,7 @@ mod tests {
         let speech = Speech::load();
         for language in Language::ALL {
             for (word, _) in recorded(language) {
-                let ms = speech.clips.get(&(language, *word)).map(Clip::duration_ms);
+                let ms = speech.clip(language, word).map(Clip::duration_ms);
                 let is_short = ms.is_some_and(|ms| (100..20_000).contains(&ms));
                 assert!(is_short, "{language:?} {word}: {ms:?}");
             }
@@ -335,7 +347,7 @@ mod tests {
             let all = all.chain(amounts).chain(letters).chain(in_mailbox);
             let all = all.chain(after_codes);
             for word in all.chain([NOT_SPOKEN]) {
-                let is_there = speech.clips.contains_key(&(language, word));
+                let is_there = speech.recordings.contains_key(&(language, word));
                 assert!(is_there, "{language:?} {word}");
                 assert!(written(language, word).is_some(), "{language:?} {word}");
             }
