@@ -421,9 +421,9 @@ impl NodeLegs {
         let stood = match (incoming, answer, &moved) {
             // Our ACK may have died with its node. If not, the far end takes this one for a repetition.
             (false, _, None) if recent && is_over_udp(sip) => sip.ack(None),
-            (false, _, None) => sip.acknowledged_before(),
             // Without our ACK the far end would repeat its answer to an address that is gone.
-            (false, _, Some(_)) => sip.ack(None),
+            (false, _, Some(_)) if recent => sip.ack(None),
+            (false, _, _) => sip.acknowledged_before(),
             (true, None, _) => Ok(()),
             // The caller's connection was lost with its node, and we do not know where the caller
             // listens. So a missing ACK proves nothing: answer once, and do not end the leg for
