@@ -133,7 +133,7 @@ fn shared(records: &[Value]) -> Vec<&Value> {
     let twice = records
         .iter()
         .filter(|record| answered_out(record).count() > 1);
-    twice.map(|record| &record["call"]).collect()
+    twice.collect()
 }
 
 fn figures_add_up(cluster: &Cluster, records: &[Value]) {
@@ -270,7 +270,7 @@ fn centre(load: &Load) {
     let overlaps = overlaps(&records);
     assert!(overlaps.is_empty(), "agents in two calls: {overlaps:#?}");
     let shared = shared(&records);
-    assert!(shared.is_empty(), "calls answered twice: {shared:?}");
+    assert!(shared.is_empty(), "calls answered twice: {shared:#?}");
     figures_add_up(&cluster, &records);
 
     let agent_calls = AgentCalls::read(&agents.messages());
