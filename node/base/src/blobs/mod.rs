@@ -8,6 +8,7 @@ mod store;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Instant;
 
 use strowger_cluster::{Cluster, Liveness, Role};
 use strowger_core::ids::BlobId;
@@ -119,7 +120,9 @@ impl Blobs {
         stop: CancellationToken,
     ) {
         let mut complete: BTreeSet<BlobId> = BTreeSet::new();
+        let began = Instant::now();
         loop {
+            let is_early = began.elapsed() < limits::BLOB_REPAIR_EARLY;
             let wanted: BTreeSet<BlobId> = {
                 let state = state.read();
                 state
@@ -130,14 +133,21 @@ impl Blobs {
             };
             // A blob that was found damaged has been removed.
             complete.retain(|id| wanted.contains(id) && self.store.path(*id).exists());
-            for id in &wanted {
-                if !complete.contains(id) && self.repair_one(&cluster, *id).await {
-                    complete.insert(*id);
+            for id in &wanted - &complete {
+                if self.repair_one(&cluster, id).await {
+                    complete.insert(id);
+                } else if !is_early {
+                    tracing::warn!(blob = %id, "no reachable node holds this sound file");
                 }
             }
+            let pause = if is_early {
+                limits::BLOB_REPAIR_INTERVAL_EARLY
+            } else {
+                limits::BLOB_REPAIR_INTERVAL
+            };
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(limits::BLOB_REPAIR_INTERVAL) => {}
+                () = tokio::time::sleep(pause) => {}
             }
         }
     }
@@ -157,7 +167,6 @@ impl Blobs {
                 return true;
             }
         }
-        tracing::warn!(blob = %id, "no reachable node holds this sound file");
         false
     }
 }
