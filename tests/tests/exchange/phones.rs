@@ -140,6 +140,10 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     }
     call.hang_up();
     offer.ended(SOON).expect("the agent's leg ends too");
+    eventually(SOON, "the call has its record", || {
+        let records = cluster.any_api().cdrs()?;
+        records.iter().any(|one| one["call"] == id).then_some(())
+    });
     let after = cluster.command_list(&["why", id]);
     assert_eq!(after, told, "also after the call's end");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

@@ -357,7 +357,9 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
 pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api::Explanation>> {
     let missing = || Refused::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
-    let live = context.state.read().calls.contains_key(&call);
+    // A copy, since the call may end while the store is read.
+    let row = context.state.read().calls.get(&call).cloned();
+    let live = row.is_some();
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || {
         let prefix = call.0.to_be_bytes();
@@ -374,7 +376,7 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
     let (sight, state) = (sight(), context.state.read());
     if let Some((_, row)) = &record {
         view::sentence::note_misses(&mut found, &row.counted, &row.legs);
-    } else if let Some(row) = state.calls.get(&call) {
+    } else if let Some(row) = &row {
         view::sentence::note_misses(&mut found, &row.counted, &row.legs);
     }
     found.retain(|one| sight.sees(&state, Thing::Queue(&one.queue)));
