@@ -377,12 +377,6 @@ pub const BLOB_PIECE_DEADLINE: Duration = Duration::from_secs(5);
 /// How often a node looks for blobs that it lacks.
 pub const BLOB_REPAIR_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The same right after its start. A node that joins learns the site only then, and soon gets callers.
-pub const BLOB_REPAIR_INTERVAL_EARLY: Duration = Duration::from_millis(50);
-
-/// For how long after its start a node looks that often.
-pub const BLOB_REPAIR_EARLY: Duration = Duration::from_secs(10);
-
 /// Passages of recordings that wait to be copied to another node: eight seconds of two hundred
 /// recordings. Further ones stay on one node, and an alarm says so.
 pub const RECORDED_WAITING: usize = 1_024;

@@ -8,7 +8,7 @@ mod store;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use strowger_cluster::{Cluster, Liveness, Role};
 use strowger_core::ids::BlobId;
@@ -21,6 +21,12 @@ pub use self::store::{BlobStore, Examined};
 use crate::limits;
 use crate::peer::{Held, PeerRequest, Piece, ask};
 use crate::sounds::BlobSource;
+
+/// For this long after its start a node looks more often for blobs that it lacks. One that joins learns the site only
+/// then, and soon gets callers.
+const EARLY: Duration = Duration::from_secs(10);
+/// How often it looks meanwhile.
+const EARLY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The blobs of this node, and their exchange with other nodes.
 pub struct Blobs {
@@ -122,7 +128,7 @@ impl Blobs {
         let mut complete: BTreeSet<BlobId> = BTreeSet::new();
         let began = Instant::now();
         loop {
-            let is_early = began.elapsed() < limits::BLOB_REPAIR_EARLY;
+            let is_early = began.elapsed() < EARLY;
             let wanted: BTreeSet<BlobId> = {
                 let state = state.read();
                 state
@@ -141,7 +147,7 @@ impl Blobs {
                 }
             }
             let pause = if is_early {
-                limits::BLOB_REPAIR_INTERVAL_EARLY
+                EARLY_INTERVAL
             } else {
                 limits::BLOB_REPAIR_INTERVAL
             };
