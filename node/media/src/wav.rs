@@ -139,6 +139,10 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     if seconds > u64::from(limits::CLIP_SECONDS_MAX) {
         return Err(ClipError::TooLong { seconds });
     }
+    if let (Coding::G711(law), 1, SAMPLE_RATE) = (format.coding, format.channels, format.rate) {
+        // Built-in recordings are such files, and a caller waits while they are read.
+        return Ok(body.iter().map(|byte| g711::decode(law, *byte)).collect());
+    }
     let mono: Vec<f32> = body
         .chunks_exact(frame)
         .map(|frame| mix(&format, frame))
