@@ -46,7 +46,7 @@ use crate::telephony::quality::{self, ScoreCounts};
 use crate::telephony::sound::{BlobSource, Sounds};
 use crate::telephony::wake::WakeHub;
 use crate::telephony::{Parts, SipPorts, Telephony, addresses, host, secure};
-use crate::voice::Voices;
+use crate::voice::{self, Voices};
 use crate::{
     campaigns, copying, descriptors, disk, founding, limits, logging, mail, notify, own_crm,
     provisioning, reports, rights, sorting, webhooks,
@@ -301,6 +301,8 @@ impl Node {
         let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
         peers.set_voices(Arc::clone(&voices));
         let conditions = Conditions::default();
+        let check = voice::check::keep(Arc::clone(&voices), state.clone(), conditions.clone());
+        tokio::spawn(check);
         let cards_wanted = wakes.clone();
         let telephony = Telephony::start(Parts {
             node: NodeId(config.id),

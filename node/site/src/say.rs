@@ -5,7 +5,7 @@ use strowger_core::api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::text::{TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;
-use strowger_core::site::{FlowStep, Prompt, Script, Site};
+use strowger_core::site::{Prompt, Script, Site};
 use strowger_media::Clip;
 
 use super::keys::WholeKey;
@@ -218,28 +218,8 @@ fn check_length(text: &str, place: &str) -> Result<(), Fault> {
 
 /// The values that menus and flows say, each with its menu or flow.
 pub(super) fn values(site: &Site) -> impl Iterator<Item = (Script, &str)> {
-    let menus = site.menus.iter();
-    let menus = menus.map(|(name, menu)| (Script::Menu(name.clone()), &menu.prompt));
-    let flows = site.flows.iter().flat_map(|(name, flow)| {
-        let prompts = flow.steps.iter().flat_map(prompts_of);
-        prompts.map(move |prompt| (Script::Flow(name.clone()), prompt))
-    });
-    menus.chain(flows).flat_map(|(script, prompt)| {
+    site.prompts().flat_map(|(script, prompt)| {
         let values = prompt.text.iter().flat_map(TextSpec::values);
         values.map(move |name| (script.clone(), name))
     })
-}
-
-fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
-    let (one, other) = match step {
-        FlowStep::Play(prompt) => (Some(prompt), None),
-        FlowStep::Ask(ask) => (Some(&ask.prompt), None),
-        FlowStep::Record(step) => (Some(&step.prompt), step.again.as_ref()),
-        FlowStep::When { .. }
-        | FlowStep::During { .. }
-        | FlowStep::Set { .. }
-        | FlowStep::Go(_)
-        | FlowStep::LookUp(_) => (None, None),
-    };
-    one.into_iter().chain(other)
 }

@@ -85,6 +85,20 @@ impl Prompt {
     }
 }
 
+fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
+    let (one, other) = match step {
+        FlowStep::Play(prompt) => (Some(prompt), None),
+        FlowStep::Ask(ask) => (Some(&ask.prompt), None),
+        FlowStep::Record(step) => (Some(&step.prompt), step.again.as_ref()),
+        FlowStep::When { .. }
+        | FlowStep::During { .. }
+        | FlowStep::Set { .. }
+        | FlowStep::Go(_)
+        | FlowStep::LookUp(_) => (None, None),
+    };
+    one.into_iter().chain(other)
+}
+
 /// Where a caller goes on from a menu or flow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Onward {
@@ -292,6 +306,17 @@ impl FlowStep {
 }
 
 impl Site {
+    /// The prompts of all menus and flows, each with its menu or flow.
+    pub fn prompts(&self) -> impl Iterator<Item = (Script, &Prompt)> {
+        let menus = self.menus.iter();
+        let menus = menus.map(|(name, menu)| (Script::Menu(name.clone()), &menu.prompt));
+        let flows = self.flows.iter().flat_map(|(name, flow)| {
+            let prompts = flow.steps.iter().flat_map(prompts_of);
+            prompts.map(move |prompt| (Script::Flow(name.clone()), prompt))
+        });
+        menus.chain(flows)
+    }
+
     /// All menus and flows.
     pub fn scripts(&self) -> impl Iterator<Item = Script> {
         let menus = self.menus.keys().cloned().map(Script::Menu);

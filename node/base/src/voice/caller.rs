@@ -14,6 +14,7 @@ use strowger_media::Clip;
 use tracing::warn;
 
 use super::{Utterance, Voices};
+use crate::fault::code;
 use crate::limits;
 use crate::sounds::Sounds;
 use crate::speech::{NOT_SPOKEN, Speech, own_sounds, value_words};
@@ -79,7 +80,7 @@ impl CallerVoice<'_> {
             Ok(clip) => clip.pcm().to_vec(),
             // The value itself may be about a person, and stays out of the log.
             Err(why) => {
-                warn!(%why, "a value cannot be spoken to a caller");
+                warn!(code = code::SPEECH, %why, "a value cannot be spoken to a caller");
                 let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
                 let own = own.and_then(|word| self.samples(&[word.sound]));
                 own.unwrap_or_else(|| self.speech.sound(language, &[NOT_SPOKEN]))

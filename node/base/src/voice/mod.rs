@@ -7,6 +7,7 @@
 //! for that; the time of each text, its sound, and the programs that run at once are bounded.
 
 pub mod caller;
+pub mod check;
 pub mod of_site;
 mod program;
 mod sound;
@@ -161,9 +162,9 @@ pub enum VoiceError {
 }
 
 impl VoiceError {
-    /// The same for an operator.
-    pub fn fault(&self, text: &str) -> Fault {
-        let next = match self {
+    /// The next step for an operator.
+    fn remedy(&self) -> &'static str {
+        match self {
             Self::Missing(program) if USUAL_PROGRAM.starts_with(program.as_str()) => {
                 "run `apt install espeak-ng` there; or record the text, and name its file with `play`"
             }
@@ -173,10 +174,14 @@ impl VoiceError {
             }
             Self::Late(_) => "shorten the text, or check `voice` in the node file",
             Self::TooLong => "shorten the text",
-        };
+        }
+    }
+
+    /// The same for an operator.
+    pub fn fault(&self, text: &str) -> Fault {
         let beginning: String = text.chars().take(40).collect();
         let what = format!("the text \"{beginning}\" cannot be spoken: {self}");
-        Fault::new(code::SPEECH, what, next)
+        Fault::new(code::SPEECH, what, self.remedy())
     }
 }
 
@@ -246,6 +251,13 @@ impl Voices {
         if let Some(known) = self.known(speech) {
             return Ok(known);
         }
+        let clip = Arc::new(self.speak_anew(utterance, limit).await?);
+        self.keep(speech, Arc::clone(&clip));
+        Ok(clip)
+    }
+
+    /// The sound that the program makes of a text within `limit`.
+    async fn speak_anew(&self, utterance: &Utterance, limit: Duration) -> Result<Clip, VoiceError> {
         // A site may have thousands of texts behind the one at which its time was over.
         if limit.is_zero() {
             return Err(VoiceError::Late(limit));
@@ -258,9 +270,7 @@ impl Voices {
             made.await.unwrap_or(Err(VoiceError::Silence))
         };
         let made = tokio::time::timeout(limit, speaking).await;
-        let clip = Arc::new(made.map_err(|_| VoiceError::Late(limit))??);
-        self.keep(speech, Arc::clone(&clip));
-        Ok(clip)
+        made.map_err(|_| VoiceError::Late(limit))?
     }
 
     /// The same for a text that is spoken to somebody now. The other nodes get the sound too: one of them may
