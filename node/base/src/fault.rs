@@ -191,6 +191,8 @@ pub mod code {
     pub const NO_SOUND: &str = "SW0644";
     /// Many phones have lost their registration together.
     pub const PHONES_GONE: &str = "SW0645";
+    /// Phones are registered at a service address that no site has any more.
+    pub const PHONES_STRANDED: &str = "SW0647";
     /// Calls to direct-dial numbers come from an address of no trunk and give no account.
     pub const CALLER_NO_ACCOUNT: &str = "SW0646";
     /// The phones of a node, or the calls over a trunk, sound bad as a whole.

@@ -1,5 +1,6 @@
 //! Networks from which the calls of trunks come, and who else may be there.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
@@ -63,7 +64,8 @@ fn is_wide(network: &IpNet) -> bool {
     network.prefix_len() <= most && !private.iter().any(|own| own.contains(network))
 }
 
-/// Warnings about trunks whose networks hold phones that are registered now, or service addresses.
+/// Warnings about trunks whose networks hold phones that are registered now, or service addresses; and about phones that
+/// would lose their service address.
 pub fn doubts(state: &State, site: &Site) -> Vec<String> {
     let rows = state.registrations.values();
     let own = rows.filter(|row| row.tenant == site.tenant);
@@ -71,7 +73,33 @@ pub fn doubts(state: &State, site: &Site) -> Vec<String> {
         let bindings = row.bindings.iter();
         bindings.map(move |phone| (&row.extension, phone.flow.remote.ip().to_canonical()))
     });
-    shared(site, &phones.collect::<Vec<_>>())
+    let mut found = shared(site, &phones.collect::<Vec<_>>());
+    found.extend(stranded(state, site));
+    found
+}
+
+/// A warning for each service address that is not in a new site, while phones are registered there.
+fn stranded(state: &State, site: &Site) -> Vec<String> {
+    let others = state.sites.values().map(|row| &*row.site);
+    let others = others.filter(|other| other.tenant != site.tenant);
+    let sites = others.chain([site]);
+    let kept: Vec<&IpAddr> = sites.flat_map(|one| &one.service_addresses).collect();
+    let mut stranded: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
+    for row in state.registrations.values() {
+        let used = row.bindings.iter().map(|phone| phone.flow.local.ip());
+        for address in used.filter(|address| !kept.contains(&address)) {
+            let extensions = stranded.entry(address).or_default();
+            extensions.insert(row.extension.as_str());
+        }
+    }
+    let told = stranded.into_iter().filter_map(|(address, extensions)| {
+        let phones = range::some(extensions.into_iter())?;
+        Some(format!(
+            "the phones of {phones} are registered at {address}, which this site does not have: they cannot call \
+             until they are set to another service address"
+        ))
+    });
+    told.collect()
 }
 
 fn shared(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String> {

@@ -1,9 +1,11 @@
 //! An alarm when many phones lose their registration together, as when a firewall or a switch comes between them and
 //! the exchange. Phones that sign off are not counted, nor those in browsers, which go when somebody closes the page.
+//! Another alarm is for phones whose service address was taken out of the site.
 //!
 //! All nodes see the same registrations, so only the one that leads tells. What it remembers ends with its process.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use parking_lot::Mutex;
 use strowger_core::call::Transport;
@@ -22,7 +24,7 @@ const GONE_MIN: usize = 3;
 const WITHIN_MS: u64 = 3_600_000;
 /// A phone that registers again within this time after its registration has ended was never away, ms.
 const LATE_MS: u64 = 15_000;
-/// The key of the only alarm.
+/// The key of both alarms.
 const KEY: &str = "phones";
 
 /// The extensions that have a phone, or had one lately.
@@ -59,7 +61,8 @@ impl PhonesGone {
             let exists = site.is_some_and(|site| site.extensions.contains_key(extension));
             exists && *until <= now && now.since(*until) < kept_ms
         });
-        let mut here = 0_usize;
+        let (mut here, mut stranded) = (0_usize, Vec::new());
+        let has_address = |phone: &&Binding| state.addresses.contains_key(&phone.flow.local.ip());
         for row in state.registrations.values() {
             let live = row.bindings.iter().filter(|phone| phone.expires_at > now);
             let live: Vec<&Binding> = live.collect();
@@ -67,6 +70,9 @@ impl PhonesGone {
                 continue;
             }
             here += 1;
+            if leads && !live.iter().any(has_address) {
+                stranded.extend(live.first().map(|phone| phone.flow.local.ip()));
+            }
             let extension = (row.tenant.clone(), row.extension.clone());
             let lasting = live.into_iter().filter(|phone| !is_in_browser(phone));
             match lasting.map(|phone| phone.expires_at).max() {
@@ -74,6 +80,7 @@ impl PhonesGone {
                 None => noted.until.remove(&extension),
             };
         }
+        tell_stranded(conditions, stranded, here);
         let ended = noted.until.values();
         let gone = ended.filter(|until| now.since(**until) >= LATE_MS).count();
         noted.stands = gone >= GONE_MIN && gone > here;
@@ -99,12 +106,36 @@ impl PhonesGone {
     }
 }
 
+/// Raises or ends the alarm about service addresses that are gone. `stranded` has such an address for each extension
+/// that has no phone at another one; `all` extensions have a phone.
+fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize) {
+    let count = stranded.len();
+    if count == 0 {
+        return conditions.clear(code::PHONES_STRANDED, KEY);
+    }
+    stranded.sort_unstable();
+    stranded.dedup();
+    let addresses: Vec<String> = stranded.iter().map(IpAddr::to_string).collect();
+    let what = format!(
+        "the phones of {count} of {all} extensions cannot call: the site no longer has {}",
+        addresses.join(", ")
+    );
+    let severity = if count == all {
+        Severity::Critical
+    } else {
+        Severity::Warning
+    };
+    let next = "set them to a present service address, or put theirs back into `service_addresses`";
+    conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::SocketAddr;
     use std::sync::Arc;
 
     use strowger_core::call::FlowRef;
+    use strowger_core::centre::address::AddressRow;
     use strowger_core::centre::registration::RegistrationRow;
     use strowger_core::ids::NodeId;
     use strowger_core::state::SiteRow;
@@ -125,6 +156,16 @@ mod tests {
             site: Arc::new(read.expect("valid").site),
             text: String::new(),
         }));
+        state.addresses.insert(AddressRow {
+            address: [192, 0, 2, 1].into(),
+            holder: Some(NodeId(1)),
+            epoch: 1,
+            lost_at: TimeMs(0),
+            place: 0,
+            barred: BTreeMap::new(),
+            trouble: None,
+            follows: None,
+        });
         for extension in extensions {
             let phone = Binding {
                 contact: format!("sip:{extension}@192.0.2.9"),

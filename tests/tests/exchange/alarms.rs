@@ -140,6 +140,55 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     });
 }
 
+/// Changes the text of `basic.toml` and applies it. Returns what the command prints.
+fn apply_changed(cluster: &Cluster, change: impl FnOnce(String) -> String) -> String {
+    let path = cluster.site_folder().join("basic.toml");
+    let site = std::fs::read_to_string(&path).expect("the site is there");
+    std::fs::write(&path, change(site)).expect("a temporary folder");
+    let (code, out, err) = cluster.command(&["site", "apply", &path.to_string_lossy()]);
+    assert_eq!(code, 0, "{err}");
+    out
+}
+
+#[test]
+fn phones_whose_service_address_is_taken_away_are_told() {
+    let cluster = Cluster::start("basic.toml");
+    let address = "127.0.0.65".parse().expect("an address");
+    let phone = Phone::new(address, "1001", &cluster.password("1001"), 620);
+    assert_eq!(phone.register(cluster.service(5), 600), Some(200));
+    let gone = cluster.service(5).ip();
+    let out = apply_changed(&cluster, |site| site.replace(&format!(", \"{gone}\""), ""));
+    let warning = format!("warning: the phones of 1001 are registered at {gone}");
+    assert!(out.contains(&warning), "{out}");
+    assert_eq!(stands(&cluster, 1, "SW0647")["severity"], "critical");
+    assert!(!doctor_is_content(&cluster));
+    assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+    is_over(&cluster, 1, "SW0647");
+}
+
+#[test]
+fn node_that_cannot_speak_values_says_so_before_any_call() {
+    let mut cluster = Cluster::start("basic.toml");
+    let flow = r#"[[flow]]
+name = "order"
+steps = [
+  {ask = "Your order?", digits = "4", into = "order", otherwise = "back"},
+  {say = "It is {order}."},
+  {go = "back"},
+]"#;
+    apply_changed(&cluster, |site| format!("{site}\n{flow}"));
+    cluster.end(3);
+    cluster.restart_with(3, &[("STROWGER__NODE__VOICE", "no-such-program")]);
+    let alarm = stands(&cluster, 1, "SW0230").to_string();
+    let is_told = alarm.contains("node_3") && alarm.contains("no-such-program is not installed");
+    assert!(is_told, "{alarm}");
+    let (_, out, _) = cluster.command(&["doctor"]);
+    assert!(out.contains("SW0230"), "{out}");
+    cluster.end(3);
+    cluster.restart(3);
+    is_over(&cluster, 1, "SW0230");
+}
+
 /// Everything an operator looks at says that node `asked` is alone and takes no calls.
 fn is_alone(cluster: &Cluster, asked: u64) {
     let alarm = stands(cluster, asked, "SW0605");

@@ -5,10 +5,14 @@ use strowger_core::api::{Alarm, CallSound};
 
 use super::{Check, Outcome, check, with_remedy};
 
-/// Many phones that lose their registration together are told in an alarm.
+/// Many phones that lose their registration together are told in an alarm, and so are phones whose service address is gone.
 pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
     let fine = "no large part of them was lost";
-    told_in(alarms, &["SW0645"], ("phones stay registered", fine))
+    told_in(
+        alarms,
+        &["SW0645", "SW0647"],
+        ("phones stay registered", fine),
+    )
 }
 
 /// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are

@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use strowger_core::api;
 use strowger_core::centre::address::NodeRow;
@@ -211,6 +212,7 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let left = state.addresses.values();
     let left = left.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
     let left: Vec<String> = left.map(|row| row.address.to_string()).collect();
+    let is_served = |address: &IpAddr| state.is_served(*address);
     let mut what = format!("{id} is down");
     if spare == 0 {
         // The end of a long line is cut off on a small screen.
@@ -218,7 +220,7 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     }
     if !left.is_empty() {
         what.push_str(&format!("; no other node can have {}", left.join(", ")));
-    } else if !state.addresses.is_empty() {
+    } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
         what.push_str("; the other nodes have all service addresses");
     }
     if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
@@ -534,7 +536,8 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
             | code::DISK_FULL
             | code::DISK_FAILED
             | code::NO_SOUND
-            | code::PHONES_GONE,
+            | code::PHONES_GONE
+            | code::PHONES_STRANDED,
             Severity::Critical,
         ) => 0,
         (code::QUEUE_STARVED, _) => 1,
