@@ -486,6 +486,7 @@ impl Telephony {
         tokio::spawn(qualify::keep(Arc::clone(&shared)));
         tokio::spawn(silence::keep(Arc::clone(&shared)));
         tokio::spawn(legs::watch_callers(Arc::clone(&shared)));
+        tokio::spawn(legs::watch_detours(Arc::clone(&shared)));
         tokio::spawn(legs::foresee(Arc::clone(&shared)));
         tokio::spawn(legs::watch_keys(Arc::clone(&shared)));
         tokio::spawn(quality::keep(Arc::clone(&shared)));

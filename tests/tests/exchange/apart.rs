@@ -191,6 +191,44 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
+#[test]
+fn called_phone_is_heard_after_the_node_of_its_address_died() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let survivor = cluster.leader();
+    let victim = survivor % 3 + 1;
+    let caller = phone(service(survivor), "1007", 440);
+    let [(called, talking, talked_to), (unreached, other, its_end)] =
+        ["1008", "1009"].map(|user| {
+            let called = phone(service(victim), user, 620);
+            answers(&called);
+            let call = caller.call(service(survivor), user);
+            assert!(call.answered(SOON), "{:?}", call.view());
+            hears(&call, 620, "the caller hears");
+            let end = called.incoming(0, SOON).expect("it was answered there");
+            (called, call, end)
+        });
+    // As behind a NAT, it answers no question from another address.
+    unreached.set_policy(Policy::Silent);
+    cluster.kill(victim);
+    eventually(SOON, "the phone is told another address", || {
+        (called.changes_seen() == 1).then_some(())
+    });
+    assert_eq!(talked_to.hold(), Some(200));
+    hears(&talking, MUSIC_HZ, "who is held hears music");
+    assert_eq!(talked_to.resume(), Some(200));
+    talked_to.hang_up();
+    talking.ended(SOON).expect("the caller is told");
+
+    assert_eq!(unreached.changes_seen(), 0, "its talk is not put at risk");
+    other.audio().forget();
+    hears(&other, 620, "they talk on");
+    other.hang_up();
+    its_end.ended(SOON).expect("the called is told");
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
 /// Talks through a node.
 fn talk(node: u8, calls: usize) -> Talks {
     let caller = Phone::new(phones(), "1001", &secret("1001"), 440);

@@ -33,6 +33,7 @@ use crate::endpoint::Core;
 use crate::message::{HeaderName, Replaces, Uri, escape_user};
 use crate::timer::LegTimer;
 use crate::token::LegToken;
+use crate::transport::Flow;
 use bytes::Bytes;
 use std::sync::Arc;
 
@@ -392,6 +393,19 @@ impl Leg {
         self.with(|machine, core| machine.reinvite(core, sdp))
     }
 
+    /// The same over another flow, which the dialog keeps. The Contact tells the peer our new address (RFC 3261
+    /// §12.2.1.1).
+    ///
+    /// # Errors
+    /// As for [`Leg::reinvite`]; the dialog keeps its old flow then.
+    pub fn reinvite_over(&self, flow: Flow, sdp: String) -> Result<(), LegError> {
+        self.with(|machine, core| {
+            let before = std::mem::replace(&mut machine.dialog.flow, flow);
+            let sent = machine.reinvite(core, Some(sdp));
+            sent.inspect_err(|_| machine.dialog.flow = before)
+        })
+    }
+
     /// Checks whether the peer still knows the dialog, by an early session refresh (RFC 4028
     /// §7.4). If it does not, it answers 481, and `Ended` follows. Does nothing if no session
     /// timer was agreed, because the peer would not expect a refresh, or while another offer is
@@ -499,6 +513,13 @@ impl Leg {
     pub fn is_heard(&self) -> bool {
         self.with(|machine, _| Ok(machine.is_heard()))
             .unwrap_or(true)
+    }
+
+    /// The flow to the peer; `None` when the leg is over.
+    #[must_use]
+    pub fn flow(&self) -> Option<Flow> {
+        let flow = self.with(|machine, _| Ok(machine.flow_in_use()));
+        flow.ok().flatten()
     }
 
     /// The dialog as it is now, for a checkpoint; `None` before one exists.

@@ -45,12 +45,12 @@ const ACK_MAX: Duration = Duration::from_secs(5);
 
 /// When something is due for each of some legs.
 #[derive(Default)]
-struct Schedule(HashMap<LegId, Instant>);
+pub(super) struct Schedule(HashMap<LegId, Instant>);
 
 impl Schedule {
     /// Those of these legs for which it is due: `first` after they came, and then every `again`. Others
     /// than these are forgotten.
-    fn due(
+    pub(super) fn due(
         &mut self,
         legs: impl Iterator<Item = LegId>,
         now: Instant,
