@@ -282,6 +282,27 @@ mod tests {
         state
     }
 
+    #[test]
+    fn others_are_said_to_have_all_addresses_only_if_they_do() {
+        use strowger_core::centre::host::Bar;
+
+        let mut state = state();
+        let says_so = |state: &State| {
+            let found = crate::view::alarms::findings(state, state.meta.now);
+            found.iter().any(|one| one.what.contains("have all"))
+        };
+        let mut node = state.nodes[&NodeId(2)].clone();
+        node.up = false;
+        state.nodes.insert(node);
+        assert!(says_so(&state));
+        // No node can have it, so it has not gone down with this one.
+        let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
+        row.holder = None;
+        row.barred = [1, 2, 3].map(|node| (NodeId(node), Bar::NotHere)).into();
+        state.addresses.insert(row);
+        assert!(!says_so(&state));
+    }
+
     fn members() -> Vec<Member> {
         let alive = Liveness::Alive { incarnation: 1 };
         let silent = Liveness::Suspect {
