@@ -26,6 +26,7 @@ pub struct ConnectedPhone {
 struct Seen {
     registrations: AtomicUsize,
     calls: AtomicUsize,
+    is_free: AtomicBool,
     is_over: AtomicBool,
 }
 
@@ -62,7 +63,12 @@ impl ConnectedPhone {
         self.seen.registrations.load(Ordering::Relaxed)
     }
 
-    /// How many calls have come. It refuses each as busy.
+    /// The next call rings until it is cancelled, and the phone is busy for others meanwhile. After a CANCEL it is free again.
+    pub fn free(&self) {
+        self.seen.is_free.store(true, Ordering::Relaxed);
+    }
+
+    /// How many calls have come. Unless it is free, it refuses each as busy.
     pub fn calls(&self) -> usize {
         self.seen.calls.load(Ordering::Relaxed)
     }
@@ -111,12 +117,17 @@ impl Account {
             }
             (None, Some("INVITE")) => {
                 seen.calls.fetch_add(1, Ordering::Relaxed);
-                let mut busy = response_to(message, 486);
-                let mut headers = busy.headers.iter_mut();
+                let rings = seen.is_free.swap(false, Ordering::Relaxed);
+                let mut answer = response_to(message, if rings { 180 } else { 486 });
+                let mut headers = answer.headers.iter_mut();
                 if let Some((_, to)) = headers.find(|(name, _)| name == "To") {
                     to.push_str(";tag=connected");
                 }
-                Some(busy)
+                Some(answer)
+            }
+            (None, Some("CANCEL")) => {
+                seen.is_free.store(true, Ordering::Relaxed);
+                Some(response_to(message, 200))
             }
             (None, Some("ACK")) => None,
             (None, _) => Some(response_to(message, 200)),

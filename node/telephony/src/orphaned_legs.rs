@@ -15,12 +15,13 @@ use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::{OrphanedInvite, Revival, StartError};
 use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
 use strowger_sip::token::LegToken;
+use strowger_sip::transport::Flow;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
 use super::carrier::Way;
 use super::checkpoint::{Checkpoint, KeptInvite};
-use super::legs::{NodeLegs, route_of};
+use super::legs::{NodeLegs, flow_of, route_of};
 use super::wake::WakeHub;
 use super::{Shared, caller, carrier, reports};
 
@@ -124,7 +125,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                 }
             });
         }
-        None => cancel(shared, &row, address),
+        None => cancel(shared, &row, address, None),
     }
 }
 
@@ -152,8 +153,29 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address
     over(shared, row.leg);
 }
 
-/// Cancels an INVITE that was not answered. Its final answer is reported when it arrives.
-fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr) {
+/// Cancels what still rings at the contact `uri`, over the connection that its phone has made since. The first CANCEL
+/// was lost with the old connection, and a phone that rings on may be busy for the next INVITE.
+pub fn cancel_again(shared: &Arc<Shared>, uri: &str, connection: Flow) {
+    let rows: Vec<OrphanedLegRow> = {
+        let state = shared.state.read();
+        let rings = |row: &&OrphanedLegRow| {
+            row.checkpoint.is_none() && row.target.as_ref().is_some_and(|at| at.uri == uri)
+        };
+        state
+            .orphaned_legs
+            .values()
+            .filter(rings)
+            .cloned()
+            .collect()
+    };
+    for row in rows {
+        cancel(shared, &row, row.address, Some(connection));
+    }
+}
+
+/// Cancels an INVITE that was not answered: the way it went, or over a new `connection`. Its final answer is reported when
+/// it arrives.
+fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connection: Option<Flow>) {
     let Some((endpoint, target)) = shared.endpoint().zip(row.target.as_ref()) else {
         // The caller's INVITE was too long to be stored: there is nothing to answer.
         return;
@@ -164,7 +186,10 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr) {
     let legs = NodeLegs::new(Arc::clone(shared));
     let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
     let draw = carrier::draw(shared, trunk.as_ref(), row.call);
-    let flows = legs.flows(row.address, target, &uri, draw);
+    let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
+        Some(registered) => vec![flow_of(registered)],
+        None => legs.flows(row.address, target, &uri, draw),
+    };
     let seen_as = shared.seen_over(&flows, row.address);
     let mut way = Way::new(uri, flows, route_of(target), seen_as);
     let mut shown = row.from.clone();
@@ -189,7 +214,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr) {
         target: way.uri,
         route: way.route,
         sent_by: flow.local,
-        flow: legs.way_on(*flow, row.address, address),
+        flow: connection.unwrap_or_else(|| legs.way_on(*flow, row.address, address)),
         others: others.iter().map(|flow| flow.remote).collect(),
         from: caller::sender(&shown, &way.host, way.account.as_deref()),
         to: NameAddr::new(to),

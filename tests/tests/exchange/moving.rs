@@ -342,3 +342,32 @@ fn node_cut_off_yields_address_that_another_announces() {
     one_record(&cluster, "1007");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
+
+#[test]
+fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let victim = cluster.leader() % 3 + 1;
+    let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
+    let at = at.expect("each node holds an address");
+    let called = ConnectedPhone::start(phones(), moving(at), "1009", &secret("1009"));
+    called.free();
+    eventually(SOON, "it registers", || {
+        (called.registrations() == 1).then_some(())
+    });
+    let caller = phone(at, "1007", 440);
+    let call = caller.call(moving(at), "1009");
+    let rings = call.wait(SOON, |view| view.phase == Phase::Ringing);
+    rings.expect("the caller hears it ring");
+    cluster.pull_plug(victim);
+    eventually(SOON, "it is called anew", || {
+        (called.calls() == 2).then_some(())
+    });
+    // A refusal would have been committed before this registration.
+    assert_eq!(caller.register(moving(at), 600), Some(200));
+    call.hang_up();
+    let status = call.ended(SOON).expect("it is cancelled").status;
+    assert_eq!(status, Some(487), "it was still ringing");
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

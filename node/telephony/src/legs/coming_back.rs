@@ -11,8 +11,9 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::call::{CallRow, LegTarget};
 use strowger_core::ids::LegId;
 
+use super::super::orphaned_legs;
 use super::super::ways::{self, Connection};
-use super::{Entry, NodeLegs, Offer, report};
+use super::{Entry, NodeLegs, Offer, flow_of, report};
 
 /// A phone that has not come back by then is called as if nothing had happened, unless it is awaited longer (see
 /// [`ways::is_awaited`]).
@@ -34,6 +35,16 @@ impl NodeLegs {
 
     fn connection_to(&self, call: &CallRow, leg: LegId) -> Connection {
         ways::connection(&self.shared.state.read(), call, leg)
+    }
+
+    /// Ends the old ringing at the phone of a leg over its new connection. `None` while it has made none.
+    pub(super) fn cancel_if_back(&self, call: &CallRow, leg: LegId) -> Option<()> {
+        let Connection::Renewed(new) = self.connection_to(call, leg) else {
+            return None;
+        };
+        let old = call.leg(leg)?.target.as_ref()?;
+        orphaned_legs::cancel_again(&self.shared, &old.uri, flow_of(new.flow.as_ref()?));
+        Some(())
     }
 
     fn invite_returned(&self, call: &CallRow, leg: LegId) {

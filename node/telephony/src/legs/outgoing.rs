@@ -233,7 +233,9 @@ impl NodeLegs {
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
             let until = Instant::now() + RUNG_MAX;
+            let mut is_cancelled = false;
             while own.is_rung_still(&call, leg) && Instant::now() < until {
+                is_cancelled = is_cancelled || own.cancel_if_back(&call, leg).is_some();
                 tokio::time::sleep(RUNG_LOOK).await;
             }
             if own.is_to_invite(&call, leg) {
