@@ -315,7 +315,10 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     let mut talks = talk(cluster, node, CALLS);
     cluster.signal(node, Signal::SIGSTOP);
     // No node answers their BYEs until this node goes on, or another one has taken over its calls.
-    let leaving = [talks.ends[0].clone(), talks.ends[CALLS + 1].clone()];
+    // Calls reach the device in any order, so the second one is found by its caller.
+    let mut called = talks.ends[CALLS..].iter();
+    let of_other = called.find(|end| end.view().peer == "1002");
+    let leaving = [&talks.ends[0], of_other.expect("1002 has called")].map(Call::clone);
     leaving.iter().for_each(Call::hang_up);
     std::thread::sleep(still);
     let received = |talks: &Talks| -> Vec<u64> {
