@@ -73,7 +73,7 @@ sim:
 # Known bugs, put back into a copy of the sources, are found by the simulator.
 sim-bugs:
 	@packaging/setup.sh build
-	$(RUN) cargo test --locked --release -p strowger-sim --test bugs -- --ignored --nocapture
+	$(RUN) cargo test --locked --release -p strowger-sim --test sim -- bugs:: --ignored --nocapture
 
 # What the core of commit FROM decided on the log of its tests and on those of SEEDS simulated
 # runs, held against what today's core decides on the same commands.

@@ -1,0 +1,5 @@
+//! Integration tests of the actors, against an in-memory state machine.
+
+mod call;
+mod cluster_duties;
+mod withdrawal;

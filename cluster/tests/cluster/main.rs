@@ -1,0 +1,13 @@
+//! Integration tests of replication: small Raft clusters on loopback.
+
+mod admission;
+mod agreement;
+mod amnesia;
+mod election;
+mod held;
+mod level;
+mod messages;
+mod recover;
+mod rot;
+mod snapshot;
+mod wipe;

@@ -1,0 +1,200 @@
+//! A phone that speaks RTP from a plain socket, and short ways to set up an engine.
+
+use std::f64::consts::TAU;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::time::{Duration, Instant};
+
+use strowger_media::{
+    Codec, Engine, EngineConfig, Event, EventReceiver, Law, LegKey, LegMedia, Tone,
+};
+
+/// Longest time an expected event may take, generous for a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The tones of the phones with the keys 1, 2 and 3, in Hz. A frame of 20 ms has whole periods of
+/// each, so it tells them apart.
+pub const TONES: [u16; 3] = [500, 900, 1_300];
+
+pub fn local(last: u8) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(127, 0, 0, last))
+}
+
+/// An engine on a port range of its own, so that tests may run beside each other.
+pub fn engine(ports: std::ops::RangeInclusive<u16>, workers: usize) -> (Engine, EventReceiver) {
+    Engine::start(EngineConfig {
+        workers,
+        ports,
+        ..EngineConfig::default()
+    })
+    .expect("starts")
+}
+
+/// A received RTP packet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rtp {
+    pub marker: bool,
+    pub payload_type: u8,
+    pub sequence: u16,
+    pub timestamp: u32,
+    pub ssrc: u32,
+    pub payload: Vec<u8>,
+    pub source: SocketAddr,
+    pub at: Instant,
+}
+
+/// A phone with a socket, connected to a leg.
+pub struct Phone {
+    pub socket: UdpSocket,
+    pub leg: LegKey,
+    pub to: SocketAddr,
+    pub sequence: u16,
+    pub timestamp: u32,
+    pub ssrc: u32,
+}
+
+impl Phone {
+    /// Opens a leg for a new phone and configures it with the phone's address.
+    pub fn join(engine: &Engine, key: u128, at: IpAddr, codec: Codec) -> Self {
+        let phone = Self::open(engine, key, at);
+        engine
+            .configure(phone.leg, phone.media(codec))
+            .expect("configures");
+        phone
+    }
+
+    /// Opens a leg for a new phone without configuring it.
+    pub fn open(engine: &Engine, key: u128, at: IpAddr) -> Self {
+        let leg = LegKey(key);
+        let ports = engine.open(leg, at).expect("opens");
+        assert_eq!(
+            (ports.rtp_port % 2, ports.rtcp_port),
+            (0, ports.rtp_port + 1)
+        );
+        Self::at(leg, SocketAddr::new(at, ports.rtp_port))
+    }
+
+    /// Another socket that talks to the same port.
+    pub fn at(leg: LegKey, to: SocketAddr) -> Self {
+        Self::from_host(local(1), leg, to)
+    }
+
+    /// The same, from another host.
+    pub fn from_host(host: IpAddr, leg: LegKey, to: SocketAddr) -> Self {
+        let socket = UdpSocket::bind((host, 0)).expect("binds");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        Self {
+            socket,
+            leg,
+            to,
+            sequence: 65_530,
+            timestamp: 90_000,
+            ssrc: 0xabcd,
+        }
+    }
+
+    pub fn media(&self, codec: Codec) -> LegMedia {
+        LegMedia::new(self.socket.local_addr().expect("bound"), codec)
+    }
+
+    /// Sends 20 ms of audio: a packet full of one byte.
+    pub fn talk(&mut self, codec: Codec, byte: u8) {
+        self.sequence = self.sequence.wrapping_add(1);
+        self.timestamp = self.timestamp.wrapping_add(160);
+        self.raw(codec.payload_type(), &[byte; 160]);
+    }
+
+    /// Sends a packet with the present sequence number and timestamp.
+    pub fn raw(&self, payload_type: u8, payload: &[u8]) {
+        let mut bytes = vec![0x80, payload_type];
+        bytes.extend(self.sequence.to_be_bytes());
+        bytes.extend(self.timestamp.to_be_bytes());
+        bytes.extend(self.ssrc.to_be_bytes());
+        bytes.extend(payload);
+        self.bytes(&bytes);
+    }
+
+    pub fn bytes(&self, bytes: &[u8]) {
+        self.socket.send_to(bytes, self.to).expect("sends");
+    }
+
+    /// The next packet.
+    pub fn listen(&self) -> Rtp {
+        self.listen_for(PATIENCE).expect("a packet in time")
+    }
+
+    /// The next packet, if it comes within `wait`.
+    pub fn listen_for(&self, wait: Duration) -> Option<Rtp> {
+        self.socket.set_read_timeout(Some(wait)).expect("sets");
+        let mut bytes = [0; 2_000];
+        let (length, source) = self.socket.recv_from(&mut bytes).ok()?;
+        assert!(length >= 12 && bytes[0] == 0x80, "plain RTP");
+        Some(Rtp {
+            marker: bytes[1] & 0x80 != 0,
+            payload_type: bytes[1] & 0x7f,
+            sequence: u16::from_be_bytes([bytes[2], bytes[3]]),
+            timestamp: u32::from_be_bytes([bytes[4], bytes[5], bytes[6], bytes[7]]),
+            ssrc: u32::from_be_bytes([bytes[8], bytes[9], bytes[10], bytes[11]]),
+            payload: bytes[12..length].to_vec(),
+            source,
+            at: Instant::now(),
+        })
+    }
+
+    /// Waits until the engine has received this many packets of the leg. Datagrams of one socket
+    /// are read in order, so everything sent before the last of them is handled too.
+    pub fn wait_until_received(&self, engine: &Engine, packets: u64) {
+        let give_up = Instant::now() + PATIENCE;
+        while engine.stats(self.leg).expect("open").packets_received < packets {
+            assert!(Instant::now() < give_up, "packets not received");
+            std::thread::yield_now();
+        }
+    }
+}
+
+/// The next event for which `wanted` returns a value; other events are skipped.
+pub fn event<T>(events: &EventReceiver, wanted: impl Fn(&Event) -> Option<T>) -> T {
+    let give_up = Instant::now() + PATIENCE;
+    loop {
+        let left = give_up.saturating_duration_since(Instant::now());
+        let event = events
+            .recv_timeout(left)
+            .expect("an event in time")
+            .expect("running");
+        if let Some(found) = wanted(&event) {
+            return found;
+        }
+    }
+}
+
+/// Lets phones send their tones for so many frames of 20 ms.
+pub fn talk(phones: &mut [Phone], frames: u32) {
+    let clip = |phone: &Phone| Tone::Sine(TONES[phone.leg.0 as usize - 1]).clip();
+    let clips: Vec<_> = phones.iter().map(clip).collect();
+    let start = Instant::now();
+    for frame in 0..frames {
+        let due = Duration::from_millis(20) * frame;
+        std::thread::sleep(due.saturating_sub(start.elapsed()));
+        for (phone, clip) in phones.iter_mut().zip(&clips) {
+            phone.sequence = phone.sequence.wrapping_add(1);
+            phone.timestamp = phone.timestamp.wrapping_add(160);
+            phone.raw(0, &clip.encoded(Law::Mu)[..160]);
+        }
+    }
+}
+
+/// The part that a frequency has of a sound's power. Frames are measured one by one, so that a
+/// sample more or less between them changes nothing.
+pub fn share(sound: &[i16], hz: u16) -> f64 {
+    let (mut found, mut all) = (0.0, 0.0);
+    for frame in sound.chunks_exact(160) {
+        let (mut re, mut im) = (0.0, 0.0);
+        for (n, sample) in (0u16..).zip(frame) {
+            let phase = TAU * f64::from(hz) * f64::from(n) / 8_000.0;
+            re += f64::from(*sample) * phase.cos();
+            im += f64::from(*sample) * phase.sin();
+            all += f64::from(*sample).powi(2);
+        }
+        found += (re * re + im * im) / 80.0;
+    }
+    found / f64::max(all, 1.0)
+}

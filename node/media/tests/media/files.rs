@@ -1,0 +1,75 @@
+//! Sound files in compressed forms. Each of those in `sounds` has a tone of 500 Hz for one second, written
+//! by FFmpeg 5.1: FLAC with 16,000 samples a second, MP3 with 44,100 in two channels, Vorbis with 22,050,
+//! and Opus.
+
+use std::f64::consts::TAU;
+
+use strowger_media::{Clip, ClipError};
+
+const FILES: [(&str, &[u8]); 4] = [
+    ("flac", include_bytes!("../sounds/tone.flac")),
+    ("mp3", include_bytes!("../sounds/tone.mp3")),
+    ("vorbis", include_bytes!("../sounds/tone.ogg")),
+    ("opus", include_bytes!("../sounds/tone.opus")),
+];
+
+/// The part that the tone has of a sound.
+fn share(sound: &[i16]) -> f64 {
+    let (mut re, mut im, mut all) = (0.0, 0.0, 1.0);
+    for (n, sample) in sound.iter().enumerate() {
+        let phase = TAU * 500.0 * n as f64 / 8_000.0;
+        re += f64::from(*sample) * phase.cos();
+        im += f64::from(*sample) * phase.sin();
+        all += f64::from(*sample).powi(2);
+    }
+    2.0 * (re * re + im * im) / sound.len() as f64 / all
+}
+
+#[test]
+fn tones_keep_frequency_and_length_in_every_form() {
+    for (name, bytes) in FILES {
+        let clip = Clip::from_file(bytes).expect(name);
+        let sound = clip.pcm();
+        assert!(sound.len().abs_diff(8_000) <= 8, "{name}: {}", sound.len());
+        let share = share(sound);
+        assert!(share > 0.95, "{name}: {share}");
+        let loudest = sound.iter().max().expect("samples");
+        assert!((5_000..12_000).contains(loudest), "{name}: {loudest}");
+        let again = Clip::from_wav(&clip.to_wav()).expect(name);
+        assert!(again.pcm() == sound, "{name}: not the same as WAV");
+    }
+}
+
+#[test]
+fn music_is_repeated_without_a_gap() {
+    for (name, bytes) in FILES {
+        let clip = Clip::from_file(bytes).expect(name);
+        let (begin, end) = (&clip.pcm()[..160], &clip.pcm()[clip.pcm().len() - 160..]);
+        // Silence of an encoder would stand between the two, and one would not go on with the other.
+        let share = share(&[end, begin].concat());
+        assert!(share > 0.85, "{name}: {share}");
+    }
+}
+
+#[test]
+fn damaged_files_are_refused_and_do_no_harm() {
+    for (name, bytes) in FILES {
+        let cut = Clip::from_file(&bytes[..bytes.len() / 2]);
+        let fault = cut.expect_err(name).to_string();
+        assert!(fault.starts_with("damaged after 0."), "{name}: {fault}");
+        for place in (0..bytes.len()).step_by(97) {
+            let mut changed = bytes.to_vec();
+            changed[place] ^= 0xff;
+            let _ = Clip::from_file(&changed);
+        }
+    }
+    for unknown in [
+        &b"hello"[..],
+        b"\x00\x00\x00\x18ftypM4A ",
+        &[0xff, 0xfe, b'a', 0],
+    ] {
+        let refused = Clip::from_file(unknown).expect_err("no sound");
+        assert_eq!(refused, ClipError::Unknown);
+    }
+    assert_eq!(Clip::from_file(&[]).expect_err("empty"), ClipError::Empty);
+}

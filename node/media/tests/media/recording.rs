@@ -1,0 +1,74 @@
+//! Recordings of legs. Each phone sends a tone of its own, and each channel is judged by its
+//! frequencies.
+
+use std::time::Duration;
+
+use crate::common::{PATIENCE, Phone, TONES, engine, local, share, talk};
+use strowger_media::{Codec, PASSAGE_BYTES, Passage, Recorder, RecordingKey};
+
+const KEY: RecordingKey = RecordingKey(77);
+
+/// The samples of a channel in the middle of a passage.
+fn channel(passage: &Passage, number: usize) -> Vec<i16> {
+    let all = passage.sound.iter().skip(number).step_by(2);
+    let all: Vec<i16> = all.map(|byte| Passage::sample(*byte)).collect();
+    let quarter = all.len() / 4;
+    all[quarter..3 * quarter].to_vec()
+}
+
+/// Asserts that a channel has these tones and no other.
+fn assert_has(passage: &Passage, number: usize, wanted: &[u16]) {
+    let sound = channel(passage, number);
+    for hz in TONES {
+        let share = share(&sound, hz);
+        let fits = if wanted.contains(&hz) {
+            share > 0.3
+        } else {
+            share < 0.01
+        };
+        assert!(fits, "channel {number}: {share} of the sound has {hz} Hz");
+    }
+}
+
+#[test]
+fn bridged_pair_is_recorded_and_stays_on_the_relay() {
+    let (engine, _events) = engine(30_460..=30_469, 2);
+    let join = |key| Phone::join(&engine, key, local(2), Codec::Pcmu);
+    let mut phones: Vec<Phone> = (1..=3).map(join).collect();
+    let [caller, agent, third] = [0, 1, 2].map(|n| phones[n].leg);
+    engine.bridge(caller, agent).expect("bridges");
+    let (recorder, passages) = Recorder::start(&engine).expect("starts");
+    recorder
+        .record(KEY, 400, [&[caller], &[agent]])
+        .expect("records");
+    talk(&mut phones[..2], 105);
+    assert_eq!(engine.totals().legs_mixed, 0);
+    let first = passages.recv_timeout(PATIENCE).expect("a passage");
+    assert_eq!((first.key, first.at), (KEY, 400));
+    assert_eq!(first.sound.len(), PASSAGE_BYTES);
+    assert_has(&first, 0, &[500]);
+    assert_has(&first, 1, &[900]);
+    // The relay passes on each packet as it came.
+    assert_eq!(phones[0].listen().payload.len(), 160);
+    // Somebody joins, and the caller leaves.
+    recorder
+        .record(KEY, 0, [&[], &[agent, third]])
+        .expect("goes on");
+    talk(&mut phones, 85);
+    let second = passages.recv_timeout(PATIENCE).expect("the next one");
+    let samples = PASSAGE_BYTES as u64 / 2;
+    assert_eq!(second.at, 400 + samples, "without a gap");
+    recorder.stop(KEY);
+    let rest = passages.recv_timeout(PATIENCE).expect("the rest");
+    assert_eq!(rest.at, second.at + samples);
+    assert!(rest.sound.len() < PASSAGE_BYTES);
+    assert_has(&rest, 1, &[900, 1_300]);
+    assert!(channel(&rest, 0).iter().all(|sample| sample.abs() < 16));
+    assert_eq!(recorder.dropped(), 0);
+    // Nothing runs any more, and a leg that is gone is silent.
+    engine.close(agent).expect("closes");
+    recorder.record(KEY, 0, [&[agent], &[]]).expect("records");
+    recorder.stop(KEY);
+    let last = passages.recv_timeout(Duration::from_millis(300));
+    assert!(last.is_none_or(|last| channel(&last, 0).iter().all(|one| one.abs() < 16)));
+}

@@ -1,0 +1,577 @@
+//! Two phones and the relay between them: both ways, hidden addresses, transcoding, hold,
+//! digits, pinning, over one worker and over two.
+
+use std::time::{Duration, Instant};
+
+use crate::common::{PATIENCE, Phone, engine, event, local};
+use strowger_media::{
+    Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Reach, Repeat, Tone,
+};
+
+#[test]
+fn audio_passes_both_ways_with_our_address_and_our_ssrc() {
+    for (workers, ports) in [(1, 30_000..=30_019), (2, 30_020..=30_039)] {
+        let (engine, events) = engine(ports, workers);
+        let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+        let mut b = Phone::join(&engine, 2, local(3), Codec::Pcmu);
+        engine.bridge(a.leg, b.leg).expect("bridges");
+        a.talk(Codec::Pcmu, 0x11);
+        let first = b.listen();
+        assert_eq!((first.payload_type, first.payload), (0, vec![0x11; 160]));
+        assert!(first.marker, "a new source begins with the marker");
+        assert_eq!(first.source, b.to, "from the port the phone sends to");
+        assert_ne!(first.ssrc, a.ssrc);
+        b.talk(Codec::Pcmu, 0x22);
+        assert_eq!(a.listen().payload, vec![0x22; 160]);
+        for n in 1..20u16 {
+            a.talk(Codec::Pcmu, 0x33);
+            let next = b.listen();
+            assert_eq!(next.sequence, first.sequence.wrapping_add(n));
+            assert_eq!(
+                next.timestamp,
+                first.timestamp.wrapping_add(160 * u32::from(n))
+            );
+            assert_eq!((next.ssrc, next.marker), (first.ssrc, false));
+        }
+        let stats = engine.stats(a.leg).expect("open");
+        assert_eq!((stats.packets_received, stats.bytes_received), (20, 3_200));
+        assert_eq!(
+            (stats.packets_sent, stats.bytes_sent, stats.packets_lost),
+            (1, 160, 0)
+        );
+        let source = event(&events, |event| match event {
+            Event::FirstPacket { leg, source } if *leg == a.leg => Some(*source),
+            _ => None,
+        });
+        assert_eq!(source, a.socket.local_addr().expect("bound"));
+        engine.stop();
+    }
+}
+
+#[test]
+fn different_codecs_are_transcoded() {
+    let (engine, _events) = engine(30_040..=30_049, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 0xff);
+    let received = b.listen();
+    assert_eq!(
+        (received.payload_type, received.payload),
+        (8, vec![0xd5; 160])
+    );
+    b.talk(Codec::Pcma, 0xd5);
+    let received = a.listen();
+    assert_eq!(
+        (received.payload_type, received.payload),
+        (0, vec![0xfe; 160])
+    );
+    // A phone that offered both may send either.
+    b.talk(Codec::Pcmu, 0x42);
+    assert_eq!(a.listen().payload, vec![0x42; 160]);
+}
+
+#[test]
+fn a_held_leg_is_neither_sent_to_nor_heard() {
+    let (engine, _events) = engine(30_050..=30_059, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 1);
+    let before = b.listen();
+    let both = b.media(Codec::Pcmu);
+    engine
+        .configure(
+            b.leg,
+            LegMedia {
+                send: false,
+                ..both
+            },
+        )
+        .expect("holds");
+    a.talk(Codec::Pcmu, 2);
+    a.wait_until_received(&engine, 2);
+    engine.configure(b.leg, both).expect("resumes");
+    engine.stats(b.leg).expect("carried out");
+    a.talk(Codec::Pcmu, 3);
+    let after = b.listen();
+    assert_eq!(
+        after.payload,
+        vec![3; 160],
+        "what was said during the hold is not heard"
+    );
+    assert_eq!(after.ssrc, before.ssrc);
+    engine
+        .configure(
+            a.leg,
+            LegMedia {
+                receive: false,
+                ..a.media(Codec::Pcmu)
+            },
+        )
+        .expect("holds");
+    engine.stats(a.leg).expect("carried out");
+    a.talk(Codec::Pcmu, 4);
+    a.wait_until_received(&engine, 4);
+    engine
+        .configure(a.leg, a.media(Codec::Pcmu))
+        .expect("resumes");
+    engine.stats(a.leg).expect("carried out");
+    a.talk(Codec::Pcmu, 5);
+    assert_eq!(b.listen().payload, vec![5; 160]);
+}
+
+#[test]
+fn packets_that_are_withheld_do_not_look_lost() {
+    let (engine, _events) = engine(30_170..=30_179, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let (of_a, of_b) = (a.media(Codec::Pcmu), b.media(Codec::Pcmu));
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 1);
+    let mut last = b.listen();
+    for reason in ["no bridge", "not sent to", "not heard"] {
+        match reason {
+            "no bridge" => engine.unbridge(a.leg),
+            "not sent to" => engine.configure(
+                b.leg,
+                LegMedia {
+                    send: false,
+                    ..of_b
+                },
+            ),
+            _ => engine.configure(
+                a.leg,
+                LegMedia {
+                    receive: false,
+                    ..of_a
+                },
+            ),
+        }
+        .expect("parts them");
+        let received = engine.stats(a.leg).expect("open").packets_received;
+        for _ in 0..5 {
+            a.talk(Codec::Pcmu, 2);
+        }
+        a.wait_until_received(&engine, received + 5);
+        engine.configure(a.leg, of_a).expect("resumes");
+        engine.configure(b.leg, of_b).expect("resumes");
+        engine.bridge(a.leg, b.leg).expect("bridges");
+        engine.stats(a.leg).expect("carried out");
+        a.talk(Codec::Pcmu, 3);
+        let next = b.listen();
+        assert_eq!(next.sequence, last.sequence.wrapping_add(1), "{reason}");
+        assert!(next.marker, "{reason}");
+        // A packet that the network loses still leaves its gap.
+        a.sequence = a.sequence.wrapping_add(1);
+        a.talk(Codec::Pcmu, 4);
+        last = b.listen();
+        assert_eq!(last.sequence, next.sequence.wrapping_add(2), "{reason}");
+    }
+}
+
+#[test]
+fn digits_pass_with_their_payload_type_and_are_reported_once() {
+    let (engine, events) = engine(30_060..=30_069, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let b = Phone::open(&engine, 2, local(2));
+    let media = LegMedia {
+        dtmf_payload_type: Some(96),
+        ..b.media(Codec::Pcma)
+    };
+    engine.configure(b.leg, media).expect("configures");
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 7);
+    let audio = b.listen();
+    a.timestamp += 160;
+    for (flags, length) in [
+        (0x0a, 160u16),
+        (0x0a, 320),
+        (0x8a, 480),
+        (0x8a, 480),
+        (0x8a, 480),
+    ] {
+        a.sequence = a.sequence.wrapping_add(1);
+        let [high, low] = length.to_be_bytes();
+        a.raw(101, &[11, flags, high, low]);
+        let passed = b.listen();
+        assert_eq!(
+            (passed.payload_type, passed.payload),
+            (96, vec![11, flags, high, low])
+        );
+        assert_eq!(passed.timestamp, audio.timestamp.wrapping_add(160));
+    }
+    a.timestamp += 320;
+    a.talk(Codec::Pcmu, 8);
+    assert_eq!(
+        b.listen().timestamp,
+        audio.timestamp.wrapping_add(160 + 480)
+    );
+    engine.close(a.leg).expect("closes");
+    let mut digits = Vec::new();
+    event(&events, |event| match event {
+        Event::Digit { .. } => None,
+        Event::Closed { .. } => Some(()),
+        _ => None,
+    });
+    // The same again, and now the events are collected: another phone presses two keys, and all
+    // end packets of the first press are lost.
+    let mut c = Phone::join(&engine, 3, local(2), Codec::Pcmu);
+    c.raw(101, &[5, 0x0a, 0, 160]);
+    c.sequence = c.sequence.wrapping_add(2);
+    c.timestamp += 4_000;
+    c.raw(101, &[6, 0x8a, 3, 32]);
+    c.raw(101, &[6, 0x8a, 3, 32]);
+    c.wait_until_received(&engine, 3);
+    engine.close(c.leg).expect("closes");
+    loop {
+        match events.recv().expect("running") {
+            Event::Digit {
+                leg,
+                digit,
+                duration_ms,
+            } if leg == c.leg => {
+                digits.push((digit.as_char(), duration_ms));
+            }
+            Event::Closed { leg, .. } if leg == c.leg => break,
+            _ => {}
+        }
+    }
+    assert_eq!(digits, [('5', 20), ('6', 100)]);
+}
+
+#[test]
+fn each_press_gives_one_event() {
+    let (engine, events) = engine(30_070..=30_079, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    for event_code in 0..16 {
+        a.timestamp += 2_000;
+        for flags in [0x0a, 0x0a, 0x8a, 0x8a, 0x8a] {
+            a.sequence = a.sequence.wrapping_add(1);
+            a.raw(101, &[event_code, flags, 1, 64]);
+        }
+    }
+    a.wait_until_received(&engine, 80);
+    engine.close(a.leg).expect("closes");
+    let mut keys = String::new();
+    let stats = loop {
+        match events.recv().expect("running") {
+            Event::Digit {
+                digit,
+                duration_ms: 40,
+                ..
+            } => keys.push(digit.as_char()),
+            Event::Closed { stats, .. } => break stats,
+            Event::FirstPacket { .. } | Event::Measured { .. } => {}
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(keys, "0123456789*#ABCD");
+    assert_eq!((stats.packets_received, stats.packets_lost), (80, 0));
+}
+
+#[test]
+fn digits_are_sent_and_audio_goes_on_behind_them() {
+    let (engine, _events) = engine(30_080..=30_089, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    a.talk(Codec::Pcmu, 9);
+    let audio = b.listen();
+    let star = Digit::from_char('*').expect("a key");
+    engine.send_digit(b.leg, star, 60).expect("sends");
+    let packets: Vec<_> = (0..5).map(|_| b.listen()).collect();
+    let lengths: Vec<u16> = packets
+        .iter()
+        .map(|p| u16::from_be_bytes([p.payload[2], p.payload[3]]))
+        .collect();
+    assert_eq!(lengths, [160, 320, 480, 480, 480]);
+    let ends: Vec<bool> = packets.iter().map(|p| p.payload[1] & 0x80 != 0).collect();
+    assert_eq!(ends, [false, false, true, true, true]);
+    assert!(packets[0].marker && packets[1..].iter().all(|p| !p.marker));
+    for (n, packet) in (1u16..).zip(&packets) {
+        assert_eq!((packet.payload_type, packet.payload[0]), (101, 10));
+        assert_eq!(packet.sequence, audio.sequence.wrapping_add(n));
+        assert_eq!(packet.timestamp, packets[0].timestamp);
+    }
+    // The relay is silent until the pause after the digits is over; then audio resumes.
+    let after = loop {
+        a.talk(Codec::Pcmu, 10);
+        if let Some(packet) = b.listen_for(Duration::from_millis(20)) {
+            break packet;
+        }
+    };
+    assert_eq!(
+        (after.sequence, after.marker),
+        (packets[4].sequence.wrapping_add(1), true)
+    );
+    assert!(after.timestamp.wrapping_sub(packets[0].timestamp) >= 480);
+    let silent = LegMedia {
+        dtmf_payload_type: None,
+        ..b.media(Codec::Pcmu)
+    };
+    engine.configure(b.leg, silent).expect("configures");
+    let refused = engine.send_digit(b.leg, star, 60);
+    assert_eq!(refused, Err(MediaError::NoTelephoneEvents(b.leg)));
+    b.talk(Codec::Pcmu, 1);
+}
+
+#[test]
+fn source_is_learnt_by_five_packets_and_strangers_dropped() {
+    let (engine, events) = engine(30_090..=30_099, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let signalled = Phone::at(a.leg, a.to);
+    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    engine.bridge(a.leg, b.leg).expect("bridges");
+    // The phone's SDP names one address but it sends from another, as behind a NAT.
+    engine
+        .configure(a.leg, signalled.media(Codec::Pcmu))
+        .expect("configures");
+    engine.stats(a.leg).expect("carried out");
+    for byte in 1..=6 {
+        a.talk(Codec::Pcmu, byte);
+    }
+    assert_eq!(b.listen().payload, vec![5; 160]);
+    assert_eq!(b.listen().payload, vec![6; 160]);
+    b.talk(Codec::Pcmu, 7);
+    assert_eq!(a.listen().payload, vec![7; 160], "we answer to the source");
+    let mut stranger = Phone::at(a.leg, a.to);
+    for _ in 0..10 {
+        stranger.talk(Codec::Pcmu, 66);
+    }
+    a.talk(Codec::Pcmu, 8);
+    assert_eq!(b.listen().payload, vec![8; 160]);
+    a.wait_until_received(&engine, 3);
+    while engine.stats(a.leg).expect("open").foreign_dropped < 10 {}
+    assert_eq!(engine.totals().panics, 0);
+    // After a new remote the source is learnt again.
+    engine
+        .configure(a.leg, stranger.media(Codec::Pcmu))
+        .expect("configures");
+    engine.stats(a.leg).expect("carried out");
+    stranger.talk(Codec::Pcmu, 9);
+    assert_eq!(b.listen().payload, vec![9; 160]);
+    for phone in [&a, &stranger] {
+        let source = event(&events, |event| match event {
+            Event::FirstPacket { leg, source } if *leg == a.leg => Some(*source),
+            _ => None,
+        });
+        assert_eq!(source, phone.socket.local_addr().expect("bound"));
+    }
+}
+
+#[test]
+fn what_is_no_rtp_is_counted_and_harmless() {
+    let (engine, _events) = engine(30_100..=30_109, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let bad: [&[u8]; 6] = [
+        &[],
+        &[0x80; 11],
+        &[0x00; 50],
+        &[0x8f, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0],
+        &[
+            0x90, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0xbe, 0xde, 0xff, 0xff,
+        ],
+        &[0xa0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 1, 1, 99],
+    ];
+    for bytes in bad {
+        a.bytes(bytes);
+    }
+    a.bytes(&[0x80; 1_900]);
+    a.raw(77, &[0; 160]);
+    a.talk(Codec::Pcmu, 1);
+    a.wait_until_received(&engine, 1);
+    let stats = engine.stats(a.leg).expect("open");
+    assert_eq!((stats.malformed_dropped, stats.payload_dropped), (7, 1));
+    engine.stop();
+    assert_eq!(engine.totals().malformed_dropped, 7);
+}
+
+#[test]
+fn silence_and_its_end_are_reported() {
+    let config = strowger_media::EngineConfig {
+        ports: 30_110..=30_119,
+        no_audio_after: Duration::from_millis(150),
+        ..Default::default()
+    };
+    let (engine, events) = strowger_media::Engine::start(config).expect("starts");
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let start = Instant::now();
+    let for_ms = event(&events, |event| match event {
+        Event::NoAudio { for_ms, .. } => Some(*for_ms),
+        _ => None,
+    });
+    assert!(for_ms >= 150 && start.elapsed() >= Duration::from_millis(140));
+    a.talk(Codec::Pcmu, 1);
+    event(&events, |event| {
+        matches!(event, Event::AudioBack { .. }).then_some(())
+    });
+    // A leg that we hold is not expected to send audio.
+    engine
+        .configure(
+            a.leg,
+            LegMedia {
+                receive: false,
+                ..a.media(Codec::Pcmu)
+            },
+        )
+        .expect("holds");
+    engine
+        .tone(a.leg, Tone::Dial, Some(400), PlayToken(1))
+        .expect("plays");
+    loop {
+        match events.recv().expect("running") {
+            Event::PlayEnded { complete: true, .. } => break,
+            Event::NoAudio { .. } => panic!("a held leg was missed"),
+            _ => {}
+        }
+    }
+    let clip = Tone::Dial.clip();
+    engine
+        .play(a.leg, clip, Repeat::Loop, PlayToken(2))
+        .expect("plays");
+}
+
+#[test]
+fn keys_reach_each_side_under_its_own_number() {
+    let (engine, _events) = engine(30_120..=30_129, 1);
+    let caller = Phone::open(&engine, 1, local(2));
+    let called = Phone::open(&engine, 2, local(2));
+    for (phone, theirs, ours) in [(&caller, 96, 96), (&called, 97, 101)] {
+        let media = LegMedia {
+            dtmf_payload_type: Some(theirs),
+            dtmf_own_type: Some(ours),
+            ..phone.media(Codec::Pcmu)
+        };
+        engine.configure(phone.leg, media).expect("configures");
+    }
+    engine.bridge(caller.leg, called.leg).expect("bridges");
+    // The called phone sends with the payload type we asked for, or with its own.
+    for (from, number, to, wanted) in [
+        (&caller, 96, &called, 97),
+        (&called, 101, &caller, 96),
+        (&called, 97, &caller, 96),
+    ] {
+        from.raw(number, &[5, 0x8a, 1, 64]);
+        let passed = to.listen();
+        assert_eq!((passed.payload_type, passed.payload.len()), (wanted, 4));
+    }
+}
+
+#[test]
+fn stranger_hears_nothing_before_ack_and_everything_after() {
+    let (engine, _events) = engine(30_130..=30_139, 1);
+    let phone = Phone::open(&engine, 1, local(2));
+    let unconfirmed = LegMedia {
+        reach: Reach::Unconfirmed,
+        ..phone.media(Codec::Pcmu)
+    };
+    engine
+        .configure(phone.leg, unconfirmed)
+        .expect("configures");
+    let clip = std::sync::Arc::new(strowger_media::Clip::from_pcm((0..320).collect()));
+    engine
+        .play(phone.leg, clip.clone(), Repeat::Once, PlayToken(1))
+        .expect("plays");
+    assert_eq!(phone.listen_for(Duration::from_millis(100)), None);
+    let confirmed = LegMedia {
+        reach: Reach::Signalling,
+        ..unconfirmed
+    };
+    engine.configure(phone.leg, confirmed).expect("configures");
+    let received = [phone.listen(), phone.listen()].map(|packet| packet.payload);
+    assert_eq!(received.concat(), clip.encoded(Law::Mu));
+}
+
+#[test]
+fn third_host_neither_hears_nor_is_heard() {
+    let (engine, _events) = engine(30_140..=30_149, 1);
+    let victim = Phone::open(&engine, 1, local(2));
+    let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    engine.bridge(victim.leg, other.leg).expect("bridges");
+    // The phone signals from another host than its SDP names.
+    let media = LegMedia {
+        signalling: Some(local(77)),
+        reach: Reach::Signalling,
+        ..victim.media(Codec::Pcmu)
+    };
+    engine.configure(victim.leg, media).expect("configures");
+    let mut stranger = Phone::from_host(local(66), victim.leg, victim.to);
+    for _ in 0..100 {
+        stranger.talk(Codec::Pcmu, 66);
+        other.talk(Codec::Pcmu, 7);
+    }
+    other.wait_until_received(&engine, 100);
+    let deadline = Instant::now() + PATIENCE;
+    while engine.stats(victim.leg).expect("open").foreign_dropped < 100 {
+        assert!(
+            Instant::now() < deadline,
+            "packets of a third host are taken"
+        );
+        std::thread::yield_now();
+    }
+    for deaf in [&victim, &stranger, &other] {
+        assert_eq!(deaf.listen_for(Duration::from_millis(20)), None);
+    }
+}
+
+#[test]
+fn host_that_was_only_named_gets_little_however_often() {
+    let (engine, _events) = engine(30_160..=30_169, 1);
+    let victim = Phone::open(&engine, 1, local(2));
+    let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    engine.bridge(victim.leg, other.leg).expect("bridges");
+    let named = LegMedia {
+        signalling: Some(local(77)),
+        reach: Reach::Claimed,
+        ..victim.media(Codec::Pcmu)
+    };
+    let own = LegMedia {
+        remote: Some((local(77), 4_000).into()),
+        ..named
+    };
+    for round in 1..=5 {
+        // The phone names its own host and then the other one again.
+        for media in [own, named] {
+            engine.configure(victim.leg, media).expect("configures");
+        }
+        for _ in 0..100 {
+            other.talk(Codec::Pcmu, 7);
+        }
+        other.wait_until_received(&engine, round * 100);
+    }
+    let sent = engine.stats(victim.leg).expect("open").packets_sent;
+    assert!((250..=270).contains(&sent), "{sent}");
+}
+
+#[test]
+fn silence_and_figures_are_told_by_themselves() {
+    let (engine, events) = engine(30_150..=30_159, 1);
+    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    engine.hold_music(a.leg, Tone::Dial.clip()).expect("plays");
+    let ours = a.listen().ssrc;
+    a.talk(Codec::Pcmu, 1);
+    // A receiver report: of our packets up to number 70,000 three did not arrive.
+    let mut report = vec![0x81, 201, 0, 7];
+    for word in [a.ssrc, ours, 3, 70_000, 16, 0, 0] {
+        report.extend(word.to_be_bytes());
+    }
+    a.bytes(&report);
+    let before = event(&events, |event| match event {
+        Event::AudioMissing {
+            packets_received, ..
+        } => Some(*packets_received),
+        _ => None,
+    });
+    assert_eq!(before, 1);
+    let stats = event(&events, |event| match event {
+        Event::Measured { stats, .. } => Some(*stats),
+        _ => None,
+    });
+    assert_eq!((stats.packets_received, stats.remote_reports), (1, 1));
+    assert_eq!((stats.remote_highest, stats.remote_lost), (70_000, 3));
+    a.talk(Codec::Pcmu, 2);
+    event(&events, |event| {
+        matches!(event, Event::AudioBack { .. }).then_some(())
+    });
+}

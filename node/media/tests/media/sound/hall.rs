@@ -1,0 +1,247 @@
+//! Phones that talk through an engine. All of them are on one simulated time.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_media::{
+    Codec, Engine, EngineConfig, LegKey, LegMedia, Passage, RecordingKey, Simulated,
+};
+
+use super::measure::{Ear, Piece, SpeechMeter, ToneMeter};
+use strowger_kit::sound::coder::Coder;
+use strowger_kit::sound::voice::{Clock, PACKET, RATE, SAMPLE_NS, Says};
+
+/// Hosts that no other test has: reports go to the port behind that of the phones.
+const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));
+const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 2));
+/// The longest time that a packet may need from one socket to another.
+const PATIENCE: Duration = Duration::from_secs(10);
+const RECORDING: RecordingKey = RecordingKey(1);
+
+/// Where sound arrives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum End {
+    Phone(LegKey),
+    /// A channel of the recording.
+    Channel(usize),
+}
+
+/// An engine with its phones.
+pub struct Hall {
+    exchange: Simulated,
+    start: Instant,
+    /// All phones have the same one. The port from which a packet comes says for which phone it is.
+    socket: UdpSocket,
+    phones: Vec<Phone>,
+    ears: Vec<(End, Ear)>,
+    /// The speech that phones send, if it is not tones.
+    speech: Option<Arc<[i16]>>,
+    /// Packets from all phones and to them.
+    sent: u64,
+    received: u64,
+}
+
+struct Phone {
+    /// The port of its leg.
+    to: SocketAddr,
+    codec: Codec,
+    coder: Coder,
+    clock: Clock,
+    says: Says,
+    /// Samples sent so far.
+    said: u64,
+    /// The timestamp that comes next.
+    next: Option<u32>,
+}
+
+impl Hall {
+    /// With speech, only phones to whom an ear listens say something. Without, each sends its tone.
+    pub fn new(speech: Option<Arc<[i16]>>) -> Self {
+        let start = Instant::now();
+        let exchange = Simulated::new(EngineConfig::default(), start);
+        let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        Self {
+            exchange: exchange.expect("starts"),
+            start,
+            socket,
+            phones: Vec::new(),
+            ears: Vec::new(),
+            speech,
+            sent: 0,
+            received: 0,
+        }
+    }
+
+    pub fn engine(&self) -> &Engine {
+        &self.exchange.engine
+    }
+
+    /// Connects a phone whose clock is fast by so many millionths.
+    pub fn join(&mut self, codec: Codec, fast: i64, hz: u16) -> LegKey {
+        let number = self.phones.len();
+        let leg = LegKey(number as u128);
+        let ports = self.engine().open(leg, SERVICE).expect("opens");
+        let remote = self.socket.local_addr().expect("bound");
+        let media = LegMedia::new(remote, codec);
+        self.engine().configure(leg, media).expect("configures");
+        self.phones.push(Phone {
+            to: SocketAddr::new(SERVICE, ports.rtp_port),
+            codec,
+            coder: Coder::new(codec),
+            // Phones begin one after the other, and not at whole milliseconds.
+            clock: Clock::new(number as u64 * 1_300_000, fast),
+            says: match self.speech {
+                Some(_) => Says::Nothing,
+                None => Says::Tone(hz),
+            },
+            said: 0,
+            next: None,
+        });
+        leg
+    }
+
+    /// Records two phones, each on a channel.
+    pub fn record(&self, [one, other]: [LegKey; 2]) {
+        let channels: [&[LegKey]; 2] = [&[one], &[other]];
+        let recorder = &self.exchange.recorder;
+        recorder.record(RECORDING, 0, channels).expect("records");
+    }
+
+    /// Measures what arrives at an end of that which a phone says.
+    pub fn listen(&mut self, from: LegKey, to: End) {
+        let phone = &mut self.phones[from.0 as usize];
+        if let Some(speech) = &self.speech {
+            phone.says = Says::Speech(Arc::clone(speech));
+        }
+        let ear = match &phone.says {
+            Says::Tone(hz) => Ear::Tone(ToneMeter::new(*hz)),
+            Says::Speech(said) => Ear::Speech(SpeechMeter::new(Arc::clone(said), phone.clock)),
+            Says::Nothing => panic!("{from} says nothing"),
+        };
+        self.ears.push((to, ear));
+    }
+
+    /// Lets so many seconds pass. Returns the ears in their order.
+    pub fn run(mut self, seconds: u64) -> Vec<Ear> {
+        let ms = seconds * 1_000;
+        (0..ms).for_each(|ms| self.pass(ms));
+        self.exchange.recorder.stop(RECORDING);
+        self.exchange.run(self.start + Duration::from_millis(ms));
+        self.play_recording();
+        self.ears.into_iter().map(|(_, ear)| ear).collect()
+    }
+
+    /// Lets a millisecond pass.
+    fn pass(&mut self, ms: u64) {
+        let (now, now_ns) = (self.start + Duration::from_millis(ms), ms * 1_000_000);
+        for phone in &mut self.phones {
+            while let Some(packet) = phone.say(now_ns) {
+                self.socket.send_to(&packet, phone.to).expect("sends");
+                self.sent += 1;
+            }
+        }
+        let began = Instant::now();
+        loop {
+            self.exchange.run(now);
+            let totals = self.exchange.engine.totals();
+            if totals.packets_received == self.sent {
+                return self.receive(totals.packets_sent, now_ns);
+            }
+            // The system may need a moment to deliver what was sent.
+            let taken = totals.packets_received;
+            let is_over = began.elapsed() > PATIENCE;
+            assert!(!is_over, "the engine took {taken} of {} packets", self.sent);
+        }
+    }
+
+    /// Takes the packets that the engine has sent.
+    fn receive(&mut self, sent: u64, now_ns: u64) {
+        let mut bytes = [0; 1_500];
+        while self.received < sent {
+            let received = self.socket.recv_from(&mut bytes);
+            let (length, source) = received.expect("what was sent arrives");
+            let Some(number) = self.phones.iter().position(|phone| phone.to == source) else {
+                continue;
+            };
+            self.received += 1;
+            let (sound, lost) = self.phones[number].read(&bytes[..length]);
+            let piece = Piece {
+                sound: &sound,
+                at_ns: now_ns,
+                lost,
+            };
+            tell(&mut self.ears, End::Phone(LegKey(number as u128)), &piece);
+        }
+    }
+
+    /// Takes the passages of the recording, as if each packet were heard at its own time.
+    fn play_recording(&mut self) {
+        let mut end = 0;
+        while let Some(passage) = self.exchange.passages.recv_timeout(Duration::ZERO) {
+            let mut lost = (passage.at - end) as usize;
+            end = passage.at;
+            for frame in passage.sound.chunks(2 * PACKET as usize) {
+                for channel in [0, 1] {
+                    let bytes = frame.iter().skip(channel).step_by(2);
+                    let sound: Vec<i16> = bytes.map(|byte| Passage::sample(*byte)).collect();
+                    let piece = Piece {
+                        sound: &sound,
+                        at_ns: end * SAMPLE_NS,
+                        lost,
+                    };
+                    tell(&mut self.ears, End::Channel(channel), &piece);
+                }
+                lost = 0;
+                end += frame.len() as u64 / 2;
+            }
+        }
+        assert_eq!(self.exchange.recorder.dropped(), 0);
+    }
+}
+
+fn tell(ears: &mut [(End, Ear)], end: End, piece: &Piece<'_>) {
+    let there = ears.iter_mut().filter(|(at, _)| *at == end);
+    there.for_each(|(_, ear)| ear.hear(piece));
+}
+
+impl Phone {
+    /// The next packet, once its time has come.
+    fn say(&mut self, now_ns: u64) -> Option<Vec<u8>> {
+        if self.clock.time_of(self.said) > now_ns {
+            return None;
+        }
+        let rate = Coder::rate(self.codec);
+        let first = self.said * rate / RATE;
+        let places = first..first + PACKET * rate / RATE;
+        let sound: Vec<i16> = places.map(|at| self.says.sample(at, rate)).collect();
+        let mut packet = vec![0x80, self.codec.payload_type()];
+        packet.extend(((self.said / PACKET) as u16).to_be_bytes());
+        let timestamp = (self.said as u32).wrapping_mul(self.steps());
+        packet.extend(timestamp.to_be_bytes());
+        packet.extend([0, 0, 0, 1]);
+        packet.extend(self.coder.encode(&sound));
+        self.said += PACKET;
+        Some(packet)
+    }
+
+    /// The sound of a packet, and how many samples are missing before it.
+    fn read(&mut self, packet: &[u8]) -> (Vec<i16>, usize) {
+        assert_eq!(packet[1] & 0x7f, self.codec.payload_type());
+        let timestamp = u32::from_be_bytes([packet[4], packet[5], packet[6], packet[7]]);
+        let sound = self.coder.decode(&packet[12..]);
+        let steps = self.steps();
+        let ahead = timestamp.wrapping_sub(self.next.unwrap_or(timestamp));
+        self.next = Some(timestamp.wrapping_add(sound.len() as u32 * steps));
+        let lost = u64::from(ahead / steps);
+        // A timestamp that goes back counts as one that is far ahead.
+        assert!(lost < RATE, "the timestamps jump by {lost} samples");
+        (sound, lost as usize)
+    }
+
+    /// Steps of its timestamps for each sample.
+    fn steps(&self) -> u32 {
+        self.codec.clock_rate() / RATE as u32
+    }
+}

@@ -1,0 +1,116 @@
+//! Which response carries the answer to our offer, and how long our answer waits for its ACK.
+
+use std::time::{Duration, Instant};
+
+use crate::common::{SDP, Script, events, sdp, side, spec};
+use strowger_sip::leg::LegEvent;
+use strowger_sip::message::{HeaderName, response_to};
+use strowger_sip::transport::Flow;
+
+/// Plays responses of `(status, tag, SDP version)` and returns the SDP that counts as the answer.
+async fn answer_of(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
+    let (us, script) = (side(), Script::new().await);
+    let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
+    let (invite, _) = script.request("INVITE").await;
+    for (status, tag, version) in responses {
+        let contact = format!("<sip:{tag}@{}>", script.address());
+        let mut response = response_to(&invite, *status, "", Some(tag));
+        response.headers.push(HeaderName::Contact, contact);
+        if let Some(version) = version {
+            response = response.with_body("application/sdp", sdp(*version));
+        }
+        script.send(response.to_bytes(), us.address).await;
+    }
+    let answer = loop {
+        if let LegEvent::Answered { sdp, .. } = events.next().await {
+            break sdp;
+        }
+    };
+    leg.ack(None).unwrap();
+    script.request("ACK").await;
+    assert_eq!(leg.dialog().unwrap().remote_sdp, answer, "an heir knows it");
+    answer
+}
+
+#[tokio::test]
+async fn answer_given_in_a_183_holds_when_the_200_has_none() {
+    for (responses, expected) in [
+        (&[(183, "one", Some(2)), (200, "one", None)][..], Some(2)),
+        (&[(180, "one", Some(2)), (200, "one", None)], Some(2)),
+        // The 200 repeats or changes the SDP: the 200 counts.
+        (&[(183, "one", Some(2)), (200, "one", Some(2))], Some(2)),
+        (&[(183, "one", Some(2)), (200, "one", Some(3))], Some(3)),
+        // Several provisional responses: the last one counts.
+        (
+            &[
+                (183, "one", Some(2)),
+                (183, "one", Some(3)),
+                (180, "one", None),
+                (200, "one", None),
+            ],
+            Some(3),
+        ),
+        // Two phones rang: the one that answered counts.
+        (
+            &[
+                (183, "one", Some(2)),
+                (183, "two", Some(3)),
+                (200, "one", None),
+            ],
+            Some(2),
+        ),
+        (&[(183, "one", Some(2)), (200, "two", None)], None),
+        (&[(200, "one", None)], None),
+    ] {
+        let answer = answer_of(responses).await;
+        assert_eq!(answer, expected.map(sdp), "{responses:?}");
+    }
+}
+
+#[tokio::test]
+async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
+    for last in [200, 488] {
+        let (us, script) = (side(), Script::new().await);
+        let flow = Flow::udp(us.address, script.address());
+        let mut invite = spec(flow, Some(sdp(1)));
+        invite.other_sdps = vec![sdp(2), sdp(3)];
+        let (sink, mut at_leg) = events();
+        let leg = us.endpoint.invite(invite, sink).unwrap();
+        for (version, status) in [(1, 488), (2, 606), (3, last)] {
+            let (request, from) = loop {
+                // The one before may have been repeated.
+                let (request, from) = script.request("INVITE").await;
+                if request.body == sdp(version).into_bytes() {
+                    break (request, from);
+                }
+            };
+            let contact = format!("<sip:one@{}>", script.address());
+            let response = response_to(&request, status, "", Some("one"));
+            let response = response.with(HeaderName::Contact, contact);
+            script.send(response.to_bytes(), from).await;
+        }
+        let outcome = at_leg.next().await;
+        if last == 200 {
+            assert!(matches!(outcome, LegEvent::Answered { .. }), "{outcome:?}");
+            assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(3)));
+        } else {
+            assert!(matches!(outcome, LegEvent::Failed { status: 488, .. }));
+        }
+    }
+}
+
+#[tokio::test]
+async fn hurried_answer_waits_for_its_ack_five_seconds_not_thirty_two() {
+    let (us, script) = (side(), Script::new().await);
+    let invite = script.with_sdp("INVITE", 1, "a", "");
+    script.send(invite, us.address).await;
+    let (leg, mut events) = us.incoming().await;
+    leg.hurry_ack();
+    let start = Instant::now();
+    leg.answer(sdp(2)).unwrap();
+    assert_eq!(events.next().await, LegEvent::AckTimeout);
+    // In this test all times are divided by 25.
+    let waited = start.elapsed();
+    assert!(waited >= Duration::from_millis(200), "{waited:?}");
+    assert!(waited < Duration::from_millis(1_280), "{waited:?}");
+}

@@ -1,0 +1,293 @@
+//! Provisional responses that must arrive (RFC 3262), in both roles.
+
+use std::time::{Duration, Instant};
+
+use crate::common::{END, SDP, Script, Side, sdp, side, side_with};
+use strowger_sip::leg::{By, LegEvent};
+use strowger_sip::message::{HeaderName, Message, Request, Response, response_to};
+use strowger_sip::timer::Intervals;
+
+/// Header lines, followed by a body with this SDP.
+fn described(lines: &str, version: u32) -> String {
+    let text = sdp(version);
+    let length = text.len();
+    format!("{lines}Content-Type: application/sdp\r\nContent-Length: {length}\r\n\r\n{text}")
+}
+
+/// An INVITE that requires reliable responses.
+fn invite(script: &Script) -> String {
+    let text = described("Require: 100rel\r\n", 1);
+    script.text("INVITE", 1, "a", "", &text)
+}
+
+/// The lines of a PRACK for this response.
+fn rack(response: &Response) -> String {
+    let rseq = response.headers.number(&HeaderName::RSeq).unwrap();
+    format!("RAck: {rseq} 1 INVITE\r\n")
+}
+
+/// Reads on for a while, and returns the statuses that came for the INVITE.
+async fn statuses(script: &Script, us: &Side) -> Vec<u16> {
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    script
+        .send(script.text("OPTIONS", 99, "last", "", END), us.address)
+        .await;
+    let mut statuses = Vec::new();
+    loop {
+        let (Message::Response(response), _) = script.next().await else {
+            panic!("only responses come");
+        };
+        if response.headers.cseq().unwrap().number == 99 {
+            return statuses;
+        }
+        statuses.push(response.status);
+    }
+}
+
+#[tokio::test]
+async fn required_180_is_repeated_until_its_prack() {
+    let (us, script) = (side(), Script::new().await);
+    script.send(invite(&script), us.address).await;
+    let (leg, _events) = us.incoming().await;
+    leg.ring(180, None).unwrap();
+    let ringing = script.response("INVITE", 180).await;
+    assert_eq!(script.response("INVITE", 180).await, ringing);
+    assert!(ringing.headers.has_token(&HeaderName::Require, "100rel"));
+    let tag = ringing.headers.to_tag().unwrap();
+    let wrong = script.text("PRACK", 2, "b", tag, &format!("RAck: 7 1 INVITE\r\n{END}"));
+    script.send(wrong, us.address).await;
+    script.response("PRACK", 481).await;
+    let right = format!("{}{END}", rack(&ringing));
+    script
+        .send(script.text("PRACK", 3, "c", tag, &right), us.address)
+        .await;
+    script.response("PRACK", 200).await;
+    assert!(statuses(&script, &us).await.is_empty());
+    leg.answer(sdp(2)).unwrap();
+    let answer = script.response("INVITE", 200).await;
+    assert_eq!(answer.sdp(), Some(sdp(2)));
+}
+
+#[tokio::test]
+async fn answer_waits_for_the_prack_of_our_sdp() {
+    let (us, script) = (side(), Script::new().await);
+    script.send(invite(&script), us.address).await;
+    let (leg, mut events) = us.incoming().await;
+    leg.ring(183, Some(sdp(2))).unwrap();
+    leg.answer(sdp(2)).unwrap();
+    let early = script.response("INVITE", 183).await;
+    assert_eq!(early.sdp(), Some(sdp(2)));
+    let before = statuses(&script, &us).await;
+    assert!(before.iter().all(|status| *status == 183), "{before:?}");
+    let tag = early.headers.to_tag().unwrap();
+    let prack = format!("{}{END}", rack(&early));
+    script
+        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
+        .await;
+    let answer = script.response("INVITE", 200).await;
+    assert_eq!(answer.sdp(), None, "the caller has it already");
+    script
+        .send(script.text("ACK", 1, "c", tag, END), us.address)
+        .await;
+    assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
+    assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(2)));
+}
+
+#[tokio::test]
+async fn caller_that_sends_no_prack_is_gone() {
+    let (us, script) = (side(), Script::new().await);
+    script.send(invite(&script), us.address).await;
+    let (leg, mut events) = us.incoming().await;
+    leg.ring(180, None).unwrap();
+    let (by, q850) = (By::Lost, Some(102));
+    assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
+    script.response("INVITE", 504).await;
+}
+
+#[tokio::test]
+async fn hurried_answer_waits_five_seconds_for_a_prack() {
+    let (us, script) = (side(), Script::new().await);
+    script.send(invite(&script), us.address).await;
+    let (leg, mut events) = us.incoming().await;
+    leg.ring(183, Some(sdp(2))).unwrap();
+    leg.hurry_ack();
+    let start = Instant::now();
+    leg.answer(sdp(2)).unwrap();
+    let (by, q850) = (By::Lost, Some(102));
+    assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
+    // In this test all times are divided by 25.
+    let waited = start.elapsed();
+    assert!(waited >= Duration::from_millis(200), "{waited:?}");
+    assert!(waited < Duration::from_millis(1_200), "{waited:?}");
+}
+
+#[tokio::test]
+async fn late_offer_is_answered_in_the_prack() {
+    let (us, script) = (side(), Script::new().await);
+    let text = format!("Require: 100rel\r\n{END}");
+    script
+        .send(script.text("INVITE", 1, "a", "", &text), us.address)
+        .await;
+    let (leg, mut events) = us.incoming().await;
+    assert!(leg.needs_offer());
+    leg.ring(180, None).unwrap();
+    let sent = statuses(&script, &us).await;
+    assert!(sent.is_empty(), "it would lack our offer: {sent:?}");
+    leg.ring(180, Some(sdp(5))).unwrap();
+    let ringing = script.response("INVITE", 180).await;
+    assert_eq!(ringing.sdp(), Some(sdp(5)));
+    let tag = ringing.headers.to_tag().unwrap();
+    let prack = described(&rack(&ringing), 6);
+    script
+        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
+        .await;
+    script.response("PRACK", 200).await;
+    leg.answer(sdp(5)).unwrap();
+    assert_eq!(script.response("INVITE", 200).await.sdp(), None);
+    script
+        .send(script.text("ACK", 1, "c", tag, END), us.address)
+        .await;
+    let answer = Some(sdp(6));
+    assert_eq!(events.next().await, LegEvent::Acked { sdp: answer });
+}
+
+#[tokio::test]
+async fn offer_in_a_prack_is_answered_in_its_200() {
+    let (us, script) = (side(), Script::new().await);
+    script.send(invite(&script), us.address).await;
+    let (leg, mut events) = us.incoming().await;
+    leg.ring(183, Some(sdp(2))).unwrap();
+    let early = script.response("INVITE", 183).await;
+    let tag = early.headers.to_tag().unwrap();
+    let prack = described(&rack(&early), 7);
+    script
+        .send(script.text("PRACK", 2, "b", tag, &prack), us.address)
+        .await;
+    assert_eq!(events.next().await, LegEvent::EarlyOffer { sdp: sdp(7) });
+    // Our 200 to the INVITE comes after that answer.
+    leg.answer(sdp(2)).unwrap();
+    leg.accept_reinvite(Some(sdp(3))).unwrap();
+    assert_eq!(script.response("PRACK", 200).await.sdp(), Some(sdp(3)));
+    assert_eq!(script.response("INVITE", 200).await.sdp(), None);
+    let dialog = leg.dialog().unwrap();
+    assert_eq!(dialog.local_sdp, Some(sdp(3)));
+    assert_eq!(dialog.remote_sdp, Some(sdp(7)));
+}
+
+/// A provisional response of a phone with this tag.
+fn early(invite: &Request, script: &Script, (status, tag): (u16, &str), rseq: u32) -> Response {
+    let contact = format!("<sip:{tag}@{}>", script.address());
+    response_to(invite, status, "", Some(tag))
+        .with(HeaderName::Contact, contact)
+        .with(HeaderName::Require, "100rel")
+        .with(HeaderName::RSeq, rseq.to_string())
+}
+
+/// The next PRACK as tag, RAck and sequence number. It is answered.
+async fn prack(script: &Script, us: &Side) -> (String, String, u32) {
+    let (prack, _) = script.request("PRACK").await;
+    script
+        .send(response_to(&prack, 200, "", None).to_bytes(), us.address)
+        .await;
+    let headers = &prack.headers;
+    let tag = headers.to_tag().unwrap();
+    assert_eq!(prack.uri.user.as_deref(), Some(tag), "sent to its Contact");
+    let rack = headers.get(&HeaderName::RAck).unwrap();
+    (
+        tag.to_owned(),
+        rack.to_owned(),
+        headers.cseq().unwrap().number,
+    )
+}
+
+/// An endpoint with the timers of RFC 3261, so that nothing is repeated within a test.
+fn patient() -> Side {
+    side_with(false, |config| config.intervals = Intervals::default())
+}
+
+#[tokio::test]
+async fn each_fork_gets_its_pracks_in_order() {
+    let (us, script) = (patient(), Script::new().await);
+    let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
+    let (invite, _) = script.request("INVITE").await;
+    assert!(invite.headers.has_token(&HeaderName::Supported, "100rel"));
+    assert!(invite.headers.has_token(&HeaderName::Allow, "PRACK"));
+    let one = early(&invite, &script, (180, "one"), 7);
+    script.send(one.to_bytes(), us.address).await;
+    assert_eq!(events.next().await, LegEvent::Ringing);
+    let told = |tag: &str, rack: &str, cseq| (tag.to_owned(), rack.to_owned(), cseq);
+    assert_eq!(prack(&script, &us).await, told("one", "7 1 INVITE", 2));
+    // One that has come before, and one whose predecessor is missing, say nothing.
+    script.send(one.to_bytes(), us.address).await;
+    let ninth = early(&invite, &script, (182, "one"), 9);
+    script.send(ninth.to_bytes(), us.address).await;
+    let eighth = early(&invite, &script, (183, "one"), 8);
+    let eighth = eighth.with_body("application/sdp", sdp(2));
+    script.send(eighth.to_bytes(), us.address).await;
+    let progress = LegEvent::Progress {
+        status: 183,
+        sdp: Some(sdp(2)),
+    };
+    assert_eq!(events.next().await, progress);
+    assert_eq!(prack(&script, &us).await, told("one", "8 1 INVITE", 3));
+    let two = early(&invite, &script, (180, "two"), 1);
+    script.send(two.to_bytes(), us.address).await;
+    assert_eq!(events.next().await, LegEvent::Ringing);
+    assert_eq!(prack(&script, &us).await, told("two", "1 1 INVITE", 2));
+    let answer = response_to(&invite, 200, "", Some("one"))
+        .with(
+            HeaderName::Contact,
+            format!("<sip:one@{}>", script.address()),
+        )
+        .with_body("application/sdp", sdp(3));
+    script.send(answer.to_bytes(), us.address).await;
+    match events.next().await {
+        LegEvent::Answered { sdp: answer, .. } => assert_eq!(answer, Some(sdp(3))),
+        other => panic!("{other:?}"),
+    }
+    leg.ack(None).unwrap();
+    let (ack, _) = script.request("ACK").await;
+    assert_eq!(ack.headers.cseq().unwrap().number, 1);
+    leg.info("text/plain", "x").unwrap();
+    let (info, _) = script.request("INFO").await;
+    assert_eq!(info.headers.cseq().unwrap().number, 4, "after the PRACKs");
+}
+
+#[tokio::test]
+async fn last_sdp_counts_after_a_reliable_answer_too() {
+    for (in_200, expected) in [(None, 3), (Some(4), 4)] {
+        let (us, script) = (patient(), Script::new().await);
+        let (_leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
+        let (invite, _) = script.request("INVITE").await;
+        for (rseq, version) in [(1, 2), (2, 3)] {
+            let ringing = early(&invite, &script, (183, "one"), rseq);
+            let ringing = ringing.with_body("application/sdp", sdp(version));
+            script.send(ringing.to_bytes(), us.address).await;
+            prack(&script, &us).await;
+        }
+        let mut answer = response_to(&invite, 200, "", Some("one"));
+        if let Some(version) = in_200 {
+            answer = answer.with_body("application/sdp", sdp(version));
+        }
+        script.send(answer.to_bytes(), us.address).await;
+        let answer = loop {
+            if let LegEvent::Answered { sdp, .. } = events.next().await {
+                break sdp;
+            }
+        };
+        assert_eq!(answer, Some(sdp(expected)));
+    }
+}
+
+#[tokio::test]
+async fn each_phone_of_a_large_group_gets_its_prack() {
+    let (us, script) = (patient(), Script::new().await);
+    let (_leg, _events) = us.call(script.address(), Some(SDP.to_owned()));
+    let (invite, _) = script.request("INVITE").await;
+    for number in 1..=12 {
+        let tag = format!("phone{number}");
+        let ringing = early(&invite, &script, (180, tag.as_str()), 1);
+        script.send(ringing.to_bytes(), us.address).await;
+        assert_eq!(prack(&script, &us).await.0, tag);
+    }
+}

@@ -1,0 +1,5 @@
+//! Integration tests of the simulator.
+
+mod bugs;
+mod decisions;
+mod seeds;
