@@ -17,6 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use self::name::Name;
 
+/// The built-in record kind that holds a customer's contact history.
+pub const CONTACT_KIND: &str = "contact";
+
 /// Why a text is not an id of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not {wanted}")]

@@ -24,7 +24,7 @@ use crate::site::Site;
 use crate::time::TimeMs;
 
 /// The name under which formulas have the contacts of a customer, among the kinds of record.
-pub const CONTACT: &str = "contact";
+pub const CONTACT: &str = crate::ids::CONTACT_KIND;
 
 /// The same for the cases, of all kinds together.
 pub const CASE: &str = "case";
