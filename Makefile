@@ -3,32 +3,34 @@
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench lint check show
+.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench show
+.PHONY: lint standalone doc licenses check screenshots fixtures
 
+# Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
 RUN := packaging/setup.sh run
+DEV := packaging/setup.sh dev
 OUT := $(or $(CARGO_TARGET_DIR),target)
 # With TUNED=1 the optimised programs are those of the package (packaging/tune.sh): they need less
 # processor time, and take more than twice as long to build.
 package: TUNED ?= 1
 RELEASE = $(abspath $(OUT)/$(if $(TUNED),tuned/)release)
-BUILD = $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(RUN) cargo build --locked --release -p strowger-node -p strowger)
+BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(RUN) cargo build --locked --release -p strowger-node -p strowger)
+# With --workspace, cargo resolves the same features as for the tests, so nothing is compiled twice.
+BUILD_DEBUG := $(DEV) cargo build --locked --workspace --bin strowgerd --bin strowger
 DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 
 # The daemon and the command line, optimised.
 build:
-	@packaging/setup.sh build
 	@[ -n "$(TUNED)" ] || [ -e "$(RELEASE)/strowgerd" ] || \
 	    echo "compiling the programs for the first time (15 to 20 minutes on two cores)" >&2
 	$(BUILD)
 
-# Three nodes on this machine, phones that call each other, and the console. The programs are those of
-# `make test`, which compile in half the time of optimised ones. With one small test among the targets,
-# cargo chooses the features that `make test` needs, so nothing is compiled twice.
+# Three nodes on this machine, phones that call each other, and the console, from a debug build.
 demo:
-	@packaging/setup.sh build
+	@packaging/setup.sh debug
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
-	$(RUN) cargo build --locked --workspace --bins --test withdrawal
+	    echo "compiling the programs for the first time (about 7 minutes on two cores)" >&2
+	$(BUILD_DEBUG)
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 
 # A Debian package, and a tarball with the same files, in target/package. `make package TUNED=` is quicker.
@@ -36,14 +38,15 @@ package: build
 	@packaging/setup.sh package
 	packaging/package.sh "$(RELEASE)" "$(OUT)/package"
 
-# Every test of every crate; ends with the ten slowest. One set of features
-# for programs and tests, so that nothing is compiled twice.
+# Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
+# builds only that integration test binary. Most tests wait for phones and timers, so several run per
+# core; .config/nextest.toml weighs them.
+THREADS ?= $(shell echo $$((4 * $$(nproc))))
 test:
 	@packaging/setup.sh test
-	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling programs and tests for the first time (5 to 10 minutes on two cores)" >&2
-	$(RUN) cargo build --locked --workspace --bins --tests
-	$(RUN) packaging/test.sh
+	$(if $(filter exchange,$(SUITE)),$(BUILD_DEBUG))
+	$(DEV) cargo nextest run --locked --workspace $(if $(SUITE),--test $(SUITE),--tests) \
+	    --test-threads $(THREADS) $(ONLY)
 
 # The tests that take minutes: full load, every node killed in turn, clean machine.
 test-long:
@@ -52,11 +55,11 @@ test-long:
 	$(RUN) cargo test --locked --release -p strowger-core --test centre -- \
 	    --include-ignored --nocapture
 	$(RUN) cargo test --locked --release -p strowger-sim -- --ignored --nocapture
-	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) cargo test --locked --workspace \
+	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) cargo test --locked --workspace \
 	    --no-fail-fast -- --ignored --nocapture --test-threads=1 --skip a_fresh_clone --skip a_million \
 	    --skip a_thousand_seeds --skip a_day_with_a_kill --skip a_hundred_thousand_calls \
 	    --skip bugs_put_back --skip under_many_faults --skip an_hour_of_kills --skip of_another_build \
-	    --skip gigabytes_are_backed_up --skip ten_million --skip size::
+	    --skip gigabytes_are_backed_up --skip ten_million --skip size:: --skip compat::record
 
 # The exchange under simulated faults: SEEDS of them, or one SEED with the end of its trace.
 # HOURS makes it a long run with a kill every five minutes, and CUSTOMERS=1 an hour with campaigns,
@@ -95,7 +98,7 @@ chaos:
 	@packaging/setup.sh test
 	$(BUILD)
 	$(if $(SEED),SEED=$(SEED)) FAULTS=$(FAULTS) STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) cargo test --locked --workspace --test exchange -- chaos:: --ignored --nocapture \
+	    $(DEV) cargo test --locked --workspace --test exchange -- chaos:: --ignored --nocapture \
 	    --test-threads=1 --skip soak
 
 # A node dies every minute for MINUTES under calls; what the node that lives through it holds
@@ -105,7 +108,7 @@ soak:
 	@packaging/setup.sh test
 	$(BUILD)
 	MINUTES=$(MINUTES) STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) cargo test --locked --workspace --test exchange -- chaos::soak:: --ignored --nocapture
+	    $(DEV) cargo test --locked --workspace --test exchange -- chaos::soak:: --ignored --nocapture
 
 # Three nodes with the programs of commit FROM, upgraded to these one after the other under 200
 # calls, waiting callers and agents at work; counts what was lost. FROM is any commit since
@@ -116,6 +119,7 @@ ifndef FROM
 	@exit 2
 else
 	@packaging/setup.sh test
+	@packaging/setup.sh build
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
 	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
@@ -135,15 +139,51 @@ bench:
 	    $(RUN) cargo bench --locked -p strowger-tests --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 
-# What a reader sees before any test runs: format, lints, documentation.
+# Formatting and lints of Rust; linters and type checkers of the other languages.
 lint:
-	@packaging/setup.sh build
-	$(RUN) cargo fmt --all --check
-	$(RUN) cargo clippy --locked --workspace --all-targets -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(RUN) cargo doc --locked --workspace --no-deps --quiet
+	@packaging/setup.sh debug
+	$(DEV) cargo fmt --all --check
+	$(DEV) cargo clippy --locked --workspace --all-targets -- -D warnings
+	packaging/lint/scripts.sh
 
-# Everything a change must pass (tidy is one of the tests). Never edits a file.
-check: lint test
+# Each installable package compiles by itself, as for `cargo install`. A workspace build unifies
+# features, which hides a missing one.
+standalone:
+	@packaging/setup.sh debug
+	$(DEV) cargo check --locked -p strowger
+	$(DEV) cargo check --locked -p strowger-node
+
+# The API documentation of the crates has no broken link, and its examples pass.
+doc:
+	@packaging/setup.sh debug
+	RUSTDOCFLAGS="-D warnings" $(DEV) cargo doc --locked --workspace --no-deps --quiet
+	$(DEV) cargo test --locked --workspace --doc --quiet
+
+# Every dependency has a licence that packaging/deny.toml allows.
+licenses:
+	@packaging/setup.sh licenses
+	$(DEV) cargo deny --locked check --config packaging/deny.toml licenses
+
+# Everything a change must pass. Never edits a file.
+check: lint standalone doc licenses test
+
+# Retakes the pictures in docs/images from a running demo.
+screenshots:
+	@packaging/setup.sh debug
+	@packaging/setup.sh apt tmux python3-pil python3-pyte fonts-dejavu-core
+	$(BUILD_DEBUG)
+	packaging/screenshots.py "$(OUT)/debug" docs/images
+
+# Records the data and the interface of the released commit FROM in tests/fixtures/FORMAT, where
+# FORMAT is postcard or level-N.
+fixtures:
+	@[ -n "$(FROM)" ] && [ -n "$(FORMAT)" ] || \
+	    { echo "usage: make fixtures FROM=COMMIT FORMAT=level-N" >&2; exit 2; }
+	@packaging/setup.sh test
+	@packaging/setup.sh build
+	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
+	FORMAT="$(FORMAT)" STROWGER_BIN_DIR="$$from" \
+	    $(DEV) cargo test --locked --workspace --test exchange -- compat::record --ignored --nocapture
 
 # `make show` lists the demonstrations; `make show D=NAME` runs one and prints what it saw.
 show:
@@ -157,8 +197,8 @@ else
 	if [ "$$target" = make ]; then exec $(MAKE) --no-print-directory "$$filter"; fi; \
 	if [ "$$target" = lib ]; then program=--lib; else program=--test=$$target; fi; \
 	packaging/setup.sh test && \
-	CARGO_TERM_QUIET=true $(BUILD) && \
+	(export CARGO_TERM_QUIET=true; $(BUILD)) && \
 	echo "$$name: $$text" && \
-	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) cargo test --locked --quiet --workspace \
+	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) cargo test --locked --quiet --workspace \
 	    "$$program" -- --exact "$$filter" --include-ignored --nocapture --test-threads=1
 endif

@@ -1,16 +1,20 @@
 #!/usr/bin/env bash
 # Prepares a Debian machine that has only rustup, and runs cargo with what was prepared.
 #
-#   packaging/setup.sh build         what a build needs: packages, toolchain, RocksDB
-#   packaging/setup.sh test          the same, the phones the tests use, and a voice
-#   packaging/setup.sh bench         the same, what captures packets, and rtpengine to compare with
+#   packaging/setup.sh build         what a release build needs: packages, toolchain, RocksDB from source
+#   packaging/setup.sh debug         what a debug build needs: the same, with a prebuilt RocksDB if possible
+#   packaging/setup.sh test          the same, cargo-nextest, the phones the tests use, and a voice
+#   packaging/setup.sh bench         a release build, those phones, packet capture, and rtpengine to compare with
 #   packaging/setup.sh package       what a build needs, and what reads the programs' libraries
 #   packaging/setup.sh tuning        phones for a rehearsal; prints the program that adds up its counts
 #   packaging/setup.sh machines      small Debian systems to start as containers; prints their folder
 #   packaging/setup.sh transfers     phones of other makers; prints the Python that runs one of them
 #   packaging/setup.sh browser       a browser for the pages of agents; prints its program
 #   packaging/setup.sh databases     PostgreSQL and MariaDB; prints the folder of PostgreSQL's programs
-#   packaging/setup.sh run CMD ...   CMD with the prepared library in its environment
+#   packaging/setup.sh licenses      cargo-deny
+#   packaging/setup.sh apt PKG ...   the Debian packages that are missing of these
+#   packaging/setup.sh run CMD ...   CMD in the environment of a release build
+#   packaging/setup.sh dev CMD ...   CMD in the environment of a debug build
 #
 # Does nothing, within a fraction of a second, when everything is there. RocksDB and jemalloc
 # are built once per machine and compiler into STROWGER_CACHE (default: the user's cache
@@ -19,6 +23,8 @@ set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${STROWGER_CACHE:-${XDG_CACHE_HOME:-${HOME:?HOME is not set}/.cache}/strowger}
+
+export PATH=$PATH:$cache/tools/cargo-nextest/bin:$cache/tools/cargo-deny/bin
 
 build_packages=(g++ make cmake libclang-dev ccache)
 package_packages=(dpkg-dev)
@@ -193,7 +199,7 @@ build_jemalloc() (
         --with-version="${version#*+}" --with-malloc-conf=background_thread:true \
         --with-private-namespace=_rjem_ --enable-stats --disable-cxx --enable-doc=no \
         --enable-shared=no || exit 1
-    make EXTRA_CFLAGS=-g0 lib/libjemalloc_pic.a
+    make -j"$(nproc)" EXTRA_CFLAGS=-g0 lib/libjemalloc_pic.a
 )
 
 # True for a library that defines what the crate calls.
@@ -241,15 +247,84 @@ prepare_rocksdb() {
         || say "RocksDB could not be prepared; cargo will build it from source"
 }
 
-# Exports the prepared libraries, unless the caller names one of his own.
+# The version of RocksDB that the crate binds.
+rocksdb_version() {
+    version_of librocksdb-sys | cut -d+ -f2
+}
+
+prebuilt_folder() {
+    printf '%s/prebuilt-rocksdb-%s\n' "$cache" "$(rocksdb_version)"
+}
+
+# Installs conda-forge's RocksDB into the folder $1, and builds jemalloc beside it.
+#
+# The library needs conda's own libstdc++, so it is linked dynamically. Our copy has its absolute path
+# as its soname: programs then find it without LD_LIBRARY_PATH, and without an rpath in RUSTFLAGS,
+# which would make cargo compile every crate a second time for plain `cargo` commands.
+fetch_rocksdb() (
+    folder=$1
+    mkdir -p "$cache"
+    exec 9>"$folder.lock"
+    flock 9
+    [ ! -f "$folder/librocksdb.so" ] || exit 0
+    rm -rf "$folder"
+    # The other variant brings a jemalloc of its own.
+    "$root/packaging/conda.sh" "$folder/env" "rocksdb=$(rocksdb_version)=*_default" patchelf || exit 1
+    library=$folder/env/lib/librocksdb-strowger.so
+    "$folder/env/bin/patchelf" --set-soname "$library" --output "$library" \
+        "$folder/env/lib/librocksdb.so" || exit 1
+    "${CC:-cc}" -x c - -x none "$library" -Wl,--allow-shlib-undefined -o "$folder/probe" \
+        <<<'void *rocksdb_options_create(void); int main(void) { return !rocksdb_options_create(); }' \
+        && "$folder/probe" || exit 1
+    say "building jemalloc (one minute)"
+    if build_jemalloc "$folder/scratch" </dev/null >"$folder/jemalloc.log" 2>&1; then
+        install -D "$folder/scratch/lib/libjemalloc_pic.a" "$(jemalloc_library "$folder")"
+    fi
+    rm -rf "$folder/scratch" "$folder/probe"
+    # Last, because it marks the folder as complete.
+    ln -s "$library" "$folder/librocksdb.so"
+)
+
+# A debug build takes whichever RocksDB is cached, else the prebuilt one, else one from source.
+prepare_debug_rocksdb() {
+    [ ! -f "$(rocksdb_folder)/librocksdb.a" ] || return 0
+    fetch_rocksdb "$(prebuilt_folder)" && return
+    say "no prebuilt RocksDB (it needs micromamba or conda, and conda-forge)"
+    prepare_rocksdb
+}
+
+use_libraries_in() {
+    local jemalloc
+    export ROCKSDB_LIB_DIR=$1
+    jemalloc=$(jemalloc_library "$1")
+    [ ! -f "$jemalloc" ] || export JEMALLOC_OVERRIDE=${JEMALLOC_OVERRIDE:-$jemalloc}
+}
+
+# Exports the libraries that were built from source, unless the caller names others.
 use_rocksdb() {
     [ -z "${ROCKSDB_LIB_DIR:-}" ] || return 0
-    local folder jemalloc
+    local folder
     folder=$(rocksdb_folder) || return 0
     [ -f "$folder/librocksdb.a" ] || return 0
-    export ROCKSDB_LIB_DIR=$folder ROCKSDB_STATIC=1
-    jemalloc=$(jemalloc_library "$folder")
-    [ ! -f "$jemalloc" ] || export JEMALLOC_OVERRIDE=${JEMALLOC_OVERRIDE:-$jemalloc}
+    export ROCKSDB_STATIC=1
+    use_libraries_in "$folder"
+}
+
+# The same for the prebuilt library.
+use_prebuilt_rocksdb() {
+    [ -z "${ROCKSDB_LIB_DIR:-}" ] || return 0
+    [ ! -f "$(prebuilt_folder)/librocksdb.so" ] || use_libraries_in "$(prebuilt_folder)"
+}
+
+# Installs version $2 of the cargo subcommand $1 into the cache, unless it is on the PATH.
+need_cargo_tool() {
+    local prefix=$cache/tools/$1
+    ! command -v "$1" >/dev/null || return 0
+    rm -rf "$prefix"
+    "$root/packaging/conda.sh" "$prefix" "$1=$2" && return
+    say "compiling $1 $2 (up to ten minutes on two cores)"
+    env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$prefix" "$1@$2" >&2 \
+        || fail "cargo could not install $1; see its message above"
 }
 
 # Makes two systems of this machine's Debian release, with the packages of the mirror that apt uses
@@ -364,16 +439,26 @@ prepare_profdata() {
 }
 
 case ${1:-} in
-build | test | bench | package)
+build | debug | test | bench | package)
     need_packages "the build" "${build_packages[@]}"
     [ "$1" != package ] || need_packages "the package" "${package_packages[@]}"
-    [[ $1 = @(build|package) ]] || need_packages "the tests" "${test_packages[@]}"
+    [[ $1 = @(build|debug|package) ]] || need_packages "the tests" "${test_packages[@]}"
     if [ "$1" = bench ]; then
         need_packages "measuring" "${bench_packages[@]}"
         prepare_rtpengine || say "there is no rtpengine to compare with; measuring without it"
     fi
     choose_toolchain
-    [ -n "${ROCKSDB_LIB_DIR:-}" ] || prepare_rocksdb
+    [ "$1" != test ] || need_cargo_tool cargo-nextest 0.9.132
+    if [ -z "${ROCKSDB_LIB_DIR:-}" ]; then
+        if [[ $1 = @(debug|test) ]]; then prepare_debug_rocksdb; else prepare_rocksdb; fi
+    fi
+    ;;
+licenses)
+    choose_toolchain
+    need_cargo_tool cargo-deny 0.19.0
+    ;;
+apt)
+    need_packages "development tools" "${@:2}"
     ;;
 tuning)
     need_packages "tuning" "${tuning_packages[@]}"
@@ -394,16 +479,17 @@ browser)
 databases)
     prepare_databases
     ;;
-run)
+run | dev)
+    [ $# -gt 1 ] || fail "$1: which command?"
+    [ "$1" = run ] || use_prebuilt_rocksdb
     shift
-    [ $# -gt 0 ] || fail "run: which command?"
     choose_toolchain
     use_rocksdb
     cd "$root"
     exec "$@"
     ;;
 *)
-    fail "usage: packaging/setup.sh build | test | bench | package | tuning | machines | transfers" \
-        "| browser | databases | run COMMAND ..."
+    fail "usage: packaging/setup.sh build | debug | test | bench | package | tuning | machines" \
+        "| transfers | browser | databases | licenses | apt PACKAGE ... | run COMMAND ... | dev COMMAND ..."
     ;;
 esac

@@ -2,8 +2,6 @@
 //! test sites' phones are fixed.
 
 use std::fs::File;
-use std::io::Write as _;
-use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns, unshare};
 
@@ -65,23 +63,6 @@ fn turn(name: &str) -> File {
         .write(true)
         .open(&path)
         .unwrap_or_else(|error| panic!("cannot open {}: {error}", path.display()));
-    let began = Instant::now();
     file.lock().expect("a local file system has locks");
-    note_wait(began.elapsed());
     file
-}
-
-/// Notes that this test has waited for others, so that `packaging/test.sh` does not take that for its own
-/// time. The thread of a test has the name of the test.
-fn note_wait(waited: Duration) {
-    let Some(path) = std::env::var_os("STROWGER_TEST_WAITS") else {
-        return;
-    };
-    let thread = std::thread::current();
-    let (test, seconds) = (thread.name().unwrap_or("-"), waited.as_secs_f64());
-    let file = File::options().create(true).append(true).open(path);
-    if let Ok(mut file) = file {
-        // Without this line the test only seems slower.
-        let _ = file.write_all(format!("{seconds:.3} {test}\n").as_bytes());
-    }
 }

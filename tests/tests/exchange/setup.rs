@@ -177,34 +177,40 @@ fn an_unknown_word_is_a_usage_error() {
 }
 
 #[test]
-fn failed_tests_are_named_only_if_a_second_run_can_help() {
+fn only_debug_builds_link_the_prebuilt_rocksdb() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let failed = |output: &str| {
-        let log = folder.path().join("log");
-        std::fs::write(&log, output).expect("a temporary folder");
-        let (code, out, err) = run(Command::new(repository().join(".ci/failed-tests")).arg(&log));
-        assert_eq!((code, err.as_str()), (0, ""));
-        out
+    let library = |mode: &str| {
+        let mut command = setup(&[mode, "printenv", "ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"]);
+        run(command.env("STROWGER_CACHE", folder.path())).1
     };
-    let two = "failures:\n\n---- queue::a stdout ----\n    left: 1\n\nfailures:\n    queue::a\n    \
-               queue::b\n\ntest result: FAILED. 1 passed; 2 failed; 0 ignored\n";
-    let passed = "test result: ok. 5 passed; 0 failed; 1 ignored\n";
-    assert_eq!(
-        failed(&format!("{passed}{two}{passed}")),
-        "queue::a\nqueue::b\n"
-    );
-    assert_eq!(failed(passed), "");
-    let one_target = "error: 1 target failed:\n    `-p strowger-tests --test exchange`\n";
-    assert_eq!(
-        failed(&format!("{two}{one_target}")),
-        "queue::a\nqueue::b\n"
-    );
-    // A second program ended without its last line.
-    assert_eq!(failed(&format!("{two}error: 2 targets failed:\n")), "");
-    assert_eq!(
-        failed(&format!("{two}error: could not compile `strowger`\n")),
-        ""
-    );
+    let source = full_cache(folder.path());
+    std::fs::create_dir_all(&source).expect("a temporary folder");
+    std::fs::write(format!("{source}/librocksdb.a"), "").expect("a temporary folder");
+    assert_eq!(library("dev"), format!("{source}\n1\n"));
+
+    let prebuilt = folder.path().join("prebuilt-rocksdb-11.8.1");
+    std::fs::create_dir_all(&prebuilt).expect("a temporary folder");
+    std::fs::write(prebuilt.join("librocksdb.so"), "").expect("a temporary folder");
+    assert_eq!(library("dev"), format!("{}\n", prebuilt.display()));
+    assert_eq!(library("run"), format!("{source}\n1\n"));
+}
+
+#[test]
+fn failed_download_falls_back_to_the_source_build() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut command = setup(&["debug"]);
+    command.env("STROWGER_CACHE", folder.path());
+    // Without cargo, the source build stops at its first step.
+    let programs = [
+        ("dpkg-query", "echo 'ii '"),
+        ("micromamba", "exit 1"),
+        ("cargo", "exit 1"),
+    ];
+    pretend(&mut command, folder.path(), &programs);
+    let (code, _, err) = run(&mut command);
+    assert_eq!(code, 0, "{err}");
+    assert!(err.contains("micromamba failed; see "), "{err}");
+    assert!(err.contains("building RocksDB once"), "{err}");
 }
 
 /// Longest time to build everything from scratch on two busy cores, with RocksDB.

@@ -138,11 +138,17 @@ pub fn config(dir: &Path, address: SocketAddr) -> ClusterConfig {
 }
 
 pub fn log() {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env()
-        .unwrap_or_else(|_| "strowger_cluster=info,openraft=error".into());
-    let _ = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_test_writer()
+    use tracing_subscriber::filter::Targets;
+    use tracing_subscriber::prelude::*;
+
+    let filter = std::env::var("RUST_LOG");
+    let filter = filter
+        .as_deref()
+        .unwrap_or("strowger_cluster=info,openraft=error");
+    let filter: Targets = filter.parse().expect("RUST_LOG is a list of target=level");
+    let _ = tracing_subscriber::registry()
+        .with(filter)
+        .with(tracing_subscriber::fmt::layer().with_test_writer())
         .try_init();
 }
 

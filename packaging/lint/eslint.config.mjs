@@ -1,0 +1,10 @@
+import js from "@eslint/js";
+import globals from "globals";
+import typescript from "typescript-eslint";
+
+export default [
+  js.configs.recommended,
+  ...typescript.configs.recommended,
+  { languageOptions: { globals: globals.browser } },
+  { files: ["**/tests/**", "packaging/**"], languageOptions: { globals: globals.node } },
+];
