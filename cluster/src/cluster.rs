@@ -93,7 +93,7 @@ impl Drop for Owner {
 }
 
 pub(crate) const STORE_DIR: &str = "store";
-const LOCK_FILE: &str = "lock";
+pub(crate) const LOCK_FILE: &str = "lock";
 
 impl Cluster {
     /// Opens the node whose data is in `config.data_dir`, and starts it. Blocks while the store

@@ -12,7 +12,9 @@ use strowger_core::ports::{NodeNumber, Table};
 
 use crate::cluster::Cluster;
 use crate::error::StoreError;
+use crate::limits;
 use crate::raft::snapshot::{Chunk, Pin, Staged, Staging, encode_chunk};
+use crate::store::Family;
 use crate::store::keys::{self, GroupId};
 
 /// The log position of a copy.
@@ -168,11 +170,95 @@ impl RowsFile {
         Ok(false)
     }
 
+    /// The chunks of the file at `path`, not decoded. Stop at the first error.
+    ///
+    /// # Errors
+    /// As [`RowsFile::verify`].
+    pub fn encoded_chunks(
+        path: &Path,
+    ) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
+        let mut staged = Staged::open(path)?;
+        Ok(std::iter::from_fn(move || staged.next_encoded().transpose()).fuse())
+    }
+
+    /// True if the file at `path` is in the postcard format. Its first chunk then starts with the number
+    /// of the `state` family, where MessagePack has a map marker.
+    pub fn is_postcard(path: &Path) -> bool {
+        let first = Staged::open(path).and_then(|mut staged| staged.next_encoded());
+        matches!(first, Ok(Some(chunk)) if chunk.first() == Some(&1))
+    }
+
     /// Reads the whole file at `path` and checks its hash.
     ///
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged.
     pub fn verify(path: &Path) -> io::Result<()> {
         Staged::verify(path)
+    }
+}
+
+/// Writes a [`RowsFile`] row by row, with at most one chunk in memory.
+pub struct RowsWriter {
+    file: RowsFile,
+    pending: [Chunk; Family::REPLICATED.len()],
+    pending_bytes: usize,
+}
+
+impl RowsWriter {
+    /// Starts a file at `path`, which must not exist.
+    ///
+    /// # Errors
+    /// The system's error.
+    pub fn create(path: &Path) -> io::Result<Self> {
+        Ok(Self {
+            file: RowsFile::create(path)?,
+            pending: Family::REPLICATED.map(|family| Chunk {
+                family,
+                rows: Vec::new(),
+            }),
+            pending_bytes: 0,
+        })
+    }
+
+    /// Adds a row.
+    ///
+    /// # Errors
+    /// The system's error.
+    pub fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) -> io::Result<()> {
+        self.pending_bytes += key.len() + value.len();
+        let chunk = self
+            .pending
+            .iter_mut()
+            .find(|chunk| chunk.family == keys::family_of(table));
+        let chunk = chunk.expect("every table is in a replicated family");
+        chunk
+            .rows
+            .push((keys::row(GroupId::FIRST, table, key), value));
+        if self.pending_bytes >= limits::SNAPSHOT_CHUNK_BYTES {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Ends the file and syncs it.
+    ///
+    /// # Errors
+    /// The system's error.
+    pub fn finish(mut self) -> io::Result<()> {
+        self.flush()?;
+        self.file.finish()
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        for chunk in self
+            .pending
+            .iter_mut()
+            .filter(|chunk| !chunk.rows.is_empty())
+        {
+            self.file.add(&encode_chunk(chunk))?;
+            chunk.rows.clear();
+        }
+        self.pending_bytes = 0;
+        Ok(())
     }
 }

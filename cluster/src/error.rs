@@ -83,6 +83,9 @@ pub enum IdentityError {
         /// The fault in it.
         why: String,
     },
+    /// The data directory needs a migration.
+    #[error("SW0413: the data in {0} is in the older postcard format")]
+    Postcard(PathBuf),
     /// A certificate could not be made.
     #[error("a certificate could not be made: {0}")]
     Certificate(String),

@@ -52,8 +52,8 @@ pub use strowger_base::{
 };
 pub use strowger_context::provisioning;
 pub use strowger_duties::{
-    backup, campaigns, copying, mail, own_crm, records, reports, rights, sorting, statements,
-    webhooks,
+    backup, campaigns, copying, mail, migrate, own_crm, records, reports, rights, sorting,
+    statements, webhooks,
 };
 pub use strowger_http::{api, metrics};
 pub use strowger_summary::{sight, view};

@@ -8,6 +8,7 @@ use strowger_node::backup::{self, BackupOptions, RestoreOptions};
 use strowger_node::config::NodeConfig;
 use strowger_node::demo::{self, DemoOptions};
 use strowger_node::fault::{Exit, Fault, code};
+use strowger_node::migrate::{self, MigrateOptions};
 use strowger_node::setup::{self, MoveOptions, SetupOptions};
 use strowger_node::{daemon, doctor, logging, notify, recover};
 use tikv_jemallocator::Jemalloc;
@@ -64,6 +65,8 @@ enum Verb {
     Backup(BackupOptions),
     /// Make a new cluster from a backup
     Restore(RestoreOptions),
+    /// Convert a data directory or backup from the older postcard format
+    Migrate(MigrateOptions),
     /// Go on with one node when a majority is lost for good
     Recover {
         /// Node file of the survivor, which must not run
@@ -90,6 +93,7 @@ fn main() -> ExitCode {
         Verb::Doctor { data, output } => doctor::run(&data, output),
         Verb::Backup(options) => backup::backup(&options),
         Verb::Restore(options) => backup::restore(&options),
+        Verb::Migrate(options) => migrate::migrate(&options),
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Demo(options) => demo::run(&options),
     };

@@ -83,6 +83,8 @@ impl fmt::Debug for Identity {
 const FILE: &str = "identity";
 const INCARNATIONS: &str = "incarnations";
 const VERSION: u8 = 2;
+/// The version byte of the identity file in a data directory in the postcard format.
+pub const POSTCARD_VERSION: u8 = 1;
 
 impl Identity {
     /// Reads the identity under `data_dir`.
@@ -91,29 +93,16 @@ impl Identity {
     /// [`IdentityError::Missing`] when there is none, [`IdentityError::Damaged`] when it
     /// cannot be understood.
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
-        let path = file(data_dir);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                return Err(IdentityError::Missing(data_dir.to_owned()));
-            }
-            Err(source) => return Err(IdentityError::File { path, source }),
+        let damaged = |why: String| IdentityError::Damaged {
+            path: file(data_dir),
+            why,
         };
-        let damaged = |why: &str| IdentityError::Damaged {
-            path: path.clone(),
-            why: why.into(),
-        };
-        let (sum, rest) = bytes
-            .split_first_chunk::<32>()
-            .ok_or_else(|| damaged("too short"))?;
-        if blake3::hash(rest) != *sum {
-            return Err(damaged("the checksum does not match"));
-        }
-        match rest.split_first() {
-            Some((&VERSION, body)) => {
-                strowger_core::encoding::decode(body).map_err(|error| damaged(&error.to_string()))
+        match read_encoded(data_dir)? {
+            (VERSION, body) => {
+                strowger_core::encoding::decode(&body).map_err(|error| damaged(error.to_string()))
             }
-            _ => Err(damaged("written by another version")),
+            (POSTCARD_VERSION, _) => Err(IdentityError::Postcard(data_dir.to_owned())),
+            _ => Err(damaged("written by another version".to_owned())),
         }
     }
 
@@ -211,6 +200,33 @@ pub fn init(
     let identity = new(name, node, address)?;
     identity.store(data_dir)?;
     Ok(identity)
+}
+
+/// Reads the identity file under `data_dir` without decoding it. Returns its version byte and its body.
+///
+/// # Errors
+/// [`IdentityError`] if the file is missing or does not match its checksum.
+pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
+    let path = file(data_dir);
+    let bytes = match fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            return Err(IdentityError::Missing(data_dir.to_owned()));
+        }
+        Err(source) => return Err(IdentityError::File { path, source }),
+    };
+    let damaged = |why: &str| IdentityError::Damaged {
+        path: path.clone(),
+        why: why.into(),
+    };
+    let (sum, rest) = bytes
+        .split_first_chunk::<32>()
+        .ok_or_else(|| damaged("too short"))?;
+    if blake3::hash(rest) != *sum {
+        return Err(damaged("the checksum does not match"));
+    }
+    let (version, body) = rest.split_first().ok_or_else(|| damaged("too short"))?;
+    Ok((*version, body.to_vec()))
 }
 
 /// The identity of the first node of a new cluster. Nothing is written.

@@ -5,7 +5,9 @@
 //! state.
 
 mod founding;
+mod raw;
 mod survey;
 
 pub use founding::{Founding, Recovery, found_from, recover, recovery};
+pub use raw::{RawStore, split_key};
 pub use survey::{Finding, Survey, TableSize, survey};

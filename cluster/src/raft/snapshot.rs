@@ -248,6 +248,10 @@ pub struct Staged {
     hasher: blake3::Hasher,
 }
 
+fn damaged() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is damaged")
+}
+
 impl Staged {
     /// Opens the file at `path`.
     ///
@@ -265,10 +269,19 @@ impl Staged {
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged.
     pub fn next(&mut self) -> io::Result<Option<Chunk>> {
+        let decode =
+            |bytes: Vec<u8>| strowger_core::encoding::decode(&bytes).map_err(|_| damaged());
+        self.next_encoded()?.map(decode).transpose()
+    }
+
+    /// The same without decoding the chunk.
+    ///
+    /// # Errors
+    /// As [`Staged::next`].
+    pub fn next_encoded(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut length = [0; 4];
         self.file.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length) as usize;
-        let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is damaged");
         if length == 0 {
             let mut hash = [0; 32];
             self.file.read_exact(&mut hash)?;
@@ -284,9 +297,7 @@ impl Staged {
         let mut bytes = vec![0; length];
         self.file.read_exact(&mut bytes)?;
         self.hasher.update(&bytes);
-        strowger_core::encoding::decode(&bytes)
-            .map(Some)
-            .map_err(|_| damaged())
+        Ok(Some(bytes))
     }
 
     /// Reads the whole file only to check it.

@@ -74,6 +74,8 @@ pub mod code {
     pub const RECORDINGS_UNCOPIED: &str = "SW0643";
     /// The newest backup is old, or the last attempt to take one failed.
     pub const BACKUP_LATE: &str = "SW0128";
+    /// `strowgerd migrate` failed.
+    pub const MIGRATION: &str = "SW0129";
     /// The certificate for HTTPS was not renewed.
     pub const CERTIFICATE: &str = "SW0127";
     /// The store failed because the disk refused: the process ends to be started again.
@@ -376,6 +378,7 @@ fn remedy(code: &str) -> Option<&'static str> {
         "SW0427" => Some("install the version the other nodes run, and start it on the same data"),
         "SW0410" => Some("run `strowgerd init` or `strowgerd join` first"),
         "SW0411" => Some("run it, or name another data folder"),
+        "SW0413" => Some("convert it with `strowgerd migrate --from DIR --to NEW_DIR`"),
         "SW0420" => Some("end that one, or name another data folder"),
         "SW0423" => Some(
             "if this machine has a new address, tell the node with `strowgerd move OLD=NEW`; \

@@ -24,8 +24,7 @@ pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, Fault> {
     prepare(config)?;
     let made = identity::init(&config.data, name, config.id, cluster_address(config));
     let identity = made.map_err(|error| of_identity(&error))?;
-    write_first_token(&config.data, &identity)?;
-    write_authority(&config.data, &identity)?;
+    write_access_files(&config.data, &identity)?;
     Ok(identity)
 }
 
@@ -46,8 +45,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
         };
         Fault::of(code::START, &error, next)
     })?;
-    write_first_token(&config.data, &joined.identity)?;
-    write_authority(&config.data, &joined.identity)?;
+    write_access_files(&config.data, &joined.identity)?;
     Ok(joined)
 }
 
@@ -90,6 +88,15 @@ pub fn token_file(data: &Path) -> PathBuf {
 /// The file with the certificate of the cluster's authority.
 pub fn ca_file(data: &Path) -> PathBuf {
     data.join("ca.pem")
+}
+
+/// Writes the admin token and the CA certificate into a new data directory.
+///
+/// # Errors
+/// The directory is not writable.
+pub fn write_access_files(data: &Path, identity: &Identity) -> Result<(), Fault> {
+    write_first_token(data, identity)?;
+    write_authority(data, identity)
 }
 
 fn prepare(config: &NodeConfig) -> Result<(), Fault> {

@@ -87,6 +87,24 @@ impl Owner {
         self.give_log(log).map_err(|error| failed(log, &error))
     }
 
+    /// Gives the directory `to` the permissions of `from`. As root, also gives it and its contents to the
+    /// owner of `from`.
+    ///
+    /// # Errors
+    /// The system's error.
+    pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
+        use std::os::unix::fs::{MetadataExt, PermissionsExt};
+
+        let source = from.metadata()?;
+        // The source may be a read-only copy.
+        std::fs::set_permissions(to, std::fs::Permissions::from_mode(source.mode() | 0o700))?;
+        if !rustix::process::geteuid().is_root() {
+            return Ok(());
+        }
+        let (uid, gid) = (source.uid(), source.gid());
+        Self { uid, gid }.give_all(&to.canonicalize()?)
+    }
+
     fn give_log(self, log: &Path) -> io::Result<()> {
         if let Some(folder) = log.parent() {
             std::fs::create_dir_all(folder)?;

@@ -112,7 +112,17 @@ impl SealKey {
 
     /// True if it opens the secret that stands in [`Table::Secret`] under this key.
     pub fn opens_secret(&self, key: &[u8], sealed: &[u8]) -> bool {
-        open_with(&self.0, key, sealed).is_some()
+        self.open_secret(key, sealed).is_some()
+    }
+
+    /// Decrypts the secret that is stored under `key`.
+    pub fn open_secret(&self, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.0, key, sealed)
+    }
+
+    /// Encrypts a secret to be stored under `key`.
+    pub fn seal_secret(&self, key: &[u8], plain: &[u8]) -> Vec<u8> {
+        seal_with(&self.0, key, plain)
     }
 
     /// True if it opens the key of this recording.

@@ -14,11 +14,13 @@
 //! | [`own_crm`] | asks companies' own systems who calls, and writes calls there |
 //! | [`rights`] | a person gets all data, or is erased |
 //! | [`backup`] | backups |
+//! | [`migrate`] | converts data and backups from the postcard format |
 
 pub mod backup;
 pub mod campaigns;
 pub mod copying;
 pub mod mail;
+pub mod migrate;
 pub mod own_crm;
 pub mod records;
 pub mod reports;

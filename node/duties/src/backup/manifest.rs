@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
-use strowger_cluster::copy::Taken;
+use strowger_cluster::copy::{RowsFile, Taken};
 use strowger_core::state::FEATURE_LEVEL;
 
 use crate::fault::{Fault, code};
@@ -86,6 +86,11 @@ fn damaged(path: &Path, what: impl Into<String>) -> Fault {
     Fault::new(code::BACKUP_DAMAGED, what, next).at(path.display().to_string())
 }
 
+fn newer(path: &Path, what: String) -> Fault {
+    let next = "restore it with the program version named in the manifest, or newer";
+    Fault::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
+}
+
 impl Manifest {
     /// Writes the manifest into the folder of its backup, synced.
     ///
@@ -110,10 +115,12 @@ impl Manifest {
     /// file that is missing or damaged.
     pub fn verify(folder: &Path) -> Result<Self, Fault> {
         let manifest = Self::read(folder)?;
-        for file in &manifest.files {
-            file.verify(folder)?;
-        }
+        manifest.verify_files(folder)?;
         Ok(manifest)
+    }
+
+    pub(crate) fn verify_files(&self, folder: &Path) -> Result<(), Fault> {
+        self.files.iter().try_for_each(|file| file.verify(folder))
     }
 
     /// Reads and checks only the manifest.
@@ -121,6 +128,26 @@ impl Manifest {
     /// # Errors
     /// As [`Manifest::verify`].
     pub fn read(folder: &Path) -> Result<Self, Fault> {
+        let manifest = Self::read_any_level(folder)?;
+        if RowsFile::is_postcard(&folder.join("rows")) {
+            // Damage can look like the older format.
+            manifest.verify_files(folder)?;
+            let what = "this backup is in the older postcard format";
+            let next = "convert it with `strowgerd migrate --from BACKUP --to NEW_DIR --key FILE`";
+            return Err(
+                Fault::new(code::BACKUP_FORMAT, what, next).at(folder.display().to_string())
+            );
+        }
+        if manifest.feature_level > FEATURE_LEVEL {
+            let level = manifest.feature_level;
+            let what = format!("feature level {level} is newer than {FEATURE_LEVEL}");
+            return Err(newer(&folder.join(NAME), what));
+        }
+        Ok(manifest)
+    }
+
+    /// Reads the manifest, whether or not this version can read the rows.
+    pub(crate) fn read_any_level(folder: &Path) -> Result<Self, Fault> {
         let path = folder.join(NAME);
         let text = match File::open(&path) {
             Ok(file) => {
@@ -131,26 +158,17 @@ impl Manifest {
             }
             Err(error) => return Err(damaged(&path, format!("no whole backup: {error}"))),
         };
-        let newer = |what: String| {
-            let next = "restore it with the program version named in the manifest, or newer";
-            Fault::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
-        };
         let form = serde_json::from_str::<AnyForm>(&text);
         let form = form.map_err(|error| damaged(&path, error.to_string()))?;
         if form.manifest.format > FORMAT {
             let what = format!("form {} is newer than {FORMAT}", form.manifest.format);
-            return Err(newer(what));
+            return Err(newer(&path, what));
         }
         let sealed: Sealed =
             serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
         let manifest = sealed.manifest;
         if hash_of(&manifest) != sealed.blake3 {
             return Err(damaged(&path, "its content does not fit its hash"));
-        }
-        if manifest.feature_level > FEATURE_LEVEL {
-            let level = manifest.feature_level;
-            let what = format!("feature level {level} is newer than {FEATURE_LEVEL}");
-            return Err(newer(what));
         }
         Ok(manifest)
     }
@@ -169,6 +187,17 @@ impl Manifest {
 }
 
 impl FileHash {
+    /// Hashes the file `path` under `folder`.
+    pub(crate) fn of(folder: &Path, path: &str) -> std::io::Result<Self> {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update_reader(File::open(folder.join(path))?)?;
+        Ok(Self {
+            path: path.to_owned(),
+            bytes: hasher.count(),
+            blake3: hasher.finalize().to_hex().to_string(),
+        })
+    }
+
     /// Compares the file under `folder` with its length and hash.
     fn verify(&self, folder: &Path) -> Result<(), Fault> {
         let mut parts = Path::new(&self.path).components();
@@ -176,22 +205,9 @@ impl FileHash {
         if !parts.all(|part| matches!(part, Component::Normal(_))) {
             return Err(damaged(&path, "a path that leaves the folder"));
         }
-        let hashed = || -> std::io::Result<(u64, blake3::Hash)> {
-            let mut file = File::open(&path)?;
-            let mut hasher = blake3::Hasher::new();
-            let mut piece = vec![0; 1 << 20];
-            let mut bytes = 0;
-            loop {
-                let length = file.read(&mut piece)?;
-                let Some(read) = piece.get(..length).filter(|read| !read.is_empty()) else {
-                    return Ok((bytes, hasher.finalize()));
-                };
-                hasher.update(read);
-                bytes += u64::try_from(length).unwrap_or(u64::MAX);
-            }
-        };
-        let (bytes, hash) = hashed().map_err(|error| damaged(&path, error.to_string()))?;
-        if bytes != self.bytes || hash.to_hex().as_str() != self.blake3 {
+        let found =
+            Self::of(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
+        if found != *self {
             return Err(damaged(&path, "its content does not fit its hash"));
         }
         Ok(())

@@ -20,6 +20,7 @@ mod take;
 mod wire;
 
 pub use self::manifest::{FORMAT, FileHash, Manifest};
+pub(crate) use self::restore::contents;
 pub use self::restore::{RestoreOptions, restore};
 pub use self::take::{BackupOptions, backup};
 pub use self::wire::stream;

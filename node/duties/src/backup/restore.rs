@@ -269,7 +269,7 @@ fn prepare(data: &Path) -> Result<(), Fault> {
 }
 
 /// The files in a folder, without the one that some file systems have at their root.
-fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let files = std::fs::read_dir(folder)?.map(|file| Ok(file?.path()));
     let mut files = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
     files.retain(|file| !file.ends_with("lost+found"));

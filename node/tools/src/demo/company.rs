@@ -19,7 +19,7 @@ use strowger_core::api::{
 use super::http::{Api, AskError};
 use crate::limits;
 
-/// The id of the customer whose machine leaks in the story that the README tells.
+/// The id of the customer whose machine leaks in the story that the quickstart tells.
 pub(super) const ANNA: &str = "1234";
 
 /// Customers besides the first two.

@@ -1,0 +1,99 @@
+//! Read-only access to a stopped node's store, for migrations: checksums are verified, and no value is
+//! decoded.
+
+use std::fs::{File, TryLockError};
+use std::path::Path;
+use std::sync::Arc;
+
+use rocksdb::{Direction, IteratorMode};
+use strowger_core::ports::{Row, Table};
+
+use crate::cluster::{LOCK_FILE, STORE_DIR};
+use crate::error::{OpenError, StoreError};
+use crate::raft::machine::APPLIED;
+use crate::store::keys::{self, GroupId};
+use crate::store::{Family, Store, unseal};
+
+/// A store in any storage format. No daemon can start on it while this is open.
+pub struct RawStore {
+    store: Arc<Store>,
+    _lock: Option<File>,
+}
+
+impl RawStore {
+    /// Opens the store under `data_dir` without modifying any file.
+    ///
+    /// # Errors
+    /// [`OpenError`] if a daemon is running on it, or its rows are known to be incomplete.
+    pub fn open(data_dir: &Path) -> Result<Self, OpenError> {
+        let lock = File::open(data_dir.join(LOCK_FILE)).ok();
+        if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock_shared) {
+            return Err(OpenError::Locked(data_dir.to_owned()));
+        }
+        let store = Store::open_to_read(&data_dir.join(STORE_DIR))?;
+        for (marker, why) in [
+            (
+                keys::INSTALLING,
+                "the node stopped while installing a snapshot",
+            ),
+            (keys::FORGOT, "the node had lost acknowledged data"),
+        ] {
+            if store.read(Family::Local, marker)?.is_some() {
+                return Err(StoreError::Format {
+                    what: "the rows",
+                    why: why.to_owned(),
+                }
+                .into());
+            }
+        }
+        Ok(Self { store, _lock: lock })
+    }
+
+    /// The encoded position and membership of the last applied entry.
+    ///
+    /// # Errors
+    /// [`StoreError`] if it is damaged, or nothing was applied.
+    pub fn applied(&self) -> Result<Vec<u8>, StoreError> {
+        let applied = self
+            .store
+            .read(Family::State, &keys::own(GroupId::FIRST, APPLIED))?;
+        applied.ok_or_else(|| StoreError::Format {
+            what: "the applied position",
+            why: "nothing was applied yet".to_owned(),
+        })
+    }
+
+    /// The encoded log entries after `index`.
+    pub fn entries_after(&self, index: u64) -> impl Iterator<Item = Result<Vec<u8>, StoreError>> {
+        let end = keys::log(GroupId::FIRST, u64::MAX);
+        self.scan(Family::Raft, &keys::log(GroupId::FIRST, index + 1))
+            .take_while(move |row| !matches!(row, Ok((key, _)) if key[..] > end[..]))
+            .map(|row| row.map(|(_, value)| value))
+    }
+
+    /// All replicated rows, with their stored keys: see [`split_key`].
+    pub fn rows(&self) -> impl Iterator<Item = Result<Row, StoreError>> {
+        Family::REPLICATED
+            .into_iter()
+            .flat_map(|family| self.scan(family, &[]))
+    }
+
+    fn scan<'a>(
+        &'a self,
+        family: Family,
+        from: &[u8],
+    ) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
+        let mode = IteratorMode::From(from, Direction::Forward);
+        let items = self.store.db().iterator_cf(self.store.family(family), mode);
+        items.map(move |item| {
+            let (key, sealed) = item?;
+            let value = unseal(family, &key, sealed.into_vec())?;
+            Ok((key.into_vec(), value))
+        })
+    }
+}
+
+/// Splits a stored key into its table and the key within it. `None` for the cluster's own rows.
+pub fn split_key(stored: &[u8]) -> Option<(Table, &[u8])> {
+    keys::of_row(GroupId::FIRST, stored)
+}

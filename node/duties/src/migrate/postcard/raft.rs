@@ -1,0 +1,94 @@
+//! The Raft log and the chunks of a backup. Postcard encodes a struct like a tuple, so tuples stand for
+//! the parts that are only skipped.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use strowger_cluster::copy::Taken;
+
+use super::decode;
+
+/// Term, leader and index.
+type LogId = (u64, u64, u64);
+/// Voter sets, and each member's address.
+type Membership = (Vec<Vec<u64>>, BTreeMap<u64, String>);
+
+/// The variant numbers of the commands that store user data: `SiteApply`, `CallArrived`,
+/// `CallObserved`, `Act`, `Crm` and `CallObservedLate`.
+const USER_COMMANDS: [u8; 6] = [3, 5, 6, 7, 8, 17];
+
+#[derive(Deserialize)]
+enum EntryPayload {
+    Blank,
+    Normal(Payload),
+    Membership,
+}
+
+#[derive(Deserialize)]
+enum Payload {
+    Batch {
+        _stamp_ms: u64,
+        proposals: Vec<Proposal>,
+    },
+    Own,
+}
+
+#[derive(Deserialize)]
+struct Proposal {
+    _request: (u64, u64, u64),
+    command: Vec<u8>,
+}
+
+/// Decodes the last applied log position, and the members' addresses at that position.
+pub fn applied(bytes: &[u8]) -> Result<(Taken, BTreeMap<u64, String>), String> {
+    let (last, _, (_, members)): (Option<LogId>, Option<LogId>, Membership) = decode(bytes)?;
+    let (term, leader, index) = last.ok_or("the node has applied no log entry")?;
+    Ok((
+        Taken {
+            term,
+            leader,
+            index,
+        },
+        members,
+    ))
+}
+
+/// Counts the commands in a log entry that store user data.
+pub fn user_commands(entry: &[u8]) -> Result<usize, String> {
+    let (_, payload): (LogId, EntryPayload) =
+        postcard::from_bytes(entry).map_err(|error| error.to_string())?;
+    let EntryPayload::Normal(Payload::Batch { proposals, .. }) = payload else {
+        return Ok(0);
+    };
+    // A command starts with a version byte and its variant number.
+    let variants = proposals
+        .iter()
+        .filter_map(|proposal| proposal.command.get(1));
+    Ok(variants
+        .filter(|variant| USER_COMMANDS.contains(variant))
+        .count())
+}
+
+/// Decodes one chunk of a backup into stored keys and values.
+pub fn chunk(bytes: &[u8]) -> Result<Vec<strowger_core::ports::Row>, String> {
+    let (_family, rows): (u32, _) = decode(bytes)?;
+    Ok(rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_with_user_data_are_counted() {
+        let entry = |commands: &[&[u8]]| {
+            let proposals: Vec<_> = commands.iter().map(|bytes| ((1, 1, 1), bytes)).collect();
+            let (normal, batch) = (1_u8, 0_u8);
+            postcard::to_stdvec(&((2, 1, 40), normal, batch, 0, proposals)).expect("encodes")
+        };
+        let (tick, crm): (&[u8], &[u8]) = (&[1, 0], &[1, 8, 0]);
+        assert_eq!(user_commands(&entry(&[tick])), Ok(0));
+        assert_eq!(user_commands(&entry(&[crm, tick, crm])), Ok(2));
+        assert!(user_commands(&[2, 1]).is_err());
+    }
+}
