@@ -71,6 +71,26 @@ impl Api {
         answer(response)
     }
 
+    /// The body of `GET path`, which may be binary.
+    ///
+    /// # Errors
+    /// The transport's error, or the body if the status is not 200.
+    pub fn download(&self, path: &str) -> Result<Vec<u8>, String> {
+        let request = self.agent.get(format!("{}{path}", self.base));
+        let response = request
+            .header("authorization", format!("Bearer {}", self.token))
+            .call();
+        let mut response = response.map_err(|error| error.to_string())?;
+        let body = response
+            .body_mut()
+            .read_to_vec()
+            .map_err(|error| error.to_string())?;
+        match response.status().as_u16() {
+            200 => Ok(body),
+            _ => Err(String::from_utf8_lossy(&body).into_owned()),
+        }
+    }
+
     /// `POST path` with a JSON body.
     ///
     /// # Errors

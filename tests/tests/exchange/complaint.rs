@@ -1,4 +1,4 @@
-//! The demonstration's company, and the story that the README tells about it: Anna Meyer complains, and tomorrow's call
+//! The demonstration's company, and the story that the quickstart tells about it: Anna Meyer complains, and tomorrow's call
 //! settles it.
 
 use std::net::IpAddr;

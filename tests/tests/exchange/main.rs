@@ -16,6 +16,7 @@ mod cards;
 mod carrier;
 mod centre;
 mod chaos;
+mod compat;
 mod complaint;
 mod console;
 mod corrections;

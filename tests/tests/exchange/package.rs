@@ -142,7 +142,7 @@ fn daily_backup(root: &Path, folder: &Path) -> Vec<String> {
     line.split(' ').map(str::to_owned).collect()
 }
 
-/// Runs the demonstration with the unpacked programs, as the README says, until there are calls to
+/// Runs the demonstration with the unpacked programs, as the quickstart says, until there are calls to
 /// see.
 fn demonstrate(root: &Path, folder: &Path) {
     let (dir, log) = (folder.join("demo"), folder.join("demo.log"));

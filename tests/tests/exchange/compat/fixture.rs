@@ -1,0 +1,223 @@
+//! A working copy of a fixture, and the checks that its data is complete.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::{Map, Value, json};
+use strowger_tests::api::Api;
+use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::daemon::{self, Daemon};
+use strowger_tests::network::Network;
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::programs;
+use tempfile::TempDir;
+
+pub const SOON: Duration = Duration::from_secs(20);
+pub const SERVER: std::net::SocketAddr =
+    std::net::SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5060);
+
+/// A temporary directory in a network of its own. Commands run in it, so their paths are relative.
+pub struct Fixture {
+    format: String,
+    folder: TempDir,
+    _network: Network,
+}
+
+impl Fixture {
+    pub fn empty(format: &str) -> Self {
+        Self {
+            format: format.to_owned(),
+            folder: tempfile::tempdir().expect("a temporary folder"),
+            _network: Network::own(),
+        }
+    }
+
+    pub fn unpack(format: &str) -> Self {
+        let fixture = Self::empty(format);
+        std::fs::copy(
+            fixture.committed("stored.tar.gz"),
+            fixture.path("stored.tar.gz"),
+        )
+        .expect("a fixture");
+        fixture.run("tar", "-xf stored.tar.gz");
+        fixture
+    }
+
+    /// A file of this fixture in the repository.
+    pub fn committed(&self, name: &str) -> PathBuf {
+        programs::fixture("fixtures").join(&self.format).join(name)
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
+    pub fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).expect("a temporary folder");
+    }
+
+    pub fn node_file(&self, home: &str, number: u64) -> PathBuf {
+        daemon::node_file(&self.path(home), number)
+    }
+
+    /// Returns exit code, stdout and stderr.
+    pub fn try_run(&self, program: &str, arguments: &str) -> (i32, String, String) {
+        let mut command = match program {
+            "strowger" | "strowgerd" => Command::new(programs::path(program)),
+            _ => Command::new(program),
+        };
+        command
+            .current_dir(self.folder.path())
+            .env("STROWGER_API", "http://127.0.0.1:8080")
+            .args(shlex::split(arguments).expect("balanced quotes"));
+        programs::run(&mut command)
+    }
+
+    pub fn run(&self, program: &str, arguments: &str) -> String {
+        let (code, out, err) = self.try_run(program, arguments);
+        assert_eq!(code, 0, "{program} {arguments}: {out}{err}");
+        out
+    }
+
+    /// Runs the CLI against node 1, whose node file is in `home`.
+    pub fn cli(&self, home: &str, arguments: &str) -> String {
+        self.run(
+            "strowger",
+            &format!("--token-file {home}/data/admin.token {arguments}"),
+        )
+    }
+
+    /// Joins and starts another node.
+    pub fn join(&self, home: &str, number: u64) -> Daemon {
+        let file = self.node_file(&format!("n{number}"), number);
+        let token = self.cli(home, "node invite");
+        self.run(
+            "strowgerd",
+            &format!("join --config n{number}/node.toml --token {token}"),
+        );
+        Daemon::run(&file, number)
+    }
+
+    /// Restores a backup into `restored`. Returns the node file.
+    pub fn restore(&self, backup: &str) -> PathBuf {
+        let file = self.node_file("restored", 1);
+        self.run(
+            "strowgerd",
+            &format!("restore --config restored/node.toml --from {backup} --key backup.key"),
+        );
+        file
+    }
+
+    /// Every value that the released version returned is returned again.
+    pub fn assert_responses(&self, api: &Api) {
+        let recorded =
+            std::fs::read_to_string(self.committed("responses.json")).expect("a fixture");
+        // Since level 1, a CDR shows the dialled number without its outside-line prefix.
+        let recorded = recorded.replace(r#""to": "962340001""#, r#""to": "62340001""#);
+        let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
+        let mut found = Vec::new();
+        // A node that has just started may still be catching up.
+        within_time(SOON, || {
+            found.clear();
+            for (path, old) in &recorded {
+                differences(path, old, &response(api, path), &mut found);
+            }
+            found.is_empty().then_some(())
+        });
+        assert!(found.is_empty(), "{found:#?}");
+    }
+
+    /// The stored passwords, audio files and site versions work, and the site file is still accepted.
+    pub fn assert_usable(&self, home: &str) {
+        // 2001 was imported, and is not in the site file.
+        let [phone, _] = ["1002", "2001"].map(registered);
+        let call = phone.call(SERVER, "4009");
+        let music = call.wait(SOON, |_| call.audio().hears(MUSIC_HZ));
+        assert!(music.is_some(), "{:?}", call.view());
+        call.hang_up();
+        self.cli(home, "site rollback 1");
+        assert!(self.cli(home, "site show").contains("ring_s = 15"));
+        self.cli(home, "site apply site/site.toml");
+        registered("1001");
+    }
+
+    /// The calls that were in progress during this backup end with a CDR each.
+    pub fn assert_calls_get_cdrs(&self, backup: &str) {
+        let node = Daemon::run(&self.restore(backup), 1);
+        let cdrs = node.api().cdrs().expect("the node is ready");
+        let lost = cdrs.iter().filter(|cdr| cdr["disposition"] == "node_lost");
+        let mut queues: Vec<_> = lost.map(|cdr| cdr["queue"].as_str()).collect();
+        queues.sort_unstable();
+        assert_eq!(queues, [None, Some("main"), Some("sales")], "{cdrs:#?}");
+        assert_eq!(node.end(), Some(0));
+        self.run("strowgerd", "doctor --data restored/data");
+    }
+}
+
+/// A phone that has registered with its stored password.
+pub fn registered(extension: &str) -> Phone {
+    let phone = Phone::new(
+        [127, 0, 0, 80].into(),
+        extension,
+        &format!("fixture-secret-{extension}"),
+        700,
+    );
+    eventually(SOON, "the stored password is accepted", || {
+        (phone.register(SERVER, 60) == Some(200)).then_some(())
+    });
+    phone
+}
+
+/// The JSON at `path`, or the hash of the audio there.
+pub fn response(api: &Api, path: &str) -> Value {
+    use sha2::Digest;
+
+    match api.download(path) {
+        Ok(body) if path.ends_with("/sound") => json!({
+            "bytes": body.len(),
+            "sha256": hex::encode(sha2::Sha256::digest(&body)),
+        }),
+        Ok(body) => serde_json::from_slice(&body).expect("JSON"),
+        Err(why) => json!({ "error": why }),
+    }
+}
+
+/// Collects the places where `new` lacks a value of `old`. Objects may have gained fields.
+fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+    match (old, new) {
+        (Value::Object(old), Value::Object(fields)) if !fields.contains_key("error") => {
+            for (name, old) in old {
+                match fields.get(name) {
+                    Some(new) => differences(&format!("{at}.{name}"), old, new, found),
+                    None => found.push(format!("{at}.{name} is gone")),
+                }
+            }
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                differences(&format!("{at}[{index}]"), old, new, found);
+            }
+        }
+        _ if old == new => {}
+        _ => found.push(format!("{at} was {old}, is {new}")),
+    }
+}
+
+#[test]
+fn added_fields_pass_and_lost_values_fail() {
+    let old = json!({ "a": [1, 2], "b": null, "c": { "d": "x" } });
+    let mut found = Vec::new();
+    differences(
+        "",
+        &old,
+        &json!({ "a": [1], "c": { "d": "x", "e": 1 } }),
+        &mut found,
+    );
+    assert_eq!(found, [".a was [1,2], is [1]", ".b is gone"]);
+}
