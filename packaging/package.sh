@@ -49,6 +49,7 @@ packaging/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man
 
 put 644 usr/share/doc/strowger packaging/deb/copyright docs/*.md docs/*.toml packaging/monitoring/* \
     packaging/sql/old-host.py
+put 644 usr/share/doc/strowger/images docs/images/*.png
 put 644 usr/share/doc/strowger/errors docs/errors/*.md
 packaging/setup.sh run packaging/licenses.sh "$tree/usr/share/doc/strowger"
 
