@@ -29,7 +29,7 @@ build:
 demo:
 	@packaging/setup.sh debug
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 7 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
 	$(BUILD_DEBUG)
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 
@@ -39,9 +39,9 @@ package: build
 	packaging/package.sh "$(RELEASE)" "$(OUT)/package"
 
 # Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
-# builds only that integration test binary. Most tests wait for phones and timers, so several run per
-# core; .config/nextest.toml weighs them.
-THREADS ?= $(shell echo $$((4 * $$(nproc))))
+# builds only that integration test binary. Most tests wait for phones and timers, so more run at once than
+# there are cores; .config/nextest.toml weights them.
+THREADS ?= $(shell echo $$((2 * $$(nproc) + 2)))
 test:
 	@packaging/setup.sh test
 	$(if $(filter exchange,$(SUITE)),$(BUILD_DEBUG))

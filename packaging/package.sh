@@ -55,7 +55,12 @@ packaging/setup.sh run packaging/licenses.sh "$tree/usr/share/doc/strowger"
 
 # The libraries that the programs really use, with the versions they need.
 printf 'Source: strowger\n\nPackage: strowger\nArchitecture: any\n' >"$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O "$tree"/usr/bin/*)
+unpackaged=()
+if objdump -p "$tree/usr/bin/strowgerd" | grep 'NEEDED */' >/dev/null; then
+    echo "package: this debug build links the prebuilt RocksDB, so it runs on this machine only" >&2
+    unpackaged=(-l/. --ignore-missing-info)
+fi
+libraries=$(cd "$work" && dpkg-shlibdeps "${unpackaged[@]}" -O "$tree"/usr/bin/*)
 
 install -m 755 -t "$tree/DEBIAN" packaging/deb/{postinst,prerm,postrm}
 (cd "$tree" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum) \

@@ -15,7 +15,7 @@ from pathlib import Path
 import pyte
 from PIL import Image, ImageDraw, ImageFont
 
-COLUMNS, ROWS = 120, 30
+COLUMNS, ROWS = 120, 24
 FONT_SIZE, CELL_WIDTH, CELL_HEIGHT, MARGIN = 15, 9, 18, 12
 # Long enough for the demo's phones to fill the statistics.
 WARM_UP_S = 90
