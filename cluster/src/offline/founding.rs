@@ -40,6 +40,8 @@ pub struct Founding<'a> {
     pub taken: Taken,
     /// The first commands of the new cluster. More may be added while the rows are read.
     pub first: &'a RefCell<Vec<Vec<u8>>>,
+    /// True to apply those commands at the time of the copy's last entry, instead of now.
+    pub is_backdated: bool,
 }
 
 /// Fills the empty folder `data_dir` with the rows of `founding`. Each row passes through `edit`,
@@ -104,7 +106,13 @@ pub fn found_from(
     let committed = encode(&Some(last));
     store.put(&mut batch, Family::Raft, &single(COMMITTED), &committed);
     let mut tail = Tail::after(&store, group, last, own, founding.taken.term);
-    tail.commands(&mut batch, founding.first.take());
+    // The machine's clock never steps back, so a stamp of 0 leaves it where it is.
+    let stamp_ms = if founding.is_backdated {
+        0
+    } else {
+        wall_clock_ms()
+    };
+    tail.commands(&mut batch, founding.first.take(), stamp_ms);
     tail.vote(&mut batch);
     store.write_unlogged(batch)?;
     store.flush()?;
@@ -182,7 +190,7 @@ pub fn recover(
     }
     let own = BTreeMap::from([(identity.node, stopped.address)]);
     tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
-    tail.commands(&mut batch, commands(&recovery));
+    tail.commands(&mut batch, commands(&recovery), wall_clock_ms());
     tail.vote(&mut batch);
     // An operator who recovers a node after data loss knows what is missing, so the mark that
     // bars the node goes.
@@ -314,7 +322,7 @@ impl<'a> Tail<'a> {
     }
 
     /// Appends one entry with commands for the machine. They count as requests of no node.
-    fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>) {
+    fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>, stamp_ms: u64) {
         if commands.is_empty() {
             return;
         }
@@ -327,7 +335,7 @@ impl<'a> Tail<'a> {
             command,
         });
         let payload = Payload::Batch {
-            stamp_ms: wall_clock_ms(),
+            stamp_ms,
             proposals: proposals.collect(),
         };
         self.entry(batch, EntryPayload::Normal(Data(Arc::new(payload))));

@@ -107,6 +107,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
         rows: &options.from.join("rows"),
         taken: manifest.taken,
         first: &first,
+        is_backdated: false,
     };
     let found = offline::found_from(&config.data, &founding, &mut look, |rows| {
         check_state(&manifest, rows)
