@@ -238,6 +238,10 @@ impl Staging {
         self.file.write_all(self.hasher.finalize().as_bytes())?;
         self.file.flush()?;
         self.file.get_ref().sync_all()?;
+        // The marker of an installation relies on this file, so its name must survive a power failure too.
+        if let Some(dir) = std::path::absolute(&self.path)?.parent() {
+            File::open(dir)?.sync_all()?;
+        }
         Ok(self.path)
     }
 }

@@ -13,6 +13,7 @@ pub mod keys;
 mod overlay;
 mod rows;
 mod threads;
+mod wal;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -157,7 +158,20 @@ impl Store {
         options.set_max_open_files(files_max);
         options.create_if_missing(true);
         options.create_missing_column_families(true);
-        let db = DB::open_cf_descriptors(&options, path, families())?;
+        let open = || DB::open_cf_descriptors(&options, path, families());
+        let db = match open() {
+            Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => {
+                let repaired = wal::truncate_torn_tail(path);
+                if !repaired.map_err(|source| StoreError::File {
+                    path: path.to_owned(),
+                    source,
+                })? {
+                    return Err(error.into());
+                }
+                open()?
+            }
+            opened => opened?,
+        };
         Ok(Self::of(db))
     }
 
