@@ -60,6 +60,9 @@ const HANDLES: [&str; 18] = [
     "most",
 ];
 
+/// Fields with a customer id, an agent's note or IVR digits.
+const CONTENT: [&str; 3] = ["customer", "note", "keys"];
+
 /// Marks an answer that has nothing of people outside, but amounts of money that look like their numbers.
 #[derive(Clone, Copy, Debug)]
 pub struct Impersonal;
@@ -70,6 +73,8 @@ pub struct Mask {
     shows: Shows,
     /// Its numbers, extensions, agents and queues are no people outside.
     site: Option<Arc<Site>>,
+    /// Customer ids, agents' notes and IVR digits are hidden too.
+    hides_content: bool,
 }
 
 impl fmt::Debug for Mask {
@@ -87,7 +92,11 @@ struct Found {
 impl Mask {
     /// A mask that shows so much of people outside the site.
     pub fn new(shows: Shows, site: Option<Arc<Site>>) -> Self {
-        Self { shows, site }
+        Self {
+            shows,
+            site,
+            hides_content: false,
+        }
     }
 
     /// The mask of a role, as the site says.
@@ -125,7 +134,18 @@ impl Mask {
         self
     }
 
-    /// True if nothing is hidden.
+    /// The same mask, which also hides customer ids, agents' notes and IVR digits in JSON if `hides`.
+    pub fn hiding_content(mut self, hides: bool) -> Self {
+        self.hides_content = hides;
+        self
+    }
+
+    /// True if it hides those.
+    pub fn hides_content(&self) -> bool {
+        self.hides_content
+    }
+
+    /// True if no number is hidden.
     pub fn is_open(&self) -> bool {
         self.shows == Shows::Full
     }
@@ -147,13 +167,17 @@ impl Mask {
 
     /// The same for a text in JSON. Names of fields, ids and numbers without quotation marks stay.
     pub fn json(&self, text: String) -> String {
-        if self.is_open() {
+        if self.is_open() && !self.hides_content {
             return text;
         }
         let mut out = String::with_capacity(text.len());
         let (mut rest, mut field) = (text.as_str(), "");
+        let mut is_in_notes = false;
         while let Some(begin) = rest.find('"') {
             let (before, quoted) = rest.split_at(begin + 1);
+            // A note has no nested list, so the next bracket ends the notes.
+            is_in_notes = (is_in_notes || field == "notes") && !before.contains(']');
+            let is_content = CONTENT.contains(&field) || is_in_notes && field == "text";
             out.push_str(before);
             let (inside, after) = quoted.split_at(end_of_text(quoted));
             if after
@@ -162,6 +186,8 @@ impl Mask {
             {
                 field = inside;
                 out.push_str(inside);
+            } else if is_content && self.hides_content {
+                out.push_str(HIDDEN);
             } else if is_handle(field, inside) {
                 out.push_str(inside);
             } else {
@@ -285,7 +311,10 @@ impl Mask {
         let kind = response.headers().get(header::CONTENT_TYPE);
         let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
         let is_impersonal = response.extensions().get::<Impersonal>().is_some();
-        if self.is_open() || is_impersonal || !kind.starts_with("application/json") {
+        if self.is_open() && !self.hides_content
+            || is_impersonal
+            || !kind.starts_with("application/json")
+        {
             return response;
         }
         let (mut parts, body) = response.into_parts();
@@ -483,6 +512,20 @@ mod tests {
         let mut site = Site::default();
         site.agents.insert("10023456".into(), Default::default());
         Mask::new(shows, Some(Arc::new(site)))
+    }
+
+    #[test]
+    fn content_is_hidden_even_where_numbers_are_shown() {
+        let json = |[customer, digits, note]: [&str; 3]| {
+            format!(
+                r#"{{"customer":"{customer}","keys":["{digits}","{digits}"],"note":"{note}","notes":[{{"by":"a1","text":"{note}"}},{{"text":"{note}"}}],"text":"+8613800138000"}}"#
+            )
+        };
+        let plain = json(["C1", "1234", "leaks [again]"]);
+        assert_eq!(
+            mask(Shows::Full).hiding_content(true).json(plain),
+            json([HIDDEN; 3])
+        );
     }
 
     #[test]

@@ -401,6 +401,8 @@ fn of_row(state: &State, row: &TokenRow) -> Bearer {
         name: row.label(),
         role: row.spec.role,
         sight: Sight::of(state, &row.spec),
-        mask: Mask::of_role(state, row.spec.role),
+        // A client company's reader also gets its cases and recordings.
+        mask: Mask::of_role(state, row.spec.role)
+            .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),
     }
 }

@@ -22,6 +22,13 @@ fn level_1_data_directory_opens() {
         reader.list("/v1/queues").map(|queues| queues.len()),
         Some(2)
     );
+    for path in ["/v1/cdrs", "/v1/cdrs?numbers=last4", "/v1/callbacks"] {
+        assert_eq!(
+            reader.list(path).expect("a list")[0]["customer"],
+            "****",
+            "{path}"
+        );
+    }
 }
 
 #[test]

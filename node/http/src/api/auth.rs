@@ -58,7 +58,9 @@ pub async fn admit(
     // All answers pass here, and so do refusals, which may name what was asked for.
     let mask = match wanted(request.uri()) {
         Shows::Full => bearer.mask.clone(),
-        less => Mask::of_role(&context.state.read(), bearer.role).at_most(less),
+        less => Mask::of_role(&context.state.read(), bearer.role)
+            .at_most(less)
+            .hiding_content(bearer.mask.hides_content()),
     };
     let answer = match permit(&context, &bearer, &mut request).await {
         Ok(deed) => within(bearer, deed, next.run(request)).await,
