@@ -429,6 +429,9 @@ impl Reading<'_> {
         let mut spec = QueueSpec::default();
         fill(tables::QUEUE, self, &mut part, &mut spec)?;
         treatment::check(&spec, &part)?;
+        self.read
+            .ineffective
+            .extend(treatment::ineffective(&spec, &part));
         recording::check(&self.read.site, &spec, &part)?;
         let name = named(&mut part, "name")?;
         self.client_of_queue(&mut part, &name.value, &mut spec)?;

@@ -223,6 +223,34 @@ mod tests {
     }
 
     #[test]
+    fn queue_keys_without_effect_are_reported() {
+        let ineffective = |keys: &str| {
+            let text = format!(
+                "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+                 [[extension]]\nrange = \"1001\"\n[[queue]]\nname = \"main\"\n{keys}"
+            );
+            read("site.toml", &text, &BTreeMap::new())
+                .expect("valid")
+                .ineffective
+        };
+        for (key, needed) in [
+            ("announce_position = true", "announce_s"),
+            ("announce_wait = true", "announce_s"),
+            ("overflow = \"extension:1001\"", "max_length"),
+        ] {
+            let warning = ineffective(key).concat();
+            assert!(
+                warning.starts_with("site.toml:10") && warning.contains(needed),
+                "{key}: {warning}"
+            );
+            assert!(
+                ineffective(&format!("{key}\n{needed} = 30")).is_empty(),
+                "{key}"
+            );
+        }
+    }
+
+    #[test]
     fn extensions_that_are_emergency_numbers_are_told() {
         assert_eq!(told("1001-1020", ""), "");
         let hotel = told("100-119", "");

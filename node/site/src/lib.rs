@@ -96,6 +96,8 @@ pub struct SiteRead {
     pub webhooks: BTreeMap<WebhookName, String>,
     /// Extensions that need a generated password, unless they have a secret already.
     pub generated: BTreeSet<Extension>,
+    /// Warnings about keys that are accepted but have no effect where they are.
+    pub ineffective: Vec<String>,
     /// Sound files by content.
     pub blobs: BTreeMap<BlobId, Vec<u8>>,
 }

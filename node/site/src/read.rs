@@ -322,6 +322,7 @@ pub(super) fn site(
         spoken: BTreeMap::new(),
         sounds: BTreeMap::new(),
         read: SiteRead {
+            ineffective: Vec::new(),
             site: Site::default(),
             text: String::new(),
             passwords: BTreeMap::new(),

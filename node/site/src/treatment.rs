@@ -253,6 +253,33 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Fault>
     Ok(())
 }
 
+/// Warns about keys that need another key. Released versions accept these sites, so they are not errors.
+pub(super) fn ineffective(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String> {
+    let treatment = &queue.treatment;
+    let is_silent = treatment.announce_ms == 0;
+    let is_unlimited = treatment.max_wait.is_none() && treatment.max_length.is_none();
+    let keys = [
+        (
+            "announce_position",
+            is_silent && treatment.position,
+            "`announce_s`",
+        ),
+        (
+            "announce_wait",
+            is_silent && treatment.expected_wait,
+            "`announce_s`",
+        ),
+        ("overflow", is_unlimited, "`max_wait_s` or `max_length`"),
+    ];
+    let warnings = keys
+        .into_iter()
+        .filter_map(|(key, is_ineffective, needed)| {
+            let place = part.written(key).filter(|_| is_ineffective)?;
+            Some(format!("{place}: `{key}` has no effect without {needed}"))
+        });
+    warnings.collect()
+}
+
 /// The language that a text names.
 pub(super) fn language(text: &At<String>) -> Result<Language, Fault> {
     one_of(text, "a language", &Language::ALL, Language::as_str)

@@ -428,6 +428,7 @@ fn the_next_command_after_init_and_run_works_without_flags() {
         assert_eq!(code, 5, "{err}");
         assert!(err.contains("SW0119") && err.contains(why), "{err}");
     }
+    assert!(site_at(OWN).2.contains("takeover = \"reinvite\""));
     let (code, _, err) = site_at("192.0.2.50");
     assert_eq!(code, 0, "{err}");
     let doctor = || machine.run("strowger", &["doctor"]);

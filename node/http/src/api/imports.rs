@@ -58,6 +58,7 @@ pub async fn import(
     } = reading.await.map_err(|error| defect(&error))??;
     let rows = passwords.len();
     let read = SiteRead {
+        ineffective: Vec::new(),
         site,
         text: row.text.clone(),
         passwords,

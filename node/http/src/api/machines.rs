@@ -55,7 +55,15 @@ pub(super) async fn addresses_fit(
         let state = context.state.read();
         for address in &site.service_addresses {
             if let Some(why) = state.unfit(*address, site.takeover) {
-                return Err(refused(*address, why));
+                let mut fault = refused(*address, why);
+                if state
+                    .unfit(*address, strowger_core::site::TakeoverMode::Reinvite)
+                    .is_none()
+                {
+                    fault.next +=
+                        ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
+                }
+                return Err(fault);
             }
         }
         let named = site.service_addresses.iter();

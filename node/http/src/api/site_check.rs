@@ -51,6 +51,7 @@ pub async fn check(
             report.topics.extend(forwards(&context, &read.site));
             let shared = sources::doubts(&context.state.read(), &read.site);
             report.warnings.extend(shared);
+            report.warnings.extend_from_slice(&read.ineffective);
             report.warnings.extend(unsent(&context, &read.site));
             let left = unfinished.map(|fault| format!("{}, which takes a while", fault.what));
             report.warnings.extend(left);

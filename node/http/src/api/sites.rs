@@ -59,6 +59,7 @@ pub async fn upload(
     };
     addresses_fit(&context, &read.site, Some(named)).await?;
     let mut plan = plan(&context, &read.site, base);
+    plan.warnings.extend_from_slice(&read.ineffective);
     plan.name_phones(&context, &read.site);
     let (secrets, generated) = sealed(&context, &read);
     plan.name_passwords(&context, &read, &secrets);
@@ -452,6 +453,7 @@ pub async fn rollback(
         lacking.remove(extension);
     }
     let read = SiteRead {
+        ineffective: Vec::new(),
         generated: lacking,
         text: row.text,
         site,
