@@ -193,6 +193,10 @@ impl Gauges for Calls {
         self.0.shared().quality.one_way_calls()
     }
 
+    fn is_audio_lost(&self, id: RecordingId) -> bool {
+        self.0.shared().recordings.is_lost(id)
+    }
+
     fn lost_sounds(&self) -> (u64, BTreeSet<RecordingId>) {
         let (calls, messages) = self.0.shared().recordings.lost();
         (u64::try_from(calls).unwrap_or(u64::MAX), messages)
@@ -546,6 +550,7 @@ async fn begin_office(
     runtime.spawn(provisioning::serve(own(), config.listen.address));
     let there = (&**context, runtime);
     carry_out(there, mail::keep(own(), config.mail.clone()));
+    carry_out(there, mail::alarms::run(own(), config.mail.clone()));
     carry_out(there, copying::keep(own()));
     carry_out(there, sorting::keep(own()));
     carry_out(there, campaigns::keep(own()));

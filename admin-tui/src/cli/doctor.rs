@@ -23,6 +23,8 @@ enum Outcome {
     Fine,
     /// Good to know. Nothing has to be done at once.
     Note,
+    /// The fact cannot be measured now.
+    Unknown,
     /// Somebody should look at it; nothing has failed.
     Warning,
     Wrong,
@@ -36,6 +38,15 @@ struct Check {
 }
 
 impl Check {
+    /// For a check that reads replicated state. Without quorum that is stale, so finding nothing proves nothing.
+    fn needs_quorum(mut self, alarms: &[Alarm]) -> Self {
+        if self.outcome == Outcome::Fine && alarms.iter().any(|alarm| alarm.code == "SW0605") {
+            self.outcome = Outcome::Unknown;
+            "no quorum: this node's state may be out of date".clone_into(&mut self.detail);
+        }
+        self
+    }
+
     /// The same, but what it has found counts as `outcome`.
     fn counts_as(mut self, outcome: Outcome) -> Self {
         if self.outcome != Outcome::Fine {
@@ -60,21 +71,21 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         lag_is_small(&nodes),
         one_version(&nodes),
         certificates_last(&nodes, jiff::Timestamp::now(), &zone),
-        addresses_are_held(&cluster, &nodes),
+        addresses_are_held(&cluster, &nodes).needs_quorum(&overview.alarms),
         figures_add_up(&figures),
         invariants_hold(&overview),
-        reach::phones_stay(&overview.alarms),
-        reach::talks_have_sound(&overview.alarms, &calls),
+        reach::phones_stay(&overview.alarms).needs_quorum(&overview.alarms),
+        reach::talks_have_sound(&overview.alarms, &calls).needs_quorum(&overview.alarms),
         reach::callers_get_in(&overview.alarms),
-        recordings_are_doubled(&overview.alarms),
-        sounds::recordings_have_sound(&cluster),
+        recordings_are_doubled(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms),
+        sounds::recordings_have_sound(&cluster).needs_quorum(&overview.alarms),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
     if let Some(trunks) = visible::<Trunk>(session, "/v1/trunks")? {
-        checks.push(trunks_work(&trunks, &overview.alarms));
+        checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
     }
     if let Some(extensions) = visible::<ExtensionInfo>(session, "/v1/extensions")? {
-        checks.push(phones_log_in(&extensions, &overview.alarms));
+        checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
@@ -105,6 +116,7 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
             let result = match check.outcome {
                 Outcome::Fine => "fine",
                 Outcome::Note => "note",
+                Outcome::Unknown => "unknown",
                 Outcome::Warning => "warning",
                 Outcome::Wrong => "wrong",
             };
@@ -399,12 +411,17 @@ fn invariants_hold(overview: &Overview) -> Check {
 
 /// The leader counts the recordings that have only one copy. Each node says whether those that it makes now
 /// are copied.
-fn recordings_are_doubled(alarms: &[Alarm]) -> Check {
+fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
+    let name = "recordings are on two nodes";
+    if nodes < 2 {
+        let single = "single node: each recording has one copy".to_owned();
+        return check(name, &[single], String::new()).counts_as(Outcome::Note);
+    }
     let is_single = |alarm: &&Alarm| ["SW0642", "SW0643"].contains(&alarm.code.as_str());
     let single = alarms.iter().filter(is_single);
     let single: Vec<String> = single.map(|alarm| alarm.what.clone()).collect();
     let fine = "none has only one copy".to_owned();
-    check("recordings are on two nodes", &single, fine).counts_as(Outcome::Warning)
+    check(name, &single, fine).counts_as(Outcome::Warning)
 }
 
 /// Nodes take a backup every day, and an alarm says when that fails or when the newest is old.
@@ -638,12 +655,12 @@ mod tests {
             what: "12 recordings have only one copy".to_owned(),
             ..Alarm::default()
         };
-        let found = recordings_are_doubled(std::slice::from_ref(&alarm));
+        let found = recordings_are_doubled(3, std::slice::from_ref(&alarm));
         assert_eq!(
             (found.outcome, found.detail),
             (Outcome::Warning, alarm.what)
         );
-        assert_eq!(recordings_are_doubled(&[]).outcome, Outcome::Fine);
+        assert_eq!(recordings_are_doubled(3, &[]).outcome, Outcome::Fine);
     }
 
     #[test]

@@ -168,6 +168,11 @@ pub trait Gauges: Send + Sync + 'static {
         0
     }
 
+    /// True if this node has found that no node has the audio of a call recording.
+    fn is_audio_lost(&self, _id: RecordingId) -> bool {
+        false
+    }
+
     /// How many recordings of calls have lost their sound, and which messages and greetings in mailboxes.
     fn lost_sounds(&self) -> (u64, BTreeSet<RecordingId>) {
         (0, BTreeSet::new())

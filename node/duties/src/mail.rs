@@ -4,6 +4,7 @@
 //! message, that is committed. If the leader dies in between, the next one sends the message again; both
 //! have the same id, by which mail programs know them for one.
 
+pub mod alarms;
 mod file;
 
 use std::collections::BTreeMap;
@@ -345,6 +346,7 @@ mod tests {
             server: format!("smtp://{}", listener.local_addr().expect("bound")),
             from: "exchange@example.com".to_owned(),
             login: None,
+            alarms_to: Vec::new(),
         };
         let taking = tokio::spawn(take(listener));
         let (server, from) = way(&mail).expect("valid");

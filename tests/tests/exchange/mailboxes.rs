@@ -56,7 +56,7 @@ fn take(stream: TcpStream) -> std::io::Result<Vec<String>> {
 }
 
 /// A mail server, and the messages that it takes.
-fn mail_server() -> (String, Receiver<Vec<String>>) {
+pub fn mail_server() -> (String, Receiver<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.85:0").expect("a port");
     let address = listener.local_addr().expect("bound");
     let (sender, letters) = channel();

@@ -40,6 +40,7 @@ mod in_kernel;
 mod lamps;
 mod late_offer;
 mod leap;
+mod low_disk;
 mod machines;
 mod mailboxes;
 mod many_customers;

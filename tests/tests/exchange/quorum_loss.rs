@@ -138,3 +138,48 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     cluster.restart(3);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
+
+#[test]
+fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
+    let mut inbox = None;
+    let mut cluster = Cluster::start_in("basic.toml", |_| {
+        let (server, received) = crate::mailboxes::mail_server();
+        inbox = Some(received);
+        let keys = [
+            ("SERVER", server.as_str()),
+            ("FROM", "pbx@example.com"),
+            ("ALARMS_TO", "ops@example.com"),
+        ];
+        keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned()))
+            .into()
+    });
+    let inbox = inbox.expect("there is a mail server");
+    let receive = |start: &str| {
+        eventually(Duration::from_secs(45), start, || {
+            inbox
+                .try_iter()
+                .find(|lines| lines.iter().any(|line| line.starts_with(start)))
+        })
+    };
+    cluster.kill(2);
+    cluster.kill(3);
+    assert!(receive("SW0605 critical").contains(&"To: ops@example.com".to_owned()));
+
+    let (_, out, _) = cluster.command(&["--output", "json", "doctor"]);
+    let checks: Vec<Value> = serde_json::from_str(&out).expect("JSON");
+    for (name, result) in [
+        ("callers reach your numbers", "wrong"),
+        ("trunks can be used", "unknown"),
+    ] {
+        assert!(
+            checks
+                .iter()
+                .any(|check| check["check"] == name && check["result"] == result),
+            "{name}: {out}"
+        );
+    }
+    let (_, route, _) = cluster.command(&["route", "test", "1001", "4008"]);
+    assert!(route.contains("no quorum"), "{route}");
+    cluster.restart(2);
+    receive("SW0605 cleared");
+}

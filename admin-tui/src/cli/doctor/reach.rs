@@ -32,9 +32,11 @@ pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
 }
 
 /// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
-/// answer at a service address.
+/// answer at a service address. A node without quorum or with a full disk refuses them too.
 pub(super) fn callers_get_in(alarms: &[Alarm]) -> Check {
-    let codes = ["SW0654", "SW0655", "SW0646", "SW0635", "SW0623"];
+    let codes = [
+        "SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126",
+    ];
     let fine = "none was refused lately";
     told_in(alarms, &codes, ("callers reach your numbers", fine))
 }

@@ -130,6 +130,8 @@ pub struct Mail {
     pub from: String,
     /// User and password at the server, if it wants them.
     pub login: Option<(String, String)>,
+    /// Recipients of alarm notifications.
+    pub alarms_to: Vec<String>,
 }
 
 impl std::fmt::Debug for Mail {
@@ -443,6 +445,9 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
     };
     let (server, from) = (written("server")?, written("from")?);
     let (user, file) = (written("user")?, written("password_file")?);
+    let alarms_to = written("alarms_to")?
+        .map(|list| read_recipients(list, server.is_some()))
+        .transpose()?;
     let Some(server) = server else {
         return Ok(None);
     };
@@ -482,7 +487,28 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
         server: server.value,
         from: from.value,
         login,
+        alarms_to: alarms_to.unwrap_or_default(),
     }))
+}
+
+fn read_recipients(list: At<String>, has_server: bool) -> Result<Vec<String>, Fault> {
+    let recipients: Vec<String> = list
+        .value
+        .split(',')
+        .map(|one| one.trim().to_owned())
+        .collect();
+    let (what, next) = match recipients.iter().find(|one| !mail_server::is_address(one)) {
+        Some(invalid) => (
+            format!("invalid e-mail address \"{invalid}\" in `alarms_to`"),
+            "separate addresses with commas",
+        ),
+        None if !has_server => (
+            "`alarms_to` needs a mail server".to_owned(),
+            "set `server` and `from` in [mail]",
+        ),
+        None => return Ok(recipients),
+    };
+    Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(list.place))
 }
 
 fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Tls>, Fault> {
@@ -603,6 +629,8 @@ level = "info"
         assert_eq!(mail.login, Some(("anna".to_owned(), "geheim".to_owned())));
         for lines in [
             "server = \"smtps://mail.example\"",
+            "alarms_to = \"ops@example.com\"",
+            &format!("{both}alarms_to = \"ops@example.com; anna\""),
             "server = \"mail.example\"\nfrom = \"exchange@example.com\"",
             "server = \"smtps://mail.example\"\nfrom = \"exchange\"",
             &format!("{both}{}", login.replace("mail.secret", "none")),

@@ -87,6 +87,14 @@ fn is_news(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool
     holders.is_empty() || samples >= row.samples
 }
 
+/// True if audio was captured, which gave the recording its key, and no node has reported a copy in time.
+fn is_unstored(row: &RecordingRow, now: TimeMs) -> bool {
+    let is_overdue = row
+        .ended_at
+        .is_some_and(|end| now.since(end) >= 2 * limits::RECORDING_SETTLED_MS);
+    is_overdue && row.samples == 0 && !row.key.is_empty()
+}
+
 /// The outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Compared {
@@ -104,6 +112,8 @@ struct Seen {
     present: Vec<RecordingId>,
     /// Recordings of which this node is to make a copy.
     absent: Vec<RecordingId>,
+    /// Recordings whose audio may never have reached a disk.
+    unstored: Vec<RecordingRow>,
     /// Copies that are missing.
     missing: Vec<SoundCopy>,
     /// Where the next step of the walk begins; `None` at the end.
@@ -194,6 +204,10 @@ impl Copier {
         }
         self.archive.note_copies(self.node, seen.missing).await;
         self.absent.lock().extend(seen.absent);
+        for row in &seen.unstored {
+            self.recordings
+                .note_lost(row, Layout::is_nowhere(&self.cluster, row.id).await);
+        }
         let elsewhere = self.compare(Care::Present, seen.present).await;
         let done = elsewhere.into_iter().map(|id| (id, Found::Done));
         agenda.note(&done.collect(), Instant::now());
@@ -261,7 +275,9 @@ impl Copier {
             let state = self.state.read();
             let judge = |row: &RecordingRow| {
                 let holders = state.holders_of(row).len();
-                self.recordings.note_lost(row, state.has_lost_sound(row));
+                if !is_unstored(row, now) {
+                    self.recordings.note_lost(row, state.has_lost_sound(row));
+                }
                 (state.lacks_copies(row), holders, state.next_copier(row))
             };
             rows.iter().map(judge).collect()
@@ -286,6 +302,9 @@ impl Copier {
                 }
             };
             seen.found.insert(row.id, found);
+            if is_unstored(row, now) {
+                seen.unstored.push(row.clone());
+            }
         }
         seen
     }

@@ -128,14 +128,19 @@ impl Recordings {
         (lost.calls.len(), lost.messages.clone())
     }
 
+    /// True if no node has the audio of this call recording.
+    pub fn is_lost(&self, id: RecordingId) -> bool {
+        self.lost.lock().calls.contains(&id)
+    }
+
     /// Their files.
     pub fn store(&self) -> &Store {
         &self.store
     }
 
-    /// True while the disk takes recordings. When it is nearly full, its room is left for calls.
+    /// True while the disk takes recordings: down to the critical level, at which new calls are refused too.
     pub fn has_room(&self) -> bool {
-        self.disk.state() == Disk::Fine
+        self.disk.state() != Disk::Full
     }
 
     /// Notes from now on how long a recording has had only silence. False if that is noted already.
@@ -360,7 +365,7 @@ impl Keeper {
             code::RECORDING_STOPPED,
             "",
             Severity::Critical,
-            "the disk of this node takes no recordings",
+            "this node cannot store recordings or voicemail",
             "make room on its disk",
         );
     }

@@ -141,6 +141,22 @@ impl Layout {
         self.samples += samples.min(SILENCE);
     }
 
+    /// True if every member answers that it has no audio of a recording. One that is down may have some.
+    pub async fn is_nowhere(cluster: &Cluster, id: RecordingId) -> bool {
+        for member in cluster.members() {
+            if member.node != cluster.node() && !matches!(member.liveness, Liveness::Alive { .. }) {
+                return false;
+            }
+            let request = PeerRequest::Passages(id);
+            let found =
+                ask::<Passages>(cluster, member.node, &request, limits::RECORDED_DEADLINE).await;
+            if !found.is_some_and(|found| found.0.is_empty()) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Asks all nodes that are there for their passages of a recording. Own copies come first.
     ///
     /// Without a row that has the key nothing is found: if a recording was removed or refused, its sealed

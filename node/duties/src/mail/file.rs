@@ -85,6 +85,7 @@ mod tests {
             server: "smtp://127.0.0.1".to_owned(),
             from: "exchange@example.com".to_owned(),
             login: None,
+            alarms_to: Vec::new(),
         };
         let way = Way::of(&mail).expect("valid");
         let readers = ["a@example.com", "b@example.com"].map(str::to_owned);

@@ -101,7 +101,7 @@ pub async fn list(
     let list = reading.await.map_err(|error| defect(&error))?;
     let state = context.state.read();
     let list = list.iter().map(|row| api::Recording {
-        lost: state.has_lost_sound(row),
+        lost: state.has_lost_sound(row) || context.gauges.is_audio_lost(row.id),
         ..recording(row)
     });
     Ok(Json(list.collect()))
@@ -154,7 +154,7 @@ pub async fn show(
     };
     Ok(Json(api::Recording {
         copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
-        lost: lost && layout.parts.is_empty(),
+        lost: (lost || context.gauges.is_audio_lost(row.id)) && layout.parts.is_empty(),
         length_ms: (!layout.parts.is_empty()).then(|| lasts(layout.samples)),
         gaps: gaps.collect(),
         ..recording(&row)

@@ -1,0 +1,111 @@
+//! Voicemail, recordings and health checks on a single node whose disk fills up.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use serde_json::Value;
+use strowger_tests::apart::machine::Disk;
+use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::network::Network;
+use strowger_tests::phone::{Call, Phone};
+use strowger_tests::poll::eventually;
+use strowger_tests::programs;
+
+const SOON: Duration = Duration::from_secs(45);
+const SITE: &str = r#"
+cluster = { service_addresses = ["127.0.0.1"] }
+tenant = { name = "t", domain = "t.invalid" }
+extension = [{ range = "1001", contact = "sip:1001@127.0.0.60:5080", qualify_s = 0 }]
+mailbox = [{ extension = "1001" }]
+number = [
+    { number = "4000", target = "mailbox:1001", public = true },
+    { number = "4001", target = "extension:1001", public = true, record = "always" },
+]
+"#;
+
+fn leave_voicemail(call: &Call) {
+    assert!(call.answered(SOON), "{:?}", call.view());
+    call.audio().dial("#");
+    std::thread::sleep(Duration::from_secs(4));
+    call.hang_up();
+}
+
+#[test]
+fn audio_is_stored_until_critical_and_then_shown_as_lost() {
+    let _network = Network::own();
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let home = folder.path().join("disk");
+    let Some(disk) = Disk::mount(&home, 400) else {
+        return;
+    };
+    let file = node_file(&home, 1);
+    assert_eq!(verb("init", &file, &[]).0, 0);
+    let node = Daemon::run(&file, 1);
+    let api = node.api();
+    let cli = |arguments: &[&str]| {
+        let mut command = programs::strowger();
+        command
+            .env("STROWGER_API", api.base())
+            .env("STROWGER_TOKEN_FILE", home.join("data/admin.token"));
+        programs::run(command.current_dir(&folder).args(arguments))
+    };
+    std::fs::write(folder.path().join("site.toml"), SITE).expect("writable");
+    let (code, _, err) = cli(&["site", "apply", "site.toml"]);
+    assert_eq!(code, 0, "{err}");
+    let fill = |free_mb: u64, code: &str| {
+        disk.fill_but(free_mb);
+        eventually(SOON, code, || {
+            api.list("/v1/alarms")?
+                .into_iter()
+                .find(|alarm| alarm["code"] == code)
+        });
+    };
+    let server = SocketAddr::from(([127, 0, 0, 1], 5060));
+    let caller = Phone::new([127, 0, 0, 82].into(), "5550001", "", 440);
+    eventually(SOON, "the address is served", || caller.options(server));
+
+    fill(80, "SW0122");
+    leave_voicemail(&caller.call(server, "4000"));
+    eventually(SOON, "two seconds of voicemail can be exported", || {
+        let message = api.list("/v1/mailboxes/1001")?.pop()?;
+        let audio = api.download(&format!("/v1/messages/{}/sound", message["id"].as_str()?));
+        audio.ok().filter(|wav| wav.len() > 32_000)
+    });
+
+    let device = Phone::at(([127, 0, 0, 60], 5080).into(), "1001", "", 700);
+    let call = caller.call(server, "4001");
+    let ringing = device.incoming(0, SOON).expect("it rings");
+    disk.clear();
+    fill(30, "SW0126");
+    ringing.answer();
+    call.wait(SOON, |_| call.audio().hears(700))
+        .expect("they talk");
+    std::thread::sleep(Duration::from_secs(2));
+    call.hang_up();
+    eventually(SOON, "the recording is shown as lost", || {
+        api.list("/v1/recordings")?
+            .pop()
+            .filter(|recording| recording["lost"] == true)
+    });
+    assert_eq!(
+        api.list("/v1/mailboxes/1001").expect("a list")[0]["lost"],
+        false
+    );
+
+    let checks: Vec<Value> =
+        serde_json::from_str(&cli(&["--output", "json", "doctor"]).1).expect("JSON");
+    for (name, result) in [
+        ("callers reach your numbers", "wrong"),
+        ("recordings have their sound", "note"),
+        ("recordings are on two nodes", "note"),
+    ] {
+        assert!(
+            checks
+                .iter()
+                .any(|check| check["check"] == name && check["result"] == result),
+            "{name}: {checks:#?}"
+        );
+    }
+    let (_, route, _) = cli(&["route", "test", "1001", "4000"]);
+    assert!(route.contains("SW0126"), "{route}");
+}
