@@ -66,7 +66,7 @@ pub use self::desk::{
     DeskUnanswered, DeskWrapUp, DueLead, Faq, GivenNote, GivenOutcome, GivenScript,
 };
 pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
-pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, Report, WaitClass};
+pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::ladder::{Ladder, LadderStep};
 pub use self::limits::{Ban, Banned, Limit, LimitReport, LimitedCall, NewBan};
@@ -128,14 +128,17 @@ pub struct Cdr {
     pub answered_by: Option<String>,
     /// When the call arrived.
     pub started_at: String,
-    /// When it entered the queue.
+    /// When it entered the queue; for a transferred call, the first one.
     pub queued_at: Option<String>,
-    /// When the called party or agent answered.
+    /// When the called party or an agent first answered.
     pub answered_at: Option<String>,
     /// When it ended.
     pub ended_at: String,
-    /// From entering the queue to the answer or the end.
+    /// From `queued_at` to the answer in that queue, or to the end.
     pub wait_ms: Option<u64>,
+    /// The wait in all queues together, including overflow and transfers.
+    #[serde(default)]
+    pub total_wait_ms: u64,
     /// From the answer to the end.
     pub talk_ms: u64,
     /// Time that agents have spent in wrap-up behind it so far.
@@ -143,7 +146,7 @@ pub struct Cdr {
     pub wrap_ms: u64,
     /// Queue.
     pub queue: Option<String>,
-    /// Agent who answered.
+    /// The agent who answered in the last queue; without a queue, who placed or answered the call.
     pub agent: Option<String>,
     /// Trunk over which the call went out, or else came in.
     #[serde(default)]
@@ -156,7 +159,7 @@ pub struct Cdr {
     /// Node that owned the call.
     pub node: Option<String>,
     /// `answered`, `abandoned`, `busy`, `no_answer`, `rejected`, `failed`, `overflowed`,
-    /// `callback_taken` or `node_lost`.
+    /// `callback_taken`, `node_lost` or `self_service`.
     pub disposition: String,
     /// Final SIP status towards the caller.
     pub sip_status: Option<u16>,

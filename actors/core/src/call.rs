@@ -66,6 +66,8 @@ pub enum Disposition {
     CallbackTaken,
     /// Ended because its node died.
     NodeLost,
+    /// The caller used the IVR, and the call ended there.
+    SelfService,
 }
 
 impl Disposition {
@@ -81,6 +83,7 @@ impl Disposition {
             Self::Overflowed => "overflowed",
             Self::CallbackTaken => "callback_taken",
             Self::NodeLost => "node_lost",
+            Self::SelfService => "self_service",
         }
     }
 }
@@ -580,6 +583,9 @@ pub struct CallRow {
     /// Whether the ACK of our answer has to prove that the caller is there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ack: AckProof,
+    /// The agent who was signed in at the calling extension.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub placed_by: Option<AgentId>,
 }
 
 impl CallRow {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::{CallRow, Cause, Disposition, Exit, Forwarded, LegRole, LegRow};
 use crate::centre::counted::{Counted, CountedOutcome};
+use crate::centre::figure::Fact;
 use crate::centre::hindrance::Hindrance;
 use crate::crm::{CallTask, Direction};
 use crate::encoding::decode_row;
@@ -16,7 +17,7 @@ use crate::script::MenuVisit;
 use crate::segment::Segment;
 use crate::site::Script;
 use crate::state::rules::transfer::{Talk, Transfer};
-use crate::summary::Summary;
+use crate::summary::{ChosenOutcome, Summary};
 use crate::survey::Survey;
 use crate::time::TimeMs;
 
@@ -67,6 +68,19 @@ impl AnsweredBy {
     }
 }
 
+/// A caller's wait in one queue.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueWait<'r> {
+    /// The queue.
+    pub queue: &'r QueueName,
+    /// When the caller entered it.
+    pub since: TimeMs,
+    /// The length of the wait.
+    pub ms: u64,
+    /// The agent who answered, if one did.
+    pub agent: Option<&'r AgentId>,
+}
+
 /// A call detail record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CdrRow {
@@ -102,7 +116,7 @@ pub struct CdrRow {
     pub talk_ms: u64,
     /// Queue.
     pub queue: Option<QueueName>,
-    /// Agent who answered.
+    /// The agent who answered in that queue; without a queue, the one who placed or answered the call.
     pub agent: Option<AgentId>,
     /// Node that owned the call.
     pub node: NodeId,
@@ -158,6 +172,12 @@ pub struct CdrRow {
     /// The person outside was erased. What is left is a call of the house, so that sums and bills still agree.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_erased: bool,
+    /// Each agent's outcome counts. In a CDR of feature level 1 only the last one does.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_outcome_per_agent: bool,
+    /// The caller withheld the number (CLIR).
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_withheld: bool,
 }
 
 impl CdrRow {
@@ -246,6 +266,8 @@ impl CdrRow {
             trunk: call.from.trunk.clone(),
             task: call.task.clone(),
             is_erased: false,
+            has_outcome_per_agent: false,
+            is_withheld: false,
         }
     }
 
@@ -312,10 +334,13 @@ impl CdrRow {
 
     /// The side that has answered; `None` for a call that ended otherwise.
     pub fn answered_by(&self) -> Option<AnsweredBy> {
-        if self.answered_at.is_some() {
+        if self.first_answered_at().is_some() {
             return Some(AnsweredBy::Person);
         }
-        let is_answered = self.disposition == Disposition::Answered;
+        let is_answered = matches!(
+            self.disposition,
+            Disposition::Answered | Disposition::SelfService
+        );
         let left =
             |visit: &MenuVisit| matches!(visit.script, Script::Mailbox(_)) && !visit.collects;
         is_answered.then(|| match self.menus.last() {
@@ -342,6 +367,17 @@ impl CdrRow {
         self.transfers.iter().filter_map(|one| one.talk.as_ref())
     }
 
+    /// The agents who placed or answered the call. One may occur twice.
+    pub fn agents(&self) -> impl Iterator<Item = &AgentId> {
+        let placed = self
+            .counted
+            .iter()
+            .filter(|one| matches!(one.fact, Fact::Outbound { .. }));
+        let placed = placed.filter_map(|one| one.agent.as_ref());
+        let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
+        placed.chain(earlier).chain(&self.agent)
+    }
+
     /// The queues in which its caller was.
     pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
         let talks = self.talks().filter_map(|talk| talk.queue.as_ref());
@@ -349,15 +385,49 @@ impl CdrRow {
         self.queue.iter().chain(talks).chain(left)
     }
 
-    /// The outcome as figures count it. `None` without one, and if no agent has talked.
-    pub fn counted_outcome(&self) -> Option<CountedOutcome> {
-        let chosen = self.summary.outcomes.last()?;
+    /// The outcomes that count and are billed, oldest first: each agent's last one. One that a supervisor
+    /// sets for the whole call replaces them all.
+    pub fn final_outcomes(&self) -> Vec<&ChosenOutcome> {
+        let mut outcomes: Vec<&ChosenOutcome> = Vec::new();
+        for new in &self.summary.outcomes {
+            outcomes.retain(|old| {
+                let agents = old.agent.as_ref().zip(new.agent.as_ref());
+                self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
+            });
+            outcomes.push(new);
+        }
+        outcomes
+    }
+
+    /// The final outcomes, each with the agent and queue for which it counts.
+    pub fn counted_outcomes(&self) -> Vec<CountedOutcome> {
+        let outcomes = self.final_outcomes().into_iter();
+        outcomes
+            .filter_map(|chosen| self.counted_outcome(chosen))
+            .collect()
+    }
+
+    /// The queue for which an agent last answered the call, directly or by taking over from a colleague.
+    fn queue_of(&self, agent: &AgentId) -> Option<&QueueName> {
+        let answers = self
+            .counted
+            .iter()
+            .filter(|one| matches!(one.fact, Fact::Answered { .. }));
+        let mut earlier = answers
+            .rev()
+            .skip_while(|one| one.agent.as_ref() != Some(agent));
+        earlier.find_map(|one| one.queue.as_ref())
+    }
+
+    fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
         let talks = || self.talks().filter(|talk| talk.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);
         let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
         let queue = self.queue.as_ref().filter(|_| is_answered);
         let queue = queue.or_else(|| talks().filter_map(|talk| talk.queue.as_ref()).last());
+        let own = chosen.agent.as_ref().filter(|_| self.has_outcome_per_agent);
+        let queue = own.map_or(queue, |agent| self.queue_of(agent));
         Some(CountedOutcome {
             name: chosen.name.clone(),
             agent: chosen.agent.as_ref().or(agent)?.clone(),
@@ -365,7 +435,49 @@ impl CdrRow {
         })
     }
 
-    /// Milliseconds waited in the queue, to the answer or to the end.
+    /// When the call was first answered, before any transfer.
+    pub fn first_answered_at(&self) -> Option<TimeMs> {
+        self.talks()
+            .find_map(|talk| talk.answered_at)
+            .or(self.answered_at)
+    }
+
+    /// The caller's wait before the first answer in a queue, or before the end.
+    pub fn first_wait(&self) -> Option<QueueWait<'_>> {
+        let before_transfer = self.talks().find_map(|talk| {
+            Some(QueueWait {
+                queue: talk.queue.as_ref()?,
+                since: talk.queued_at?,
+                ms: talk.answered_at?.since(talk.queued_at?),
+                agent: talk.agent.as_ref(),
+            })
+        });
+        before_transfer.or_else(|| {
+            Some(QueueWait {
+                queue: self.queue.as_ref()?,
+                since: self.queued_at?,
+                ms: self.wait_ms()?,
+                agent: self.agent.as_ref(),
+            })
+        })
+    }
+
+    /// The wait in all queues together, including those left by overflow, ms.
+    pub fn total_wait_ms(&self) -> u64 {
+        let earlier = self.talks().filter(|talk| talk.queued_at != self.queued_at);
+        let earlier = earlier.filter_map(|talk| Some(talk.answered_at?.since(talk.queued_at?)));
+        // The last queue may be among the exits too.
+        let exits = self
+            .exits
+            .iter()
+            .filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);
+        earlier
+            .chain(exits.map(|exit| exit.waited_ms))
+            .chain(self.wait_ms())
+            .sum()
+    }
+
+    /// Milliseconds waited in the last queue, to the answer or to the end.
     pub fn wait_ms(&self) -> Option<u64> {
         self.queued_at
             .map(|queued| self.answered_at.unwrap_or(self.ended_at).since(queued))

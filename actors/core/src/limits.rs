@@ -8,6 +8,12 @@ pub use self::campaigns::*;
 pub use self::crm::*;
 pub use self::rights::*;
 
+/// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
+pub const PAUSE_REASONS_COUNTED: usize = 32;
+
+/// How long settings, tokens and callbacks of removed site objects are retained for a rollback.
+pub const REMOVED_KEPT_MS: u64 = 30 * DAY_MS;
+
 /// A new holder has said by now, in milliseconds, if it cannot have a service address.
 pub const ADDRESS_SETTLED_MS: u64 = 10_000;
 

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::call::Caller;
+use crate::centre::removed::Removal;
 use crate::ids::{BlobId, CallId, CustomerId, MailboxName, RecordingId, TenantId};
 use crate::ivr::mail::MailWords;
 use crate::ivr::speech::Language;
@@ -51,6 +52,9 @@ pub struct MessageRow {
     /// No node of the exchange had its sound any more when it was to be heard, or when the exchange was restored.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_lost: bool,
+    /// Set while its mailbox is removed from the site. Only a rollback makes it accessible again.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub removal: Option<Removal>,
 }
 
 impl MessageRow {

@@ -111,6 +111,8 @@ tables! {
     Progress = 62, "progress";
     /// People who are being erased, by the id of the erasure, until no node has anything of them any more.
     Erasure = 59, "erasure";
+    /// Rows of removed site objects, retained for a rollback.
+    Removed = 52, "removed";
     /// Call detail records, by end time and call id. Stored apart from the contact-centre state.
     Cdr = 64, "cdr";
     /// Call detail records by call id, pointing to the row in `Cdr`.

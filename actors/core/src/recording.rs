@@ -16,6 +16,7 @@ use crate::ids::{
 use crate::limits;
 use crate::mailbox::Spoken;
 use crate::reconcile::{Audio, CallObserved, Phase};
+use crate::site::RecordRule;
 use crate::time::TimeMs;
 
 /// The announcement that a call is recorded.
@@ -56,6 +57,9 @@ pub struct Recording {
     /// The queues whose talks are heard in it.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
+    /// The rule that a party brought from another call, in an attended transfer.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub inherited: Option<RecordRule>,
 }
 
 impl Recording {
@@ -225,7 +229,11 @@ impl RecordingRow {
             to: to.to_owned(),
             queue: own.or(before).cloned(),
             queues: call.recording.queues.clone(),
-            agents: agents.chain(&call.agent).cloned().collect(),
+            agents: agents
+                .chain(&call.agent)
+                .chain(&call.placed_by)
+                .cloned()
+                .collect(),
             began_at: call.recording.began_at,
             ended_at,
             is_held: false,

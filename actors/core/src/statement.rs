@@ -213,7 +213,7 @@ impl Entry {
                 self.satisfied = Some(satisfied);
                 return;
             }
-            Fact::Wrapped(ms) => {
+            Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => {
                 self.wrap_ms = self.wrap_ms.saturating_add(ms);
                 return;
             }
@@ -230,6 +230,8 @@ impl Entry {
             | Fact::Transferred
             | Fact::Talked { .. }
             | Fact::Advert
+            | Fact::Outbound { .. }
+            | Fact::Ivr { .. }
             | Fact::Expected { .. }
             | Fact::Rang(_)
             | Fact::Staffed { .. } => return,
@@ -286,6 +288,15 @@ impl Charge {
     }
 }
 
+/// The two terms of the average handling time (AHT), as queue statistics count them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InboundWork {
+    /// Answers by agents.
+    pub answered: u64,
+    /// Talk, hold and wrap-up.
+    pub handling_ms: u64,
+}
+
 /// The sums of a month.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -306,6 +317,9 @@ pub struct Statement {
     pub agreed: Agreed,
     /// The currency of the prices.
     pub currency: String,
+    /// The work in the client's queues; `None` in a statement of feature level 1.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub inbound: Option<InboundWork>,
 }
 
 impl Statement {
@@ -337,8 +351,11 @@ impl Statement {
         tally.service_level(self.agreed.sl_formula, tally.entered)
     }
 
-    /// Mean time of an agent for a contact: talk, hold and wrap-up, ms.
+    /// The average handling time (AHT), ms.
     pub fn handling_ms(&self) -> Option<u64> {
+        if let Some(inbound) = self.inbound {
+            return inbound.handling_ms.checked_div(inbound.answered);
+        }
         let all = self.talk_ms.saturating_add(self.wrap_ms);
         all.checked_div(self.count(StatementFigure::Contacts))
     }
@@ -364,6 +381,8 @@ pub struct Reckoning {
     charges: BTreeMap<(PricedUnit, u64), u64>,
     /// Time of agents, ms, by the price of a minute.
     agents_ms: BTreeMap<u64, u64>,
+    /// The facts of the client's queues.
+    inbound: Tally,
 }
 
 impl Reckoning {
@@ -382,6 +401,14 @@ impl Reckoning {
             let spent = self.agents_ms.entry(price).or_default();
             *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
         }
+        let is_clients = |one: &&Counted| {
+            one.queue
+                .as_ref()
+                .is_some_and(|queue| terms.client.queues.contains(queue))
+        };
+        for one in row.counted.iter().filter(is_clients) {
+            self.inbound.note(one.fact);
+        }
         if entry.has_talked {
             self.add_contact(row, terms);
         }
@@ -389,15 +416,18 @@ impl Reckoning {
     }
 
     fn add_contact(&mut self, row: &CdrRow, terms: &Terms) {
-        let outcome = row.summary.outcome();
-        if let Some(outcome) = outcome {
-            *self.outcomes.entry(outcome.to_owned()).or_default() += 1;
+        let outcomes = row.final_outcomes();
+        for outcome in &outcomes {
+            *self.outcomes.entry(outcome.name.clone()).or_default() += 1;
         }
         for price in &terms.client.prices {
             let units = match &price.per {
                 PricedUnit::Call => 1,
                 PricedUnit::Minute => begun_minutes(row.talk_ms),
-                PricedUnit::Outcome(name) => u64::from(outcome == Some(name.as_str())),
+                PricedUnit::Outcome(name) => outcomes
+                    .iter()
+                    .map(|one| u64::from(one.name == *name))
+                    .sum(),
                 // It is charged once, at the end.
                 PricedUnit::Month => 0,
                 // These are costs, and no price of a client company.
@@ -457,6 +487,10 @@ impl Reckoning {
             charges: charges.collect(),
             agreed: last.client.agreed.clone(),
             currency: last.currency().to_owned(),
+            inbound: Some(InboundWork {
+                answered: self.inbound.answered,
+                handling_ms: self.inbound.handling_ms(),
+            }),
         }
     }
 }

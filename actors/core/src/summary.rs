@@ -119,7 +119,7 @@ pub struct GivenSecret {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Summary {
-    /// Its outcomes, oldest first. The last one holds.
+    /// Every outcome that was chosen, oldest first. `CdrRow::final_outcomes` says which count.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<ChosenOutcome>,
     /// A note without a writer: calls had only one before each agent got an own one. May be empty.

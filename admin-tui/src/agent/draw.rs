@@ -446,6 +446,7 @@ fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
         (Some(outcome), _) => outcome.replace('/', " / "),
         (None, "abandoned") => Text::GaveUp.say(language).to_owned(),
         (None, _) if contact.channel == "message" => Text::LeftMessage.say(language).to_owned(),
+        (None, "self_service") => Text::SelfService.say(language).to_owned(),
         (None, "answered") => Text::Answered.say(language).to_owned(),
         (None, _) => Text::Unanswered.say(language).to_owned(),
     };

@@ -176,6 +176,7 @@ texts! {
     TypedKey "you were typing: press the same key once more if you mean it" "您正在输入文字：确认请再按一次同一个键"
     HelpCalled "your supervisor has been called" "已呼叫班长"
     GaveUp "gave up after" "排队放弃"
+    SelfService "IVR self-service" "自助服务"
     Answered "talked" "已通话"
     Unanswered "no answer" "无人接听"
     LeftMessage "left a message" "已留言"

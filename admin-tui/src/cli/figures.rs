@@ -32,6 +32,9 @@ pub struct FiguresArgs {
     /// Figures of tiers of customers with a goal for the wait, or of this one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub tier: Option<Option<String>>,
+    /// IVR containment by the menu or flow in which calls start, or for this one, such as menu:main
+    #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
+    pub ivr: Option<Option<String>>,
     /// Figures of tenants, or of this one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub tenant: Option<Option<String>>,
@@ -57,6 +60,9 @@ pub struct FiguresArgs {
     /// One line for each outcome of the talks, with the number of its calls: today's, unless a time is given
     #[arg(long, conflicts_with = "calls")]
     pub outcomes: bool,
+    /// Pause time by reason, for agents (the default), teams or tenants
+    #[arg(long, conflicts_with_all = ["queue", "client", "tier", "ivr", "calls", "outcome", "outcomes", "file"])]
+    pub pauses: bool,
     /// List the calls with this outcome, or with one below it
     #[arg(long, value_name = "NAME", conflicts_with_all = ["by", "calls", "outcomes"])]
     pub outcome: Option<String>,
@@ -99,13 +105,15 @@ impl FiguresArgs {
             ("team", &self.team),
             ("client", &self.client),
             ("tier", &self.tier),
+            ("ivr", &self.ivr),
             ("tenant", &self.tenant),
             ("queue", &self.queue),
         ];
         let mut given = all
             .into_iter()
             .filter_map(|(of, given)| given.as_ref().map(|name| (of, name.as_deref())));
-        let (of, name) = given.next().unwrap_or(("queue", None));
+        let default = if self.pauses { "agent" } else { "queue" };
+        let (of, name) = given.next().unwrap_or((default, None));
         Subject { of, name }
     }
 
@@ -166,6 +174,8 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
     }
     let shape = match (subject.has_callers(), is_past) {
         _ if asked.outcomes => &shape::OUTCOME_CALLS,
+        _ if asked.pauses => &shape::PAUSES,
+        _ if asked.ivr.is_some() => &shape::IVR,
         (true, false) => &shape::FIGURES,
         (true, true) => &shape::FIGURES_INTERVAL,
         (false, false) => &shape::WORK,
@@ -177,7 +187,10 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
         items = by_outcome(&items, session.output == Output::Table);
         return session.print(&render::list(session.output, shape, &items));
     }
-    if session.output != Output::Table {
+    if asked.pauses && session.output != Output::Json {
+        items = items.iter().flat_map(pauses).collect();
+    }
+    if session.output != Output::Table || asked.pauses || asked.ivr.is_some() {
         return session.print(&render::list(session.output, shape, &items));
     }
     match items.as_slice() {
@@ -186,6 +199,17 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
         }
         _ => session.print(&with_legend(shape, &items, subject.has_callers())),
     }
+}
+
+/// One line for each pause reason.
+fn pauses(one: &Value) -> impl Iterator<Item = Value> {
+    one["pauses"].as_array().into_iter().flatten().map(|pause| {
+        let mut line = one.clone();
+        for field in ["reason", "paused_ms"] {
+            line[field] = pause[field].clone();
+        }
+        line
+    })
 }
 
 /// The outcomes of some figures, each in a line; a group stands before those below it.
@@ -232,13 +256,18 @@ const OF_CALLERS: [&str; 9] = [
 /// Figures of the time of agents. A queue has none, because an agent may serve several at once.
 const OF_STAFF: [&str; 3] = ["staffed_ms", "paused_ms", "occupancy_permille"];
 
+const OF_IVR: [&str; 3] = ["ivr_calls", "self_service", "containment_permille"];
+
 /// The figures of one subject below each other, with the words that say how they are counted.
 fn in_words(one: &Value, has_callers: bool) -> String {
-    let has_staff = !has_callers || one["staffed_ms"].as_u64().is_some_and(|ms| ms > 0);
+    let has = |field: &str| one[field].as_u64().is_some_and(|count| count > 0);
+    let has_staff = !has_callers || has("staffed_ms");
     let meant = MEANINGS
         .iter()
         .filter(|meaning| has_callers || !OF_CALLERS.contains(&meaning.field))
-        .filter(|meaning| has_staff || !OF_STAFF.contains(&meaning.field));
+        .filter(|meaning| has_staff || !OF_STAFF.contains(&meaning.field))
+        .filter(|meaning| has("outbound") || !meaning.field.starts_with("outbound"))
+        .filter(|meaning| has("ivr_calls") || !OF_IVR.contains(&meaning.field));
     let lines = meant.map(|meaning| {
         let words = match meaning.field {
             "sl_permille" => one["sl_words"].as_str().unwrap_or_default(),
@@ -255,7 +284,14 @@ fn in_words(one: &Value, has_callers: bool) -> String {
             "words": "calls that ended with it; --outcome NAME lists them",
         })
     });
-    let lines: Vec<Value> = lines.chain(outcomes).collect();
+    let pauses = pauses(one).map(|pause| {
+        json!({
+            "figure": format!("pause {}", render::cell("reason", &pause["reason"])),
+            "value": render::cell("paused_ms", &pause["paused_ms"]),
+            "words": "time paused for this reason",
+        })
+    });
+    let lines: Vec<Value> = lines.chain(pauses).chain(outcomes).collect();
     let name = render::cell("name", &one["name"]);
     let time = match (&one["from_at"], &one["to_at"]) {
         (Value::String(from), Value::String(to)) => {

@@ -124,6 +124,7 @@ fn end(record: &Value, segments: &[Value]) -> String {
             Some(party) => format!("{party} answered it"),
             None => "the exchange answered it itself".to_owned(),
         },
+        ("self_service", _) => "the call ended in IVR self-service".to_owned(),
         ("callback_taken", _) => "the caller asked to be called back".to_owned(),
         ("node_lost", _) => "its node failed, and no other one could go on with it".to_owned(),
         ("no_answer", _) if number("sip_status") == 487 && record["callback"].is_string() => {

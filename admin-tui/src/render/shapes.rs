@@ -369,7 +369,8 @@ shapes! {
             "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
             "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
             "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille"];
+            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
+            "ivr_calls" "self_service" "containment_permille"];
     /// Figures of a queue or tenant in an interval.
     FIGURES_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
@@ -383,12 +384,21 @@ shapes! {
             "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
             "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
             "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille"];
+            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
+            "ivr_calls" "self_service" "containment_permille"];
+    /// Statistics of an IVR entry point.
+    IVR: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "CALLS" "ivr_calls",
+        "SELF-SERVICE" "self_service", "CONTAINMENT" "containment_permille"],
+        csv ["tenant" "name" "from_at" "to_at" "ivr_calls" "self_service" "containment_permille"];
+    /// Pause time for one reason.
+    PAUSES: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "REASON" "reason", "TIME" "paused_ms"],
+        csv ["tenant" "of" "name" "from_at" "to_at" "reason" "paused_ms"];
     /// Live figures of an agent or team.
     WORK: ["TENANT" "tenant", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
-        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille"],
+        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
+        "OUT TALK" "outbound_talk_ms"],
         csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
             "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
             "abandoned_in_target" "short_abandoned" "sl_formula" "sl_words" "sl_target_ms"
@@ -397,12 +407,14 @@ shapes! {
             "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
             "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
             "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille"];
+            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
+            "ivr_calls" "self_service" "containment_permille"];
     /// Figures of an agent or team in an interval.
     WORK_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
-        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille"],
+        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
+        "OUT TALK" "outbound_talk_ms"],
         csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
             "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
             "abandoned_in_target" "short_abandoned" "sl_formula" "sl_words" "sl_target_ms"
@@ -411,7 +423,8 @@ shapes! {
             "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
             "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
             "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille"];
+            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
+            "ivr_calls" "self_service" "containment_permille"];
     /// A figure of one queue, agent, team, client or tenant, and how it is counted.
     FIGURE: ["FIGURE" "figure", "VALUE" "value", "HOW IT IS COUNTED" "words"],
         csv ["figure" "value" "words"];

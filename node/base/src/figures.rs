@@ -15,11 +15,11 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use serde::de::DeserializeOwned;
-use strowger_core::api::{Figures, WaitClass};
+use strowger_core::api::{Figures, PauseTime, WaitClass};
 use strowger_core::centre::agent::AgentRow;
 use strowger_core::centre::figure::{
-    Formula, QUARTER_MS, Subject, Tally, figure_key, interval_key, interval_quarter, quarter_of,
-    wait_bound_ms,
+    Formula, QUARTER_MS, Subject, Tally, figure_key, interval_key, interval_quarter, permille,
+    quarter_of, wait_bound_ms,
 };
 use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
 use strowger_core::ports::{RowsRead, Table};
@@ -47,6 +47,8 @@ pub enum Of {
     Tier,
     /// Each tenant.
     Tenant,
+    /// Each IVR menu or flow in which calls start.
+    Ivr,
 }
 
 impl Of {
@@ -58,6 +60,7 @@ impl Of {
             Self::Team => "team",
             Self::Client => "client",
             Self::Tier => "tier",
+            Self::Ivr => "ivr",
             Self::Tenant => "tenant",
         }
     }
@@ -135,7 +138,7 @@ struct Group {
     tenant: TenantId,
     name: String,
     rule: Rule,
-    /// The subjects, and whether only their agent times are added.
+    /// The subjects, and whether only what no queue counts is added.
     parts: Vec<(Subject, bool)>,
 }
 
@@ -154,6 +157,7 @@ fn groups(state: &State, of: Of) -> Vec<Group> {
         Of::Team => teams(state),
         Of::Client => clients(state),
         Of::Tier => tiers(state),
+        Of::Ivr => ivr_entries(state),
         Of::Tenant => tenants(state),
     }
 }
@@ -229,6 +233,7 @@ fn clients(state: &State) -> Vec<Group> {
             rule: Rule::of_several(Some(site), queues.clone()),
             parts: queues
                 .map(|queue| (Subject::Queue(queue.clone()), false))
+                .chain([(Subject::Client(name.clone()), false)])
                 .collect(),
         }
     };
@@ -256,14 +261,28 @@ fn tiers(state: &State) -> Vec<Group> {
     known.collect()
 }
 
-/// Calls are counted by their queues; agents add only their working times.
+fn ivr_entries(state: &State) -> Vec<Group> {
+    let entries = state
+        .figures
+        .keys()
+        .filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
+    let groups = entries.map(|(tenant, subject)| Group {
+        tenant: tenant.clone(),
+        name: subject.name().to_owned(),
+        rule: Rule::shared(None),
+        parts: vec![(subject.clone(), false)],
+    });
+    groups.collect()
+}
+
+/// Inbound calls are counted by queues and IVR; agents add their working times and outbound calls.
 fn tenants(state: &State) -> Vec<Group> {
     let mut tenants: BTreeMap<TenantId, Vec<(Subject, bool)>> = BTreeMap::new();
     for tenant in state.sites.keys() {
         tenants.insert(tenant.clone(), Vec::new());
     }
     for (tenant, subject) in state.figures.keys() {
-        if matches!(subject, Subject::Queue(_)) {
+        if matches!(subject, Subject::Queue(_) | Subject::Ivr(_)) {
             let parts = tenants.entry(tenant.clone()).or_default();
             parts.push((subject.clone(), false));
         }
@@ -353,9 +372,13 @@ impl Waiting {
 fn sum(state: &State, group: &Group, now: TimeMs) -> (Tally, Waiting) {
     let mut sum = Tally::default();
     let mut waiting = Waiting::default();
-    for (subject, time_only) in &group.parts {
+    for (subject, outside_queues) in &group.parts {
         let tally = live_tally(state, &group.tenant, subject, now);
-        sum.add(&if *time_only { tally.time_only() } else { tally });
+        sum.add(&if *outside_queues {
+            tally.outside_queues()
+        } else {
+            tally
+        });
         if let Subject::Queue(queue) = subject {
             let queue = (group.tenant.clone(), queue.clone());
             let in_time = in_time(state, &queue, now).len();
@@ -395,6 +418,10 @@ fn shown(tally: &Tally, waiting: Waiting, rule: Rule) -> Figures {
     let offered = tally.left() + waiting.all;
     let judged = offered.saturating_sub(waiting.in_time);
     let level = |formula| tally.service_level(formula, judged);
+    let pause = |(reason, ms): (&String, &u64)| PauseTime {
+        reason: reason.clone(),
+        paused_ms: *ms,
+    };
     Figures {
         offered,
         answered: tally.answered,
@@ -439,6 +466,14 @@ fn shown(tally: &Tally, waiting: Waiting, rule: Rule) -> Figures {
         satisfied_permille: tally.satisfied_share(),
         called_again: tally.called_again,
         resolved_permille: tally.resolved_share(),
+        outbound: tally.outbound,
+        outbound_connected: tally.outbound_connected,
+        outbound_talk_ms: tally.outbound_talk_ms,
+        outbound_wrap_ms: tally.outbound_wrap_ms,
+        ivr_calls: tally.ivr_calls,
+        self_service: tally.self_service,
+        containment_permille: permille(tally.self_service, tally.ivr_calls),
+        pauses: tally.pauses.iter().map(pause).collect(),
         waits: tally
             .waits
             .iter()
@@ -497,7 +532,7 @@ pub fn sources(state: &State, wanted: &Wanted, now: TimeMs) -> Vec<Source> {
                 .collect();
             let queues = group.parts.iter().filter_map(|(subject, _)| match subject {
                 Subject::Queue(queue) => Some((group.tenant.clone(), queue.clone())),
-                Subject::Agent(_) | Subject::Tier(_) => None,
+                Subject::Agent(_) | Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => None,
             });
             let queues: Vec<_> = queues.collect();
             let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));
@@ -579,11 +614,11 @@ pub fn intervals(
             }
         };
         let quarters = (begin, wanted.to);
-        for (subject, time_only) in &source.group.parts {
+        for (subject, outside_queues) in &source.group.parts {
             let of = (Table::Interval, &source.group.tenant, subject);
             scan(rows, of, quarters, &mut left, |at, tally: Tally| {
-                if *time_only {
-                    take(at, &tally.time_only());
+                if *outside_queues {
+                    take(at, &tally.outside_queues());
                 } else {
                     take(at, &tally);
                 }

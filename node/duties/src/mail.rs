@@ -306,6 +306,7 @@ mod tests {
             is_greeting: false,
             is_to_mail: true,
             is_lost: false,
+            removal: None,
         };
         Due {
             row,

@@ -126,7 +126,7 @@ impl Filter {
                 row.queues().any(|own| own.as_str() == queue)
             })
             && is(&self.agent, &|agent| {
-                row.agent.as_ref().is_some_and(|own| own.as_str() == agent)
+                row.agents().any(|own| own.as_str() == agent)
                     || legs().any(|leg| is_offer_to(leg, agent))
             })
             && self.team.as_ref().is_none_or(|team| {
@@ -137,20 +137,17 @@ impl Filter {
                     | LegRole::Trunk(..)
                     | LegRole::Supervisor(_) => None,
                 });
-                row.agent
-                    .iter()
-                    .chain(offered)
-                    .any(|own| team.contains(own))
+                row.agents().chain(offered).any(|own| team.contains(own))
             })
     }
 
     /// True if the figure counts the call for the queue and the agents, at the time that is asked for.
     fn is_counted(&self, row: &CdrRow, figure: Countable) -> bool {
         if figure == Countable::Outcomes {
-            let outcome = row.counted_outcome();
-            return outcome.is_some_and(|one| {
+            return row.counted_outcomes().iter().any(|one| {
                 // The figures of a client company are those of its queues.
                 (self.client.is_none() || one.queue.is_some())
+                    && self.matches_outcome(&one.name)
                     && self.fits_figure(row.ended_at, one.queue.as_ref(), Some(&one.agent))
             });
         }
@@ -171,15 +168,20 @@ impl Filter {
             && self.team.as_ref().is_none_or(is_in)
     }
 
-    /// True if the outcome that is asked for holds. A statement has no groups.
     fn fits_outcome(&self, row: &CdrRow) -> bool {
+        self.outcome.is_none()
+            || row
+                .final_outcomes()
+                .iter()
+                .any(|one| self.matches_outcome(&one.name))
+    }
+
+    /// True for the outcome that is asked for, or one in its group. A statement has no groups.
+    fn matches_outcome(&self, name: &str) -> bool {
         let Some(wanted) = &self.outcome else {
             return true;
         };
-        let below = row
-            .summary
-            .outcome()
-            .and_then(|own| own.strip_prefix(wanted.as_str()));
+        let below = name.strip_prefix(wanted.as_str());
         let is_group = self.statement.is_none();
         below.is_some_and(|below| below.is_empty() || is_group && below.starts_with('/'))
     }
@@ -195,6 +197,8 @@ impl Filter {
             && (self.customer.is_none() || self.customer == row.customer)
             && (!self.gave_up || row.has_given_up())
             && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
+// A search would reveal a withheld number.
+&& (self.number.is_none() || self.sight.withheld_in_record(row).is_empty())
             && self.number.as_ref().is_none_or(|number| {
                 number.is(&row.from) || number.is(&row.to) || legs.any(|leg| number.is(party(leg)))
             })

@@ -54,6 +54,12 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     )
     .shown(|campaign| words::optional(campaign.queue.as_ref())),
+    CampaignKey::word(
+        "record",
+        "\"on-demand\"",
+        "whether its calls are recorded; the default is the rule of its queue, else of its client",
+        |campaign| &mut campaign.record,
+    ),
     CampaignKey::texts(
         "agents",
         "[\"a1\"]",

@@ -4,6 +4,7 @@
 //! Pure functions of the state. The operations a role may use are in `operations` in `node/context`.
 
 mod cases;
+mod withheld;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use strowger_core::state::event::{EventRow, Value};
 use strowger_core::state::{SiteRow, State};
 
 pub use self::cases::{CaseSight, customer_at_hand};
+pub use self::withheld::{ANONYMOUS, Withheld};
 use crate::fault::code;
 use crate::figures::Of;
 use crate::limits;
@@ -180,7 +182,7 @@ impl Sight {
             Of::Client if self.is_clients() => {
                 matches!(self, Self::Client(part) if part.name.as_str() == name)
             }
-            Of::Client | Of::Team | Of::Tier | Of::Tenant => self.is_everything(),
+            Of::Client | Of::Team | Of::Tier | Of::Ivr | Of::Tenant => self.is_everything(),
         }
     }
 
@@ -189,7 +191,7 @@ impl Sight {
         match subject {
             Subject::Queue(queue) => self.sees(state, Thing::Queue(queue.as_str())),
             Subject::Agent(agent) => self.sees(state, Thing::Agent(agent.as_str())),
-            Subject::Tier(_) => self.is_everything(),
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => self.is_everything(),
         }
     }
 
@@ -220,10 +222,7 @@ impl Sight {
             Self::Everything => true,
             Self::Queues(queues) => row.queues().any(|queue| queues.contains(queue)),
             Self::Client(part) => part.has(row.client.as_ref(), row.queues()),
-            Self::Agent(own) => {
-                let talks = row.talks().filter_map(|talk| talk.agent.as_ref());
-                row.agent.iter().chain(talks).any(|agent| agent == own)
-            }
+            Self::Agent(own) => row.agents().any(|agent| agent == own),
         }
     }
 
@@ -425,6 +424,11 @@ impl Watch {
     /// True if an event of the call with this record is not hidden.
     pub fn sees_by(&self, record: &CdrRow, event: &EventRow) -> bool {
         !self.is_of_customers(event) && self.sight.sees_record(record)
+    }
+
+    /// The scope of the stream's reader.
+    pub fn sight(&self) -> &Sight {
+        &self.sight
     }
 
     /// An event as its reader is told it: messages between agents and supervisors may name customers.

@@ -609,10 +609,11 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         direction: row.course().as_str().to_owned(),
         answered_by: row.answered_by().map(|by| by.as_str().to_owned()),
         started_at: row.started_at.rfc3339(),
-        queued_at: row.queued_at.map(TimeMs::rfc3339),
-        answered_at: row.answered_at.map(TimeMs::rfc3339),
+        queued_at: row.first_wait().map(|wait| wait.since.rfc3339()),
+        answered_at: row.first_answered_at().map(TimeMs::rfc3339),
         ended_at: row.ended_at.rfc3339(),
-        wait_ms: row.wait_ms(),
+        wait_ms: row.first_wait().map(|wait| wait.ms),
+        total_wait_ms: row.total_wait_ms(),
         talk_ms: row.talk_ms,
         wrap_ms: row.counted.iter().map(wrapped_ms).sum(),
         queue: row.queue.as_ref().map(ToString::to_string),
@@ -644,7 +645,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         client: row.client.as_ref().map(ToString::to_string),
         counted: {
             let facts = row.counted.iter().filter_map(counted);
-            facts.chain(counted_outcome(row)).collect()
+            facts.chain(counted_outcomes(row)).collect()
         },
         sound: recorded_sound(row),
         legs: row.legs.iter().map(|one| leg(&row.from, one)).collect(),
@@ -653,7 +654,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
 
 fn wrapped_ms(one: &Counted) -> u64 {
     match one.fact {
-        Fact::Wrapped(ms) => ms,
+        Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
         _ => 0,
     }
 }
@@ -671,15 +672,16 @@ fn counted(one: &Counted) -> Option<api::Counted> {
     })
 }
 
-/// The outcome of a call, as figures count it.
-fn counted_outcome(row: &CdrRow) -> Option<api::Counted> {
-    let outcome = row.counted_outcome()?;
-    Some(api::Counted {
-        at: row.ended_at.rfc3339(),
-        figures: vec![Countable::Outcomes.as_str().to_owned()],
-        queue: outcome.queue.map(|queue| queue.to_string()),
-        agent: Some(outcome.agent.to_string()),
-    })
+/// The outcomes of a call, as figures count them.
+fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::Counted> {
+    row.counted_outcomes()
+        .into_iter()
+        .map(|outcome| api::Counted {
+            at: row.ended_at.rfc3339(),
+            figures: vec![Countable::Outcomes.as_str().to_owned()],
+            queue: outcome.queue.map(|queue| queue.to_string()),
+            agent: Some(outcome.agent.to_string()),
+        })
 }
 
 /// The event stored under `key`; `None` if this is not the key of an event.

@@ -103,16 +103,19 @@ impl Listing {
         shapes.chain(self.samples.iter().cloned()).collect()
     }
 
-    /// Compares the description with the files in `folder`, one for each level up to `level`.
+    /// Compares the description with the files in `folder`, one for each level up to `level`. A file
+    /// holds only what its level adds.
     ///
     /// # Panics
     /// Older programs and this one would not understand each other, or something has to be
     /// recorded. The message says what to do.
     pub fn check(&self, folder: &Path, level: u32) {
+        let mut inherited = BTreeSet::new();
         for older in 1..level {
             let file = file(folder, older);
             let (_, kept) = read(&file);
             self.compare(&file, &kept);
+            inherited.extend(kept);
         }
         let file = file(folder, level);
         let (program, kept) = if file.exists() {
@@ -123,7 +126,7 @@ impl Listing {
         self.compare(&file, &kept);
         if std::env::var_os(RECORD).is_some() {
             let mut text = PROGRAM.to_owned();
-            for line in kept.union(&self.lines()) {
+            for line in (&kept | &self.lines()).difference(&inherited) {
                 text.extend(["\n", line]);
             }
             std::fs::create_dir_all(folder).expect("the sources are writable");
@@ -131,6 +134,7 @@ impl Listing {
             return;
         }
         let file = file.display();
+        let kept = &kept | &inherited;
         let new = self.new_variants(&kept);
         assert!(
             new.is_empty(),

@@ -146,7 +146,7 @@ impl World {
         let rows = state.figures.iter();
         let queue = |((_, subject), row): (&(_, Subject), &FigureRow)| match subject {
             Subject::Queue(name) => Some((name.to_string(), row.tally.clone())),
-            Subject::Agent(_) | Subject::Tier(_) => None,
+            Subject::Agent(_) | Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => None,
         };
         rows.filter_map(queue).collect()
     }

@@ -474,6 +474,7 @@ async fn keep(cluster_duties: ClusterDuties) {
     loop {
         cluster_duties.announce().await;
         cluster_duties.declare().await;
+        cluster_duties.raise().await;
         tokio::time::sleep(LOOK).await;
     }
 }

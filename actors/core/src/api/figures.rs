@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 pub struct Figures {
     /// The company whose exchange it is.
     pub tenant: String,
-    /// `queue`, `agent`, `team`, `client`, `tenant`, or `all` tenants.
+    /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `tenant`, or `all` tenants.
     pub of: String,
     /// Its name.
     pub name: String,
@@ -111,11 +111,36 @@ pub struct Figures {
     pub called_again: u64,
     /// First-call resolution: share of those answered who did not.
     pub resolved_permille: Option<u64>,
-    /// For an interval: calls that ended in it, by the outcome that holds, the most frequent first. Each counts once:
-    /// for the agent who has chosen the outcome, and for the last queue from which the caller was answered.
+    /// Outbound calls placed by agents.
+    pub outbound: u64,
+    /// Of these, answered.
+    pub outbound_connected: u64,
+    /// Their talk time, including hold.
+    pub outbound_talk_ms: u64,
+    /// Their wrap-up time.
+    pub outbound_wrap_ms: u64,
+    /// Calls that started in the IVR.
+    pub ivr_calls: u64,
+    /// Of these, ended as self-service.
+    pub self_service: u64,
+    /// IVR containment rate: `self_service` as a share of `ivr_calls`.
+    pub containment_permille: Option<u64>,
+    /// Pause time by reason. Unlike `paused_ms`, it includes productive pauses.
+    pub pauses: Vec<PauseTime>,
+    /// For an interval: the outcomes of the calls that ended in it, the most frequent first. A transferred call has
+    /// one for each agent, counted for that agent and the queue for which the agent answered.
     pub outcomes: Vec<OutcomeCount>,
     /// Answered calls by class of their wait; classes without any are left out.
     pub waits: Vec<WaitClass>,
+}
+
+/// Pause time for one reason.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct PauseTime {
+    /// The reason; `missed` for automatic pauses after unanswered offers.
+    pub reason: String,
+    /// The time.
+    pub paused_ms: u64,
 }
 
 /// Calls with an outcome, or with any outcome of a group.
@@ -277,6 +302,41 @@ pub const MEANINGS: &[Meaning] = &[
         "satisfied_permille",
         "satisfied",
         "of these, marks of 4 or 5",
+    ),
+    means(
+        "outbound",
+        "outbound calls",
+        "campaign, case and manual calls placed by agents",
+    ),
+    means(
+        "outbound_connected",
+        "outbound connected",
+        "of these, answered",
+    ),
+    means(
+        "outbound_talk_ms",
+        "outbound talk time",
+        "including hold; not part of the average handling time",
+    ),
+    means(
+        "outbound_wrap_ms",
+        "outbound wrap-up",
+        "after campaign calls",
+    ),
+    means(
+        "ivr_calls",
+        "IVR calls",
+        "calls that started in a menu or flow",
+    ),
+    means(
+        "self_service",
+        "self-service",
+        "of these, calls that ended in the IVR after at least one input",
+    ),
+    means(
+        "containment_permille",
+        "IVR containment",
+        "self-service divided by IVR calls",
     ),
 ];
 

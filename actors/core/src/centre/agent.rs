@@ -83,6 +83,9 @@ pub struct AgentRow {
     /// The last talk, messages and a call for help, for the agent's screen.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub workplace: Workplace,
+    /// The reason under which the current pause is counted. Unlike `paused`, it lasts until then.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub counted_pause: Option<String>,
 }
 
 /// The state shown.
@@ -168,6 +171,7 @@ impl AgentRow {
             unproductive_ms: 0,
             seated_by_other: false,
             workplace: Workplace::default(),
+            counted_pause: None,
         }
     }
 

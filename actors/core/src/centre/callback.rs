@@ -37,6 +37,11 @@ pub enum CallbackState {
         /// The agent.
         agent: AgentId,
     },
+    /// Its queue was removed, or offers no callbacks any more. It resumes if that is undone.
+    Suspended {
+        /// When it is given up.
+        until: TimeMs,
+    },
 }
 
 impl CallbackState {
@@ -46,6 +51,7 @@ impl CallbackState {
             Self::Waiting => "waiting",
             Self::Dialling { .. } => "dialling",
             Self::Resting { .. } => "resting",
+            Self::Suspended { .. } => "suspended",
             Self::Offered { .. } => "offered",
         }
     }
@@ -54,7 +60,7 @@ impl CallbackState {
     pub fn call(&self) -> Option<CallId> {
         match self {
             Self::Dialling { call, .. } | Self::Offered { call, .. } => Some(*call),
-            Self::Waiting | Self::Resting { .. } => None,
+            Self::Waiting | Self::Resting { .. } | Self::Suspended { .. } => None,
         }
     }
 
@@ -62,7 +68,7 @@ impl CallbackState {
     pub fn agent(&self) -> Option<&AgentId> {
         match self {
             Self::Dialling { agent, .. } | Self::Offered { agent, .. } => Some(agent),
-            Self::Waiting | Self::Resting { .. } => None,
+            Self::Waiting | Self::Resting { .. } | Self::Suspended { .. } => None,
         }
     }
 }
@@ -128,7 +134,10 @@ impl CallbackRow {
     /// True while it seeks no agent. Its id may then stand for the caller who has left a message, and waits in
     /// a queue in the same call.
     pub fn is_resting(&self) -> bool {
-        matches!(self.state, CallbackState::Resting { .. })
+        matches!(
+            self.state,
+            CallbackState::Resting { .. } | CallbackState::Suspended { .. }
+        )
     }
 
     fn owner(&self) -> Option<OwnerKey> {
@@ -159,7 +168,7 @@ impl CallbackIndex {
         if let Some(owner) = row.owner() {
             self.owners.insert(owner, row.id);
         }
-        if matches!(row.state, CallbackState::Resting { .. }) {
+        if row.is_resting() {
             return self.drop_turn(row);
         }
         let queue = (row.tenant.clone(), row.queue.clone());

@@ -31,20 +31,20 @@ impl Counted {
         match subject {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
             Subject::Agent(agent) => self.agent.as_ref() == Some(agent),
-            // Its figures follow from those of the queues.
-            Subject::Tier(_) => false,
+            // These follow from the call, not from the fact.
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => false,
         }
     }
 }
 
-/// The outcome of a call as figures count it: once, however many agents have chosen one.
+/// One agent's outcome of a call, as statistics count it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountedOutcome {
     /// The outcome that holds.
     pub name: String,
     /// It counts in the figures of this agent: the one who has chosen it, or else who has talked last.
     pub agent: AgentId,
-    /// It counts in the figures of this queue, the last one from which the caller was answered.
+    /// It counts in the figures of this queue, the one for which the agent answered.
     pub queue: Option<QueueName>,
 }
 
@@ -110,11 +110,15 @@ pub enum Countable {
     /// Talked with an agent, and has an outcome. That is not a fact, since it may still change: see
     /// [`CountedOutcome`].
     Outcomes,
+    /// Placed by an agent.
+    Outbound,
+    /// Served by the IVR alone.
+    SelfService,
 }
 
 impl Countable {
     /// All of them, in the order in which figures are shown.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 17] = [
         Self::Offered,
         Self::Answered,
         Self::AnsweredInTarget,
@@ -130,6 +134,8 @@ impl Countable {
         Self::CalledAgain,
         Self::Closed,
         Self::Outcomes,
+        Self::Outbound,
+        Self::SelfService,
     ];
 
     /// Its name: that of the figure in the interface, if there is one.
@@ -150,6 +156,8 @@ impl Countable {
             Self::CalledAgain => "called_again",
             Self::Closed => "closed",
             Self::Outcomes => "outcomes",
+            Self::Outbound => "outbound",
+            Self::SelfService => "self_service",
         }
     }
 
@@ -171,6 +179,8 @@ impl Countable {
             | (Self::Transfers, Fact::Transferred)
             | (Self::Surveys, Fact::Surveyed { .. })
             | (Self::CalledAgain, Fact::CalledAgain)
+            | (Self::Outbound, Fact::Outbound { .. })
+            | (Self::SelfService, Fact::Ivr { contained: true })
             | (Self::Closed, Fact::Closed) => true,
             (Self::AnsweredInTarget, Fact::Answered { in_target, .. }) => in_target,
             (Self::AnsweredLate, Fact::Answered { in_target, .. }) => !in_target,

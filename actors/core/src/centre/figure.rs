@@ -11,7 +11,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::estimator::WaitEstimator;
-use crate::ids::{AgentId, QueueName, TenantId};
+use crate::ids::{AgentId, ClientName, QueueName, TenantId};
 use crate::time::TimeMs;
 
 /// Length of an interval, ms. Every time zone in use is a whole number of quarters from
@@ -87,15 +87,21 @@ pub enum Subject {
     Agent(AgentId),
     /// A tier of customers with a goal of its own.
     Tier(String),
+    /// The IVR menu or flow that a call reached first, such as `menu:main`.
+    Ivr(String),
+    /// A client's outbound and IVR calls. Its other calls are counted in its queues.
+    Client(ClientName),
 }
 
 impl Subject {
-    /// `queue`, `agent` or `tier`.
+    /// Its kind, as the API names it.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Queue(_) => "queue",
             Self::Agent(_) => "agent",
             Self::Tier(_) => "tier",
+            Self::Ivr(_) => "ivr",
+            Self::Client(_) => "client",
         }
     }
 
@@ -104,7 +110,8 @@ impl Subject {
         match self {
             Self::Queue(queue) => queue.as_str(),
             Self::Agent(agent) => agent.as_str(),
-            Self::Tier(tier) => tier,
+            Self::Tier(name) | Self::Ivr(name) => name,
+            Self::Client(client) => client.as_str(),
         }
     }
 }
@@ -192,6 +199,20 @@ pub enum Fact {
         /// At a call or in wrap-up all the while.
         busy: bool,
     },
+    /// An agent's outbound call has ended.
+    Outbound {
+        /// The called party answered.
+        connected: bool,
+        /// The agent's talk time, including hold.
+        talk_ms: u64,
+    },
+    /// Wrap-up time after an outbound call.
+    OutboundWrapped(u64),
+    /// A call that started in the IVR has ended.
+    Ivr {
+        /// It ended as self-service.
+        contained: bool,
+    },
 }
 
 /// Everything counted of one subject over some time.
@@ -258,6 +279,27 @@ pub struct Tally {
     /// Answered callers who have come to the same queue again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub called_again: u64,
+    /// Outbound calls placed by agents.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outbound: u64,
+    /// Of these, answered.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outbound_connected: u64,
+    /// Their talk time, including hold.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outbound_talk_ms: u64,
+    /// Their wrap-up time.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outbound_wrap_ms: u64,
+    /// Calls that started in the IVR.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ivr_calls: u64,
+    /// Of these, ended as self-service.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub self_service: u64,
+    /// Pause time by reason, ms, including productive pauses.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pauses: BTreeMap<String, u64>,
 }
 
 impl Tally {
@@ -287,6 +329,18 @@ impl Tally {
                 self.talk_ms = self.talk_ms.saturating_add(talk_ms);
                 self.hold_ms = self.hold_ms.saturating_add(hold_ms);
             }
+            Fact::Outbound { connected, talk_ms } => {
+                self.outbound += 1;
+                self.outbound_connected += u64::from(connected);
+                self.outbound_talk_ms = self.outbound_talk_ms.saturating_add(talk_ms);
+            }
+            Fact::OutboundWrapped(ms) => {
+                self.outbound_wrap_ms = self.outbound_wrap_ms.saturating_add(ms);
+            }
+            Fact::Ivr { contained } => {
+                self.ivr_calls += 1;
+                self.self_service += u64::from(contained);
+            }
             Fact::Advert => self.adverts += 1,
             Fact::Expected { waited_ms, off_ms } => {
                 self.foretold += 1;
@@ -312,68 +366,23 @@ impl Tally {
 
     /// Adds another tally to this one.
     pub fn add(&mut self, other: &Self) {
-        let Self {
-            entered,
-            answered,
-            answered_in_target,
-            abandoned,
-            abandoned_in_target,
-            short_abandoned,
-            overflowed,
-            callback_taken,
-            node_lost,
-            offers,
-            missed,
-            transfers,
-            answered_wait_ms,
-            wait_max_ms,
-            waits,
-            talk_ms,
-            hold_ms,
-            wrap_ms,
-            ring_ms,
-            adverts,
-            foretold,
-            foretold_wait_ms,
-            foretold_off_ms,
-            staffed_ms,
-            paused_ms,
-            busy_ms,
-            surveys,
-            satisfied,
-            called_again,
-        } = other;
-        let sums = [
-            (&mut self.entered, entered),
-            (&mut self.answered, answered),
-            (&mut self.answered_in_target, answered_in_target),
-            (&mut self.abandoned, abandoned),
-            (&mut self.abandoned_in_target, abandoned_in_target),
-            (&mut self.short_abandoned, short_abandoned),
-            (&mut self.overflowed, overflowed),
-            (&mut self.callback_taken, callback_taken),
-            (&mut self.node_lost, node_lost),
-            (&mut self.offers, offers),
-            (&mut self.missed, missed),
-            (&mut self.transfers, transfers),
-            (&mut self.answered_wait_ms, answered_wait_ms),
-            (&mut self.talk_ms, talk_ms),
-            (&mut self.hold_ms, hold_ms),
-            (&mut self.wrap_ms, wrap_ms),
-            (&mut self.ring_ms, ring_ms),
-            (&mut self.adverts, adverts),
-            (&mut self.foretold, foretold),
-            (&mut self.foretold_wait_ms, foretold_wait_ms),
-            (&mut self.foretold_off_ms, foretold_off_ms),
-            (&mut self.staffed_ms, staffed_ms),
-            (&mut self.paused_ms, paused_ms),
-            (&mut self.busy_ms, busy_ms),
-            (&mut self.surveys, surveys),
-            (&mut self.satisfied, satisfied),
-            (&mut self.called_again, called_again),
-        ];
-        for (sum, part) in sums {
-            *sum = sum.saturating_add(*part);
+        macro_rules! sum {
+            ($($field:ident)*) => {{
+                // Exhaustive, so that a new field cannot be forgotten.
+                let Self { $($field,)* wait_max_ms, waits, pauses } = other;
+                $(self.$field = self.$field.saturating_add(*$field);)*
+                (wait_max_ms, waits, pauses)
+            }};
+        }
+        let (wait_max_ms, waits, pauses) = sum! {
+            entered answered answered_in_target abandoned abandoned_in_target short_abandoned
+            overflowed callback_taken node_lost offers missed transfers answered_wait_ms talk_ms
+            hold_ms wrap_ms ring_ms adverts foretold foretold_wait_ms foretold_off_ms staffed_ms
+            paused_ms busy_ms surveys satisfied called_again outbound outbound_connected
+            outbound_talk_ms outbound_wrap_ms ivr_calls self_service
+        };
+        for (reason, ms) in pauses {
+            self.note_pause(reason, *ms);
         }
         self.wait_max_ms = self.wait_max_ms.max(*wait_max_ms);
         for (class, count) in waits {
@@ -382,10 +391,21 @@ impl Tally {
         }
     }
 
-    /// Only the agent's time of this tally. Added to the tallies of the queues, it completes the
-    /// figures of a tenant without counting a call twice.
-    pub fn time_only(&self) -> Self {
+    /// Adds pause time to a reason.
+    pub fn note_pause(&mut self, reason: &str, ms: u64) {
+        let sum = self.pauses.entry(reason.to_owned()).or_default();
+        *sum = sum.saturating_add(ms);
+    }
+
+    /// The part of an agent's tally that no queue counts. Added to the tallies of the queues, it
+    /// completes the figures of a tenant without counting a call twice.
+    pub fn outside_queues(&self) -> Self {
         Self {
+            outbound: self.outbound,
+            outbound_connected: self.outbound_connected,
+            outbound_talk_ms: self.outbound_talk_ms,
+            outbound_wrap_ms: self.outbound_wrap_ms,
+            pauses: self.pauses.clone(),
             staffed_ms: self.staffed_ms,
             paused_ms: self.paused_ms,
             busy_ms: self.busy_ms,
@@ -440,8 +460,14 @@ impl Tally {
 
     /// Mean handling time (AHT) of answered calls, ms: talk, hold and wrap-up.
     pub fn mean_handling_ms(&self) -> Option<u64> {
-        let all = self.talk_ms.saturating_add(self.hold_ms);
-        all.saturating_add(self.wrap_ms).checked_div(self.answered)
+        self.handling_ms().checked_div(self.answered)
+    }
+
+    /// Talk, hold and wrap-up of inbound calls, ms.
+    pub fn handling_ms(&self) -> u64 {
+        self.talk_ms
+            .saturating_add(self.hold_ms)
+            .saturating_add(self.wrap_ms)
     }
 
     /// Thousandths of the time signed in and not paused that went to calls.

@@ -25,6 +25,7 @@ pub mod phone;
 pub mod place;
 pub mod progress;
 pub mod registration;
+pub mod removed;
 pub mod spending;
 pub mod subscription;
 pub mod trunk;

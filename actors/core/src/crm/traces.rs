@@ -76,7 +76,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Explanation
         | Table::Faq
         | Table::Erased => Holds::Nothing,
-        Table::Site | Table::Forwarding => Holds::Settings,
+        Table::Site | Table::Forwarding | Table::Removed => Holds::Settings,
         Table::OptOut => Holds::Wishes,
         Table::Call
         | Table::Agent

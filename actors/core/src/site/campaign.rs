@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::RecordRule;
 use super::{AgentSpec, OutcomeRule, Site};
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
@@ -99,6 +100,9 @@ pub struct CampaignSpec {
     pub from: Option<TimeMs>,
     /// Nobody is called from this time on.
     pub until: Option<TimeMs>,
+    /// Whether its calls are recorded; `None` = as for its queue or client.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
 }
 
 impl Default for CampaignSpec {
@@ -129,6 +133,7 @@ impl Default for CampaignSpec {
             consent: String::new(),
             from: None,
             until: None,
+            record: None,
         }
     }
 }

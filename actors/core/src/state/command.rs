@@ -3,6 +3,7 @@
 mod action;
 mod import;
 mod observation;
+mod properties;
 mod talk_end;
 mod task;
 
@@ -323,6 +324,13 @@ pub enum Command {
     Statement(StatementRow),
     /// Takes nothing from an address or network for a while.
     BanAdd(NewBan),
+    /// Like [`Command::SiteReturned`], and restores the data of objects that were removed since.
+    SiteRollback {
+        /// The earlier site.
+        site: SiteApply,
+        /// Its version in the history.
+        version: u64,
+    },
 }
 
 /// A command with its author. It is refused if the author's token is not valid any more by the time
@@ -337,84 +345,6 @@ pub struct Given {
     pub on: String,
     /// The command.
     pub command: Box<Command>,
-}
-
-impl Command {
-    /// True for a command whose commit may come some milliseconds later without harm: nobody waits
-    /// for the end of a call or for half a number, sound waits in memory, and a phone that registers waits for
-    /// half a second.
-    pub fn is_patient(&self) -> bool {
-        match self {
-            Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
-            Self::CallObserved { observations, .. } => observations.iter().all(|one| {
-                matches!(
-                    one,
-                    Observation::LegEnded { .. } | Observation::DigitsTyped { .. }
-                )
-            }),
-            _ => false,
-        }
-    }
-
-    /// True for a command until whose commit calls are silent.
-    pub fn is_urgent(&self) -> bool {
-        matches!(self, Self::NodeDown { .. })
-    }
-
-    /// The feature level from which on it may be proposed. Before, it is refused as unreadable
-    /// everywhere, since nodes may be up that cannot read it.
-    ///
-    /// The contents of a command count as well: a new variant of [`Action`] or [`Observation`]
-    /// needs an arm of its own here.
-    pub fn level(&self) -> u32 {
-        match self {
-            Self::Tick
-            | Self::NodeUp { .. }
-            | Self::NodeDown { .. }
-            | Self::SiteApply(_)
-            | Self::Register(_)
-            | Self::CallArrived(_)
-            | Self::CallObserved { .. }
-            | Self::Act { .. }
-            | Self::Crm { .. }
-            | Self::Released { .. }
-            | Self::Compare
-            | Self::HashTold { .. }
-            | Self::PhoneSeen(_)
-            | Self::HoursSet { .. }
-            | Self::Refounded
-            | Self::AddressBarred { .. }
-            | Self::Raise { .. }
-            | Self::Conditions { .. }
-            | Self::DestinationSeen(_)
-            | Self::AddressFree { .. }
-            | Self::HostTold { .. }
-            | Self::SiteReturned(_)
-            | Self::LoginsFailed { .. }
-            | Self::RegistrarSeen(_)
-            | Self::CallObservedLate { .. }
-            | Self::TokenCreate { .. }
-            | Self::TokenRevoke { .. }
-            | Self::AdminRenew
-            | Self::PhonesAdd { .. }
-            | Self::PhoneRemove { .. }
-            | Self::PhoneRenew { .. }
-            | Self::PhoneFetch { .. }
-            | Self::Subscribe(_)
-            | Self::SubscriptionLost { .. }
-            | Self::Dial { .. }
-            | Self::Recording { .. }
-            | Self::RecordingKeys { .. }
-            | Self::RecordingCopies { .. }
-            | Self::Message { .. }
-            | Self::Progress(_)
-            | Self::Suspects { .. }
-            | Self::BanAdd(_)
-            | Self::BanLift { .. }
-            | Self::Statement(_) => 1,
-            Self::Given(given) => given.command.level(),
-        }
-    }
 }
 
 /// Failed logins of one source.

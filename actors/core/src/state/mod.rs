@@ -38,6 +38,7 @@ use crate::centre::phone::FailingRow;
 use crate::centre::place::PlaceRow;
 use crate::centre::progress::ProgressRow;
 use crate::centre::registration::RegistrationRow;
+use crate::centre::removed::RemovedRow;
 use crate::centre::spending::{BillRow, SpendingRow};
 use crate::centre::subscription::SubscriptionRow;
 use crate::centre::trunk::TrunkRow;
@@ -62,7 +63,7 @@ pub use crate::encoding::{decode_row, encode_row};
 /// Nothing of a level is written or applied before [`Command::Raise`] has put it in force.
 ///
 /// [`Command::Raise`]: command::Command::Raise
-pub const FEATURE_LEVEL: u32 = 1;
+pub const FEATURE_LEVEL: u32 = 2;
 
 /// The feature level every log begins with.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
@@ -192,6 +193,8 @@ pub struct State {
     pub case_sums: RowTable<CaseSumRow>,
     /// People who are being erased, or whom a node has not confirmed yet.
     pub erasures: RowTable<ErasureRow>,
+    /// Rows of removed site objects, retained for a rollback.
+    pub removed: RowTable<RemovedRow>,
     /// Deadlines in order.
     deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
@@ -232,7 +235,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    fn tables(&mut self) -> [&mut dyn Stored; 28] {
+    fn tables(&mut self) -> [&mut dyn Stored; 29] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -263,6 +266,7 @@ impl State {
             progress,
             case_sums,
             erasures,
+            removed,
             // Stored in other ways.
             meta: _,
             compare: _,
@@ -314,6 +318,7 @@ impl State {
             progress,
             case_sums,
             erasures,
+            removed,
         ]
     }
 
@@ -337,6 +342,12 @@ impl State {
                     .and_then(|_| self.sites.values().next())
             })
         })
+    }
+
+    /// True once this feature level is in force. Until then `apply` must write exactly what the
+    /// previous release writes.
+    pub fn has_level(&self, level: u32) -> bool {
+        self.meta.feature_level >= level
     }
 
     /// The site of a tenant.

@@ -11,7 +11,7 @@ use strowger_core::state::event::Value;
 use crate::harness::{World, refusal, site, tenant};
 use crate::rows::Copy;
 
-fn spec(role: Role, name: &str) -> TokenSpec {
+pub fn spec(role: Role, name: &str) -> TokenSpec {
     TokenSpec {
         tenant: tenant(),
         name: name.to_string(),
@@ -28,7 +28,7 @@ fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
 }
 
 /// Makes a token as the operator does, with the admin token.
-fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenId {
+pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenId {
     match give(world, ADMIN, create(spec, lasts_ms)) {
         Reply::Token { token, .. } => token,
         other => panic!("no token: {other:?}"),

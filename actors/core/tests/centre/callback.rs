@@ -46,7 +46,7 @@ fn press(world: &mut World, call: CallId) {
 }
 
 /// A caller at an extension who waits 6 s and takes a callback.
-fn taken(world: &mut World, from: &str) -> CallId {
+pub fn taken(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     world.advance(6_000);
     press(world, call);
@@ -337,14 +337,14 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
 }
 
 #[test]
-fn callbacks_go_with_their_queue() {
+fn callbacks_are_suspended_with_their_queue() {
     let mut world = world();
     let origin = taken(&mut world, "1005");
     let mut without = site();
     let spec = without.queues.get_mut(&QueueName::from("support"));
     spec.expect("the site has it").treatment.callback = None;
     world.apply_site(without, 1);
-    assert!(world.state(|state| !state.callbacks.contains_key(&origin)));
+    assert!(world.state(|state| state.callbacks.contains_key(&origin)));
     bob_works(&mut world);
     assert_eq!(world.agent("bob"), AgentState::Ready);
 }

@@ -23,6 +23,7 @@ use strowger_core::centre::phone::FailingRow;
 use strowger_core::centre::place::PlaceRow;
 use strowger_core::centre::progress::{Duty, ProgressRow};
 use strowger_core::centre::registration::{Binding, Register, RegistrationRow};
+use strowger_core::centre::removed::RemovedRow;
 use strowger_core::centre::spending::{BillRow, SpendingRow};
 use strowger_core::centre::subscription::SubscriptionRow;
 use strowger_core::centre::trunk::TrunkRow;
@@ -105,6 +106,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Interval => rows!(Tally),
         Table::IntervalOutcome => rows!(OutcomeTally),
         Table::Explanation => rows!(Explanation),
+        Table::Removed => rows!(RemovedRow),
         Table::Standing => rows!(SortingRow, StandingCounts),
         // Keys, empty values, rows of a type that another table has, and bytes of other crates.
         Table::Erased
@@ -169,6 +171,7 @@ fn tables_keep_their_numbers() {
         (58, "case_sum"),
         (59, "erasure"),
         (62, "progress"),
+        (52, "removed"),
         (64, "cdr"),
         (65, "cdr_by_call"),
         (66, "customer"),

@@ -4,11 +4,14 @@ use std::net::IpAddr;
 
 use strowger_core::centre::host::{Bar, Disk, Host};
 use strowger_core::ids::NodeId;
+use strowger_core::ivr::mail::MailWords;
+use strowger_core::mailbox::MailSound;
 use strowger_core::site::{Site, TakeoverMode};
 use strowger_core::state::State;
 use strowger_core::state::command::{Command, Refusal, Reply};
 
 use crate::harness::{World, address, refusal, site};
+use crate::mailbox;
 
 fn ip(text: &str) -> IpAddr {
     text.parse().expect("an address")
@@ -201,4 +204,29 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
     }
     assert!(world.state(State::has_room));
     assert_eq!([1, 2, 3].map(|node| held(&world, node)), [2; 3]);
+}
+
+#[test]
+fn caller_is_told_before_the_beep_if_all_disks_are_full() {
+    let mut world = World::with_site(mailbox::house());
+    for (node, words) in [
+        (1, MailWords::Greeting),
+        (2, MailWords::Greeting),
+        (3, MailWords::Full),
+    ] {
+        let host = Host {
+            disk: Disk::Full,
+            ..Host::default()
+        };
+        world.propose(Command::HostTold {
+            node: NodeId(node),
+            incarnation: 1,
+            host,
+        });
+        let call = world.call("+4930555", "1001");
+        assert!(
+            matches!(mailbox::heard(&world, call), MailSound::Words(_, heard) if heard == [words])
+        );
+        world.leaves(call);
+    }
 }

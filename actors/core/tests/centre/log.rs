@@ -234,9 +234,6 @@ fn told_late(world: &mut World) {
 /// A short day: calls between phones, a queue, a node that dies, an expiry.
 pub fn short_day() -> World {
     let mut world = World::at_work(&["amy", "bob", "eve"]);
-    world.propose(Command::Raise {
-        level: FEATURE_LEVEL,
-    });
     world.phones.insert("sip:1003@desk".into(), Phone::Answers);
     world
         .phones

@@ -61,14 +61,14 @@ fn mailbox(name: &str) -> (TenantId, MailboxName) {
     (tenant(), MailboxName::from(name))
 }
 
-fn counts(world: &World, name: &str) -> (usize, usize) {
+pub fn counts(world: &World, name: &str) -> (usize, usize) {
     let counts = world.state(|state| state.message_counts(&mailbox(name)));
     let MessageCounts { new, heard } = counts;
     (new, heard)
 }
 
 /// The sound that the caller hears in a mailbox.
-fn heard(world: &World, call: CallId) -> MailSound {
+pub fn heard(world: &World, call: CallId) -> MailSound {
     let row = world.row(call);
     let caller = row.caller().expect("there is a caller").id;
     match hears(world, call, caller) {
@@ -357,7 +357,8 @@ fn messages_stay_until_their_extension_leaves_the_site() {
     next.extensions.remove(&Extension::from("1002"));
     next.agents.clear();
     world.apply_site(next, 2);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 0));
+    // The audio is retained for a rollback.
+    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 1));
 }
 
 #[test]

@@ -71,7 +71,7 @@ pub fn number(target: Target) -> NumberSpec {
 }
 
 /// The menu `main` at 5000, and the flow `order` at 5001.
-fn house() -> Site {
+pub fn house() -> Site {
     let mut site = site();
     let keys = [
         ('1', Onward::To(queue("support"))),
@@ -353,7 +353,7 @@ fn callers_who_leave_or_are_let_go_have_a_record() {
         types(&mut world, call, keys);
     }
     let cdr = world.cdr(call);
-    assert_eq!(cdr.disposition, Disposition::Answered);
+    assert_eq!(cdr.disposition, Disposition::SelfService);
     let events = world.events().into_iter();
     let kinds = events.map(|event| event.kind).collect::<Vec<_>>();
     let count = |kind: &str| kinds.iter().filter(|one| *one == kind).count();

@@ -228,7 +228,7 @@ fn figures_count_the_outcome_that_holds() {
 }
 
 #[test]
-fn call_that_was_passed_on_counts_with_one_outcome() {
+fn transferred_call_counts_one_outcome_per_agent() {
     let mut world = world(OutcomeRule::Asked);
     world.register("1004", "desk", 3_600);
     let call = world.call(LEE, "4008");
@@ -248,10 +248,11 @@ fn call_that_was_passed_on_counts_with_one_outcome() {
     };
     assert_eq!(world.act(by_dan), Reply::Done);
     world.leaves(call);
-    for subject in [queue("support"), Subject::Agent(amy())] {
-        assert!(counted(&world, &subject).is_empty(), "{subject}");
-    }
     let quarter = quarter_of(world.cdr(call).ended_at);
+    for subject in [queue("support"), Subject::Agent(amy())] {
+        let wanted = [(quarter, "order".to_owned(), 1)];
+        assert_eq!(counted(&world, &subject), wanted, "{subject}");
+    }
     for subject in [queue("sales"), Subject::Agent(dan)] {
         let wanted = [(quarter, "complaint/broken".to_owned(), 1)];
         assert_eq!(counted(&world, &subject), wanted, "{subject}");

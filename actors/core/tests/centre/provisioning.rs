@@ -15,12 +15,12 @@ use crate::rows::Copy;
 
 const DESK: Mac = Mac([0x00, 0x15, 0x65, 0, 0, 1]);
 
-fn mac(n: usize) -> Mac {
+pub fn mac(n: usize) -> Mac {
     let [.., a, b, c] = n.to_be_bytes();
     Mac([0x00, 0x15, 0x65, a, b, c])
 }
 
-fn spec(mac: Mac, extension: &str) -> PhoneSpec {
+pub fn spec(mac: Mac, extension: &str) -> PhoneSpec {
     PhoneSpec {
         mac,
         tenant: tenant(),
@@ -32,7 +32,7 @@ fn spec(mac: Mac, extension: &str) -> PhoneSpec {
     }
 }
 
-fn add(phones: Vec<PhoneSpec>) -> Command {
+pub fn add(phones: Vec<PhoneSpec>) -> Command {
     Command::PhonesAdd {
         phones,
         replace: false,
@@ -51,7 +51,7 @@ fn world() -> World {
 }
 
 /// The phone asks from this address, and a node offers this password; the one it gets.
-fn fetch(world: &mut World, from: u8, offered: u8) -> Option<Vec<u8>> {
+pub fn fetch(world: &mut World, from: u8, offered: u8) -> Option<Vec<u8>> {
     let reply = world.propose(fetching(from, offered));
     match reply {
         Reply::PhoneSettings { secret } => secret,
@@ -68,7 +68,7 @@ fn fetching(from: u8, offered: u8) -> Command {
 }
 
 /// The password by which the phone may log in.
-fn stored(world: &World) -> Option<Vec<u8>> {
+pub fn stored(world: &World) -> Option<Vec<u8>> {
     let key = secret_key(&tenant(), &phone_secret(DESK));
     world.copy.rows.get(Table::Secret, &key)
 }

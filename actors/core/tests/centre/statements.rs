@@ -22,7 +22,7 @@ fn acme() -> ClientName {
 
 /// Acme has the queue support. It pays for calls, minutes, orders and the month; a minute of an agent costs
 /// the house 0.40, and one outside 0.03.
-fn outsourced(mut site: Site) -> Site {
+pub fn outsourced(mut site: Site) -> Site {
     let price = |per, amount| PriceSpec { per, amount };
     let spec = ClientSpec {
         queues: [QueueName::from("support")].into(),
@@ -45,12 +45,12 @@ fn outsourced(mut site: Site) -> Site {
     site
 }
 
-fn terms(from: u64, site: &Site) -> Terms {
+pub fn terms(from: u64, site: &Site) -> Terms {
     let rest = (site.numbering.clone(), site.tariff.clone());
     Terms::new(TimeMs(from), site.clients[&acme()].clone(), rest)
 }
 
-fn statement(world: &World, terms: &[Terms]) -> Statement {
+pub fn statement(world: &World, terms: &[Terms]) -> Statement {
     let mut sums = Reckoning::default();
     let all = world.cdrs();
     for cdr in all.iter().filter(|cdr| cdr.client == Some(acme())) {

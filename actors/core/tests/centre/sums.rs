@@ -121,6 +121,7 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
         staffed_ms: 0,
         paused_ms: 0,
         busy_ms: 0,
+        pauses: BTreeMap::new(),
         ..tally.clone()
     };
     for ((_, subject), figure) in &state.figures {
@@ -130,6 +131,18 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
         let mut told = Tally::default();
         let own = noted.filter(|one| one.is_of(subject));
         own.for_each(|one| told.note(one.fact));
+        let entry = |cdr: &CdrRow| {
+            cdr.menus
+                .first()
+                .map(|visit| Subject::Ivr(visit.script.to_string()))
+        };
+        let entered = cdrs
+            .iter()
+            .filter(|cdr| entry(cdr).as_ref() == Some(subject));
+        let facts = entered.flat_map(|cdr| &cdr.counted).map(|one| one.fact);
+        facts
+            .filter(|fact| matches!(fact, Fact::Ivr { .. }))
+            .for_each(|fact| told.note(fact));
         assert_eq!(of_calls(&told), of_calls(&figure.tally), "{subject}");
     }
 }
@@ -139,12 +152,11 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
 fn outcomes_add_up(world: &World, cdrs: &[CdrRow]) {
     let mut told: BTreeMap<Vec<u8>, OutcomeTally> = BTreeMap::new();
     for cdr in cdrs {
-        let Some(outcome) = cdr.counted_outcome() else {
-            continue;
-        };
-        for subject in outcome.subjects() {
-            let key = interval_key(&cdr.tenant, &subject, quarter_of(cdr.ended_at));
-            told.entry(key).or_default().change(&outcome.name, 1);
+        for outcome in cdr.counted_outcomes() {
+            for subject in outcome.subjects() {
+                let key = interval_key(&cdr.tenant, &subject, quarter_of(cdr.ended_at));
+                told.entry(key).or_default().change(&outcome.name, 1);
+            }
         }
     }
     let rows = &world.copy.rows;
@@ -194,7 +206,7 @@ fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
         match subject {
             Subject::Queue(_) => by_queues += live.answered,
             Subject::Agent(_) => by_agents += live.answered,
-            Subject::Tier(_) => {}
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => {}
         }
     }
     let answers = by_queues + taken_over;

@@ -35,6 +35,9 @@ pub fn row(figures: &Figures) -> Result<Value, serde_json::Error> {
     for one in outcomes(figures) {
         row[field_of(&one.outcome)] = one.calls.into();
     }
+    for pause in &figures.pauses {
+        row[format!("pause {}", pause.reason)] = pause.paused_ms.into();
+    }
     Ok(row)
 }
 
@@ -71,6 +74,15 @@ pub fn figures(list: &[Figures]) -> Vec<Column> {
         let title = format!("Outcome: {name}");
         column(title, field_of(name), Kind::Number)
     }));
+    let pauses = list.iter().flat_map(|figures| &figures.pauses);
+    let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
+    columns.extend(reasons.into_iter().map(|reason| {
+        column(
+            format!("Pause: {reason} (s)"),
+            format!("pause {reason}"),
+            Kind::Duration,
+        )
+    }));
     columns
 }
 
@@ -101,7 +113,7 @@ pub fn meanings() -> Vec<(String, String)> {
     let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
     let outcome = (
         "outcome",
-        "calls with this outcome, each counted once when it was over; a group has the sum of all below it",
+        "outcomes of finished calls, one for each agent; a group has the sum of all below it",
     );
     let known = known.map(|one| (one.title, one.words)).chain([outcome]);
     let known = known.map(|(title, words)| (title.to_owned(), words.to_owned()));

@@ -558,6 +558,7 @@ mod tests {
                 is_greeting: false,
                 is_to_mail: false,
                 is_lost: false,
+                removal: None,
             });
         }
         let site = Arc::new(site);

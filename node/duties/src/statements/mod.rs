@@ -264,7 +264,10 @@ pub async fn keep(context: &Arc<NodeContext>, month: Month) -> Result<Made, Stri
     }
     let mut made = make(context, month).await?;
     if made.sent.is_none() {
-        let (made_at, statement) = made.counted()?;
+        let (made_at, mut statement) = made.counted()?;
+        statement
+            .inbound
+            .take_if(|_| !context.state.read().has_level(2));
         let row = StatementRow {
             tenant: made.month.tenant.clone(),
             client: made.month.client.clone(),

@@ -15,6 +15,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use serde::Deserialize;
 use strowger_core::access::Role;
+use strowger_core::api;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
@@ -27,7 +28,7 @@ use super::answer::Refused;
 use super::bearer::Bearer;
 use crate::fault::{Fault, code};
 use crate::privacy::Mask;
-use crate::sight::Watch;
+use crate::sight::{Sight, Watch};
 use crate::{limits, records, view};
 
 /// Close code: begin anew, since events after the cursor are not stored any more.
@@ -270,6 +271,20 @@ fn sees(context: &NodeContext, rows: &dyn RowsRead, watch: &mut Watch, event: &E
     }
 }
 
+/// An event without the withheld numbers of its call.
+fn redact(
+    context: &NodeContext,
+    rows: &dyn RowsRead,
+    sight: &Sight,
+    event: api::Event,
+) -> api::Event {
+    let named = || event.fields.get("call")?.as_str()?.parse().ok();
+    match event.entity.parse().ok().or_else(named) {
+        Some(call) => sight.withheld_in(&context.state, rows, call).redact(event),
+        None => event,
+    }
+}
+
 /// Sends the next events. True when there may be more.
 async fn batch(
     context: &NodeContext,
@@ -285,7 +300,8 @@ async fn batch(
         let event = decode_row::<EventRow>(&value);
         let event = event
             .filter(|row| watch.is_everything() || sees(context, &*rows, watch, row))
-            .and_then(|row| view::event(&key, watch.told(row)));
+            .and_then(|row| view::event(&key, watch.told(row)))
+            .map(|event| redact(context, &*rows, watch.sight(), event));
         *after = key;
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {

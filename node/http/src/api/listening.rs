@@ -49,7 +49,7 @@ pub(super) fn note(context: &NodeContext, action: &Action) {
     about(&format!("{call}{heard}, {mode} at {at}"));
 }
 
-/// Leaves out of a call what an agent is not to see of supervisors.
+/// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
 pub(super) fn hide(state: &State, sight: &Sight, call: &mut api::Call) {
     if !matches!(sight, Sight::Agent(_)) {
         return;
@@ -57,5 +57,6 @@ pub(super) fn hide(state: &State, sight: &Sight, call: &mut api::Call) {
     let row = call.id.parse().ok();
     if let Some(row) = row.and_then(|id: CallId| state.calls.get(&id)) {
         view::hide_listeners(call, row);
+        *call = sight.withheld_in_call(row).redact(call.clone());
     }
 }

@@ -25,7 +25,7 @@ use super::changes::commit;
 use super::recordings::{self, PlayAt};
 use super::{NodeContext, tenant};
 use crate::limits;
-use crate::sight::{Sight, Thing};
+use crate::sight::{ANONYMOUS, Sight, Thing};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -102,7 +102,13 @@ pub async fn show(
         return Err(Refused::unknown("mailbox", &name, own.into_iter()));
     };
     let all = centre.messages_in(&key);
-    let all = all.map(|row| shown(row, has_lost_sound(row, &lost)));
+    let all = all.map(|row| {
+        let mut message = shown(row, has_lost_sound(row, &lost));
+        if row.from.hidden && bearer.sight.hides_withheld() {
+            ANONYMOUS.clone_into(&mut message.from);
+        }
+        message
+    });
     Ok(Json(all.collect()))
 }
 

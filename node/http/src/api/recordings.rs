@@ -99,12 +99,17 @@ pub async fn list(
         }
     });
     let list = reading.await.map_err(|error| defect(&error))?;
-    let state = context.state.read();
-    let list = list.iter().map(|row| api::Recording {
-        lost: state.has_lost_sound(row) || context.gauges.is_audio_lost(row.id),
+    Ok(Json(list.iter().map(|row| shown(&context, row)).collect()))
+}
+
+/// A recording as the bearer sees it.
+fn shown(context: &NodeContext, row: &RecordingRow) -> api::Recording {
+    let withheld = sight().withheld_in(&context.state, &*context.cluster.rows(), row.call);
+    let lost = context.state.read().has_lost_sound(row) || context.gauges.is_audio_lost(row.id);
+    withheld.redact(api::Recording {
+        lost,
         ..recording(row)
-    });
-    Ok(Json(list.collect()))
+    })
 }
 
 /// The recording of a call, which may be over.
@@ -148,16 +153,14 @@ pub async fn show(
         missing_ms: lasts(gap.samples),
         cause: gap.why.as_str().to_owned(),
     });
-    let (copies, lost) = {
-        let state = context.state.read();
-        (state.holders_of(&row).len(), state.has_lost_sound(&row))
-    };
+    let copies = context.state.read().holders_of(&row).len();
+    let shown = shown(&context, &row);
     Ok(Json(api::Recording {
         copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
-        lost: (lost || context.gauges.is_audio_lost(row.id)) && layout.parts.is_empty(),
+        lost: shown.lost && layout.parts.is_empty(),
         length_ms: (!layout.parts.is_empty()).then(|| lasts(layout.samples)),
         gaps: gaps.collect(),
-        ..recording(&row)
+        ..shown
     }))
 }
 

@@ -36,6 +36,7 @@ use super::statements::no_month;
 use crate::fault::{Fault, code};
 use crate::figures::Of;
 use crate::records::{Filter, Number, Order, Search};
+use crate::sight::Sight;
 use crate::sight::Thing;
 use crate::statements::{Excerpt, Month};
 use crate::{figures, limits, view};
@@ -107,6 +108,7 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     } = wanted(&context, &asked).await?;
     // People read the newest ones; the others are exports.
     let namer = Namer::present(&context)?.where_read(asked.last.is_some());
+    let sight = sight();
     let rows = context.cluster.rows();
     let (sender, receiver) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(2);
     tokio::task::spawn_blocking(move || {
@@ -115,7 +117,7 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
         while left > 0 {
             let found = search.portion(&*rows, left.min(limits::PAGE_MAX));
             left -= found.len();
-            let records = found.iter().map(|(key, row)| view::cdr(key, row));
+            let records = found.iter().map(|(key, row)| shown(&sight, key, row));
             let records = records.map(|record| namer.named(&*rows, record));
             for record in records.filter_map(|record| serde_json::to_string(&record).ok()) {
                 if !std::mem::take(&mut first) {
@@ -143,6 +145,10 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     Ok((kind, Body::from_stream(parts)).into_response())
 }
 
+fn shown(sight: &Sight, key: &[u8], row: &CdrRow) -> api::Cdr {
+    sight.withheld_in_record(row).redact(view::cdr(key, row))
+}
+
 /// A page of the same list, with the place where the next one begins.
 #[utoipa::path(get, path = "/v1/cdrs/page", params(Asked),
     responses((status = 200, body = api::CdrPage), (status = 400, body = api::ErrorBody)))]
@@ -153,10 +159,11 @@ pub async fn page(
     let wanted = wanted(&context, &asked).await?;
     let rows = context.cluster.rows();
     let namer = Namer::present(&context)?.where_read(asked.last.is_some());
+    let sight = sight();
     let reading = tokio::task::spawn_blocking(move || {
         let mut search = Search::begin(wanted.filter, wanted.order, &*rows);
         let found = search.portion(&*rows, wanted.limit.clamp(1, limits::PAGE_MAX));
-        let records = found.iter().map(|(key, row)| view::cdr(key, row));
+        let records = found.iter().map(|(key, row)| shown(&sight, key, row));
         let records = records.map(|record| namer.named(&*rows, record));
         api::CdrPage {
             records: records.collect(),
@@ -184,7 +191,7 @@ pub async fn show(
         };
         let row: CdrRow = decode_row(&rows.get(Table::Cdr, &key)?)?;
         let is_seen = sight.sees_record(&row);
-        is_seen.then(|| namer.named(&*rows, view::cdr(&key, &row)))
+        is_seen.then(|| namer.named(&*rows, shown(&sight, &key, &row)))
     });
     let found = reading.await.map_err(|error| defect(&error))?;
     found.map(Json).ok_or_else(|| missing(&context, &id, call))

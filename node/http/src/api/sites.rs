@@ -61,6 +61,7 @@ pub async fn upload(
     let mut plan = plan(&context, &read.site, base);
     plan.warnings.extend_from_slice(&read.ineffective);
     plan.name_phones(&context, &read.site);
+    plan.warn_of_voicemail(&context, &read.site);
     let (secrets, generated) = sealed(&context, &read);
     plan.name_passwords(&context, &read, &secrets);
     if dry_run || (secrets.is_empty() && is_in_force(&context, &read)) {
@@ -155,8 +156,8 @@ pub(super) fn unsent(context: &NodeContext, site: &Site) -> Option<String> {
 /// The consequences of applying a site now.
 pub(super) struct Plan {
     base: u64,
-    /// An earlier version is put in force again.
-    returns: bool,
+    /// The earlier version that is put in force again.
+    rollback: Option<u64>,
     difference: Difference,
     calls: u64,
     agents: u64,
@@ -196,7 +197,7 @@ pub(super) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
     warnings.extend(unsent(context, new));
     Plan {
         base,
-        returns: false,
+        rollback: None,
         calls: u64::try_from(calls).unwrap_or(u64::MAX),
         agents: u64::try_from(agents).unwrap_or(u64::MAX),
         difference,
@@ -211,6 +212,24 @@ impl Plan {
         let state = context.state.read();
         let phones = state.phones.values().map(|row| &row.spec);
         self.difference.lines.extend(diff::phones(phones, new));
+    }
+
+    fn warn_of_voicemail(&mut self, context: &NodeContext, new: &Site) {
+        let state = context.state.read();
+        let count = state
+            .orphaned_messages(new)
+            .filter(|row| row.is_message())
+            .count();
+        let fate = if state.has_level(2) {
+            "they are kept until `mailbox_days` ends, and `strowger site rollback` restores them"
+        } else {
+            "they are deleted, because not all nodes are upgraded"
+        };
+        if count > 0 {
+            self.warnings.push(format!(
+                "removed mailboxes hold {count} voicemail message(s): {fate}"
+            ));
+        }
     }
 
     /// Adds the trunks and extensions that get another password with a new site.
@@ -338,10 +357,19 @@ pub(super) async fn apply(
         base: plan.base,
         secrets,
     };
-    let command = if plan.returns {
-        Command::SiteReturned(site)
-    } else {
-        Command::SiteApply(site)
+    let has_level_2 = context.state.read().has_level(2);
+    if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
+        let what = format!("{key} needs feature level 2, which is not in force yet");
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            what,
+            "upgrade all nodes first",
+        )));
+    }
+    let command = match plan.rollback {
+        Some(version) if has_level_2 => Command::SiteRollback { site, version },
+        Some(_) => Command::SiteReturned(site),
+        None => Command::SiteApply(site),
     };
     match commit(context, &command, limits::SITE_COMMIT_DEADLINE).await? {
         Reply::Site { version } => Ok(Json(plan.change(version, false, generated))),
@@ -464,7 +492,7 @@ pub async fn rollback(
         blobs: BTreeMap::new(),
     };
     let mut plan = plan(&context, &read.site, base);
-    plan.returns = true;
+    plan.rollback = Some(version);
     plan.difference.lines.extend(returning.lines);
     let (mut secrets, generated) = sealed(&context, &read);
     secrets.extend(returning.secrets);

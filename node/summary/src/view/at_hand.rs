@@ -4,12 +4,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use jiff::Span;
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_core::api;
 use strowger_core::centre::agent::AgentRow;
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseList, NewCase, StepTo, cases_of_call};
 use strowger_core::crm::lead::says_when;
-use strowger_core::crm::record::records_of;
+use strowger_core::crm::record::{read_record, records_of};
 use strowger_core::crm::{FieldSpec, KindSpec, NewTask, Record};
 use strowger_core::ids::{CallId, ClientName, CustomerId};
 use strowger_core::number::E164;
@@ -138,7 +140,33 @@ fn fields_of(
             link: link.map(|(_, id)| id.to_string()),
         })
     });
-    fields.collect()
+    let warranty = warranty_end(rows, site, (record, spec)).map(|day| api::DeskField {
+        title: "Warranty until".to_owned(),
+        value: day.to_string(),
+        link: None,
+    });
+    fields.chain(warranty).collect()
+}
+
+/// The date of a purchase plus its product's `warranty_months`.
+fn warranty_end(
+    rows: &dyn RowsRead,
+    site: &Site,
+    (record, spec): (&Record, &KindSpec),
+) -> Option<Date> {
+    let product = record.link(spec, "product");
+    let (kind, id) = product.filter(|_| record.content.kind.as_str() == "purchase")?;
+    let product = read_record(rows, &site.tenant, &kind, &id)?;
+    let months: u16 = product
+        .content
+        .fields
+        .get("warranty_months")?
+        .parse()
+        .ok()?;
+    let bought: Date = record.content.fields.get("date")?.parse().ok()?;
+    bought
+        .checked_add(Span::new().try_months(months).ok()?)
+        .ok()
 }
 
 /// Takes away what people have written about a customer, for somebody who is not to see names.

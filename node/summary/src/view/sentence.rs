@@ -210,7 +210,8 @@ impl Names<'_> {
                 Disposition::Rejected
                 | Disposition::Failed
                 | Disposition::Overflowed
-                | Disposition::CallbackTaken,
+                | Disposition::CallbackTaken
+                | Disposition::SelfService,
                 _,
             ) => format!("the call was not put through ({})", row.cause.status),
         };
@@ -255,6 +256,21 @@ impl Names<'_> {
             }
             _ => format!("{caller} gave up after {wait} in queue {queue}{because}."),
         };
+        let told = match row
+            .first_wait()
+            .filter(|first| Some(first.since) != row.queued_at)
+        {
+            Some(first) => {
+                let agent = first
+                    .agent
+                    .map_or_else(|| "an agent".to_owned(), |agent| (self.agent)(agent));
+                let (wait, from) = (clock(first.ms), first.queue);
+                format!(
+                    "{caller} waited {wait} in queue {from}; {agent} answered. After a transfer to queue {queue}: {told}"
+                )
+            }
+            None => told,
+        };
         match not_forwarded(&row.not_forwarded).strip_suffix("; ") {
             Some(astray) => format!("{told} Besides, {astray}."),
             None => told,
@@ -287,6 +303,7 @@ impl Names<'_> {
                     clock(row.talk_ms)
                 )
             }
+            Disposition::SelfService => "the call ended in IVR self-service".to_owned(),
             Disposition::Answered => "the exchange answered".to_owned(),
             Disposition::Abandoned => "nobody had answered when the caller hung up".to_owned(),
             Disposition::Busy => "it was busy".to_owned(),

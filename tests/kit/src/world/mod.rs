@@ -164,6 +164,8 @@ impl World {
         for node in 1..=3 {
             world.node_up(node, 1);
         }
+        let level = strowger_core::state::FEATURE_LEVEL;
+        world.propose(Command::Raise { level });
         assert_eq!(world.apply_site(site, 0), Reply::Site { version: 1 });
         world
     }

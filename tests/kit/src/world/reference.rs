@@ -425,7 +425,7 @@ fn places(state: &State) {
         let callers = state.calls.values().filter(before).count();
         let stands = |row: &&CallbackRow| {
             calls_back(state, (&row.tenant, &row.queue))
-                && !matches!(row.state, CallbackState::Resting { .. })
+                && !row.is_resting()
                 && goes_first(&Wants::callback(row))
         };
         let callbacks = state.callbacks.values().filter(stands).count();

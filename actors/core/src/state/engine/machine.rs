@@ -362,8 +362,11 @@ impl State {
                 level,
             } => self.node_up(node, incarnation, address, (version, level)),
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
-            Command::SiteApply(site) => self.site_apply(site, Leaving::Forgotten),
-            Command::SiteReturned(site) => self.site_apply(site, Leaving::Kept),
+            Command::SiteApply(site) => self.site_apply(rows, site, Leaving::Forgotten, None),
+            Command::SiteReturned(site) => self.site_apply(rows, site, Leaving::Kept, None),
+            Command::SiteRollback { site, version } => {
+                self.site_apply(rows, site, Leaving::Kept, Some(version))
+            }
             Command::Register(register) => self.register(&register),
             Command::CallArrived(arrived) => self.call_arrived(rows, arrived),
             Command::CallObserved {
@@ -488,6 +491,7 @@ impl State {
                     self.batch.prune = true;
                     self.drop_old_messages();
                     self.drop_old_unreached();
+                    self.expire_removed();
                 }
                 Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
                 Deadline::Place(tenant, queue, number) => {

@@ -18,6 +18,7 @@ use crate::centre::phone::{FailingRow, PhoneName};
 use crate::centre::place::{PlaceKey, PlaceRow};
 use crate::centre::progress::{Duty, ProgressRow};
 use crate::centre::registration::RegistrationRow;
+use crate::centre::removed::RemovedRow;
 use crate::centre::spending::{BillRow, Payer, SpendingRow};
 use crate::centre::subscription::{SubscriptionKey, SubscriptionRow};
 use crate::centre::trunk::TrunkRow;
@@ -78,6 +79,7 @@ rows! {
     ProgressRow: Progress, Of<Duty>, |row| ProgressRow::key(row);
     CaseSumRow: CaseSum, Of<KindName>, |row| (row.tenant.clone(), row.kind.clone());
     ErasureRow: Erasure, ErasureId, |row| row.id;
+    RemovedRow: Removed, u64, |row| row.id;
 }
 
 /// The site in force. Earlier versions stay on disk.
@@ -107,6 +109,7 @@ macro_rules! keys {
 }
 
 keys! {
+    u64: |id| id.to_be_bytes().to_vec();
     NodeId: |id| id.0.to_be_bytes().to_vec();
     CallId: |id| id.0.to_be_bytes().to_vec();
     LegId: |id| id.0.to_be_bytes().to_vec();

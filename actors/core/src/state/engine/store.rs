@@ -29,6 +29,7 @@ use crate::centre::phone::FailingRow;
 use crate::centre::place::PlaceRow;
 use crate::centre::progress::ProgressRow;
 use crate::centre::registration::RegistrationRow;
+use crate::centre::removed::RemovedRow;
 use crate::centre::spending::{BillRow, SpendingRow};
 use crate::centre::subscription::SubscriptionRow;
 use crate::centre::trunk::TrunkRow;
@@ -127,6 +128,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
     match table {
         Table::Meta if key == META_KEY => reads::<MetaRow>(value),
         Table::Meta => reads::<crate::state::engine::compare::CompareRow>(value),
+        Table::Removed => reads::<RemovedRow>(value),
         Table::Node => reads::<NodeRow>(value),
         Table::Address => reads::<AddressRow>(value),
         Table::Site => reads::<SiteRow>(value),

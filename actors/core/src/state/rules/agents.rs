@@ -150,6 +150,7 @@ impl State {
             .as_ref()
             .filter(|_| agent.shown == AgentState::Paused);
         let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
+        let counted = reason.and_then(|reason| self.pause_category(key, reason));
         let productive = spec.is_some_and(|pause| pause.productive);
         let until = spec
             .and_then(|pause| pause.limit_ms)
@@ -161,6 +162,7 @@ impl State {
             agent.pause_until = until;
             agent.overdue = false;
             agent.productive = productive;
+            agent.counted_pause = counted;
         }
     }
 

@@ -157,6 +157,19 @@ impl State {
         held.get(turn.checked_rem(held.len())?).copied()
     }
 
+    /// Keeps a callback whose queue offers none any more, in case the site is rolled back.
+    pub(in crate::state) fn suspend_callback(&mut self, id: CallId) {
+        let until = self.meta.now.plus(limits::REMOVED_KEPT_MS);
+        let Some(row) = self.drop_callback(id).filter(|_| self.has_level(2)) else {
+            return self.event("callback.given_up", id, []);
+        };
+        let state = CallbackState::Suspended { until };
+        self.callbacks.insert(CallbackRow { state, ..row });
+        self.index_callback(id);
+        self.at(until, Deadline::Callback(id));
+        self.event("callback.suspended", id, []);
+    }
+
     /// Nothing can be done for a callback now: it is looked at again soon.
     pub(in crate::state) fn rest_callback(&mut self, origin: CallId) {
         let until = self.meta.now.plus(limits::UNREACHABLE_MS);
@@ -176,7 +189,11 @@ impl State {
         let mut rows = self.messages.range(at(0)..=at(u64::MAX));
         let found = rows.find(|(_, row)| {
             let is_own = owner_of(tenant, queue, &row.from).as_ref() == Some(&owner);
-            is_own && row.is_message() && row.heard_at.is_none() && !row.is_lost
+            is_own
+                && row.removal.is_none()
+                && row.is_message()
+                && row.heard_at.is_none()
+                && !row.is_lost
         });
         found.map(|(_, row)| row.id)
     }
@@ -263,6 +280,7 @@ impl State {
                 self.at(until, Deadline::Callback(row.id));
                 self.index_callback(row.id);
             }
+            None if rule.is_none() && self.has_level(2) => self.suspend_callback(row.id),
             None => {
                 self.event("callback.given_up", row.id, fields);
                 self.drop_callback(row.id);
@@ -279,6 +297,13 @@ impl State {
         let Some(row) = self.callbacks.get_mut(&id) else {
             return;
         };
+        if let CallbackState::Suspended { until } = row.state {
+            if until <= now {
+                self.drop_callback(id);
+                self.event("callback.given_up", id, []);
+            }
+            return;
+        }
         if is_here && row.message.is_some() && row.state.call().is_none() {
             // The caller has left the message in a flow, and is still in that call, or has called again.
             return self.rest_callback(id);

@@ -113,20 +113,29 @@ impl State {
         }
     }
 
-    /// A site has been put in force: callbacks of queues that offer none any more are given
-    /// up, those being dialled when their attempt is over.
+    /// A site has been put in force: callbacks of queues that offer none any more are suspended,
+    /// and those of queues that offer them again resume. An attempt in progress goes on.
     pub(in crate::state) fn site_callbacks(&mut self, site: &Site) {
         let stands = |row: &CallbackRow| {
             let spec = site.queues.get(&row.queue);
-            row.tenant != site.tenant
-                || spec.is_some_and(|spec| spec.treatment.callback.is_some())
+            spec.is_some_and(|spec| spec.treatment.callback.is_some())
                 || matches!(row.state, CallbackState::Dialling { .. })
         };
-        let rows = self.callbacks.values();
-        let gone: Vec<CallId> = rows.filter(|row| !stands(row)).map(|row| row.id).collect();
-        for id in gone {
-            let offer = self.drop_callback(id).and_then(|row| row.state.call());
-            self.event("callback.given_up", id, []);
+        let is_suspended = |row: &CallbackRow| matches!(row.state, CallbackState::Suspended { .. });
+        let rows = self
+            .callbacks
+            .values()
+            .filter(|row| row.tenant == site.tenant);
+        let changed = rows.filter(|row| stands(row) == is_suspended(row));
+        let changed: Vec<_> = changed
+            .map(|row| (row.id, stands(row), row.state.call()))
+            .collect();
+        for (id, resumes, offer) in changed {
+            if resumes {
+                self.rest_callback(id);
+            } else {
+                self.suspend_callback(id);
+            }
             if let Some(offer) = offer {
                 self.clear_call(offer, (Disposition::Rejected, Cause::REMOVED));
             }

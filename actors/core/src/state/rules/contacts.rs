@@ -31,6 +31,9 @@ impl State {
         let Some(mut contact) = Interaction::of_call(id, cdr) else {
             return;
         };
+        if self.has_level(2) {
+            contact.wait_ms = cdr.first_wait().map_or(0, |wait| wait.ms);
+        }
         if let Some(message) = self.message_left(cdr) {
             contact.has_left(message);
         }
@@ -39,7 +42,8 @@ impl State {
             return;
         };
         customer.last_contact_at = Some(self.meta.now);
-        if contact.agent.is_some() {
+        let was_reached = cdr.first_answered_at().is_some() || !self.has_level(2);
+        if contact.agent.is_some() && was_reached {
             customer.last_agent.clone_from(&contact.agent);
         }
         let (tenant, who) = (&contact.tenant, &contact.customer);

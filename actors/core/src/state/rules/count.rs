@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::call::{CallRow, Disposition};
 use crate::cdr::CdrRow;
-use crate::centre::agent::{AgentRow, AgentState};
+use crate::centre::agent::{AgentRow, AgentState, MISSED};
 use crate::centre::counted::{Counted, CountedOutcome, OutcomeTally};
 use crate::centre::estimator::WaitEstimator;
 use crate::centre::figure::{Fact, FigureRow, Subject, Tally, interval_key, quarter_of};
@@ -96,10 +96,10 @@ impl State {
         self.count(subject, self.meta.now, fact);
     }
 
-    /// Counts the outcome of a call that is over, in the quarter in which the call ended. `before` is the one
-    /// that was counted for it so far.
-    pub(in crate::state) fn count_outcome(&mut self, cdr: &CdrRow, before: Option<CountedOutcome>) {
-        let now = cdr.counted_outcome();
+    /// Counts the outcomes of a call that is over, in the quarter in which the call ended. `before` are those
+    /// that were counted for it so far.
+    pub(in crate::state) fn count_outcome(&mut self, cdr: &CdrRow, before: &[CountedOutcome]) {
+        let now = cdr.counted_outcomes();
         if now == before {
             return;
         }
@@ -139,6 +139,7 @@ impl State {
             | Disposition::Busy
             | Disposition::NoAnswer
             | Disposition::Rejected
+            | Disposition::SelfService
             | Disposition::Failed => Fact::Abandoned {
                 in_target,
                 short: wait_ms < short_ms,
@@ -231,12 +232,17 @@ impl State {
         };
         let (shown, productive) = (agent.shown, agent.productive);
         let queue = agent.serving.clone();
+        let pause = agent.counted_pause.clone();
         let ms = to.since(from);
         if ms == 0 || shown == AgentState::SignedOut {
             return;
         }
         let whole = match shown {
             AgentState::Offered => Some(Fact::Rang(ms)),
+            // Only campaign calls have wrap-up without a queue.
+            AgentState::WrapUp if queue.is_none() && self.has_level(2) => {
+                Some(Fact::OutboundWrapped(ms))
+            }
             AgentState::WrapUp => Some(Fact::Wrapped(ms)),
             _ => None,
         };
@@ -250,6 +256,50 @@ impl State {
         let subject = (key.0.clone(), Subject::Agent(key.1.clone()));
         for (at, ms) in spans(from, to) {
             self.count(subject.clone(), at, staffed(shown, productive, ms));
+            if let Some(reason) = &pause {
+                self.figure_row(&subject).tally.note_pause(reason, ms);
+                let quarter = self.intervals.tallies.entry((subject.clone(), at));
+                quarter.or_default().note_pause(reason, ms);
+            }
+        }
+    }
+
+    /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
+    /// their number is limited.
+    pub(in crate::state) fn pause_category(
+        &self,
+        agent: &Of<AgentId>,
+        reason: &str,
+    ) -> Option<String> {
+        let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
+        let row = self
+            .figures
+            .get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
+        let known = row.map(|row| &row.tally.pauses);
+        let fits = known.is_none_or(|known| {
+            known.contains_key(reason) || known.len() < limits::PAUSE_REASONS_COUNTED
+        });
+        let name = match reason {
+            _ if site.pause(reason).is_some() => reason,
+            _ if reason.starts_with(MISSED) => MISSED.trim_end(),
+            _ if fits => reason,
+            _ => "other",
+        };
+        Some(name.to_owned())
+    }
+
+    /// Counts a fact for the client of a call, unless a queue has counted it.
+    pub(in crate::state) fn count_for_client(&mut self, cdr: &CdrRow, counted: &Counted) {
+        let is_outside_queues = matches!(
+            counted.fact,
+            Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. }
+        );
+        if let Some(client) = cdr.client.clone().filter(|_| is_outside_queues) {
+            self.count(
+                (cdr.tenant.clone(), Subject::Client(client)),
+                counted.at,
+                counted.fact,
+            );
         }
     }
 
@@ -310,7 +360,7 @@ impl State {
     fn note_wrap_up(&mut self, key: &Of<AgentId>, queue: Option<&QueueName>, fact: Fact) {
         let agent = self.agents.get(key);
         let last = agent.and_then(|agent| agent.workplace.last.as_ref());
-        let last = last.filter(|_| matches!(fact, Fact::Wrapped(_)));
+        let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
         let Some(call) = last.map(|last| last.call) else {
             return;
         };
@@ -372,6 +422,9 @@ pub fn uncounted(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, Tally)> {
         .map(|(at, ms)| {
             let mut tally = Tally::default();
             tally.note(staffed(agent.shown, agent.productive, ms));
+            if let Some(reason) = &agent.counted_pause {
+                tally.note_pause(reason, ms);
+            }
             (at, tally)
         })
         .collect()

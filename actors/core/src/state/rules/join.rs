@@ -229,7 +229,6 @@ impl State {
         };
         let customer = source.customer.clone();
         let offer = source.summary.strategy.clone();
-        let is_unrecorded = self.stays_unrecorded(source);
         let (tenant, talk) = (source.tenant.clone(), Talk::of(source, now));
         if let Some(call) = self.calls.get_mut(&id) {
             call.put_first(stays);
@@ -238,8 +237,8 @@ impl State {
             if call.customer.is_none() {
                 (call.customer, call.summary.strategy) = (customer, offer);
             }
-            call.recording.is_refused |= is_unrecorded;
         }
+        self.inherit_recording(from, id);
         self.move_leg((from, comes), id, role);
         self.bridge(id, comes);
         let is_agent = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));

@@ -20,6 +20,9 @@ impl State {
         let hold_music = site.and_then(|site| site.hold_music(None));
         let client = site.and_then(|site| site.client_of_number(&arrived.to));
         let client = client.cloned();
+        let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
+        let placed_by =
+            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
         let leg = LegRow {
             id: LegId(self.mint()),
             role: LegRole::Caller,
@@ -104,6 +107,7 @@ impl State {
             stranger: arrived.is_stranger.then_some(Stranger::Silent),
             source: arrived.source.map(source_of),
             ack: arrived.ack,
+            placed_by,
         }
     }
 

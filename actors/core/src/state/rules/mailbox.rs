@@ -7,6 +7,7 @@
 use crate::call::Caller;
 use crate::cdr::CdrRow;
 use crate::centre::callback::{CallbackRow, CallbackState};
+use crate::centre::removed::Removal;
 use crate::ids::{CallId, Extension, MailboxName, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::mailbox::{MailSound, MessageCounts, MessageKey, MessageRow};
@@ -37,7 +38,7 @@ impl State {
     fn rows_in(&self, key: &Of<MailboxName>) -> impl Iterator<Item = &MessageRow> {
         let at = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
         let rows = self.messages.range(at(0)..=at(u64::MAX));
-        rows.map(|(_, row)| row)
+        rows.map(|(_, row)| row).filter(|row| row.removal.is_none())
     }
 
     /// The messages in a mailbox, oldest first.
@@ -65,7 +66,7 @@ impl State {
     /// The message with this id, or the greeting that the owner of a mailbox has spoken.
     pub fn message_or_greeting(&self, id: RecordingId) -> Option<&MessageRow> {
         let mut rows = self.messages.values();
-        rows.find(|row| row.id == id && row.ended_at.is_some())
+        rows.find(|row| row.id == id && row.ended_at.is_some() && row.removal.is_none())
     }
 
     /// The message that a caller has left in this call, in a mailbox or in a flow. Flows note the id among the answers.
@@ -92,7 +93,7 @@ impl State {
 
     /// The messages that are still to be sent by e-mail, each with the address that gets it.
     pub fn messages_to_mail(&self) -> impl Iterator<Item = (&MessageRow, &str)> {
-        let is_due = |row: &&MessageRow| row.is_to_mail && !row.is_lost;
+        let is_due = |row: &&MessageRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
         let rows = self.messages.values().filter(is_due);
         rows.filter_map(move |row| {
             let mailbox = (row.tenant.clone(), row.mailbox.clone());
@@ -130,14 +131,15 @@ impl State {
     /// The same for a message that the caller of this call is about to leave. Callers who have proved nothing
     /// get a part of the room, too.
     pub(in crate::state) fn takes_message_of(&self, id: CallId, mailbox: &MailboxName) -> bool {
-        self.calls.get(&id).is_some_and(|call| {
-            let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served(call));
-            if from.is_proven() {
-                self.takes_messages(&key, &from)
-            } else {
-                self.fullness(&key, |_| true) < limits::MESSAGES_OF_STRANGERS_PERCENT
-            }
-        })
+        self.can_store_audio()
+            && self.calls.get(&id).is_some_and(|call| {
+                let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served(call));
+                if from.is_proven() {
+                    self.takes_messages(&key, &from)
+                } else {
+                    self.fullness(&key, |_| true) < limits::MESSAGES_OF_STRANGERS_PERCENT
+                }
+            })
     }
 
     /// The greeting that the owner of a mailbox has spoken.
@@ -413,7 +415,12 @@ impl State {
         let is_old = |row: &&MessageRow| {
             let site = self.site(&row.tenant);
             let days = site.map_or(limits::MAILBOX_DAYS, |site| site.mailboxes.days);
-            !row.is_greeting && now.since(row.left_at) > u64::from(days) * limits::DAY_MS
+            let since = if row.is_greeting {
+                row.removal.map(|removal| removal.at)
+            } else {
+                Some(row.left_at)
+            };
+            since.is_some_and(|since| now.since(since) > u64::from(days) * limits::DAY_MS)
         };
         let old = self.messages.values().filter(is_old);
         let old = old.take(limits::RECORDS_PRUNED_PER_TICK);
@@ -421,22 +428,42 @@ impl State {
         old.iter().for_each(|key| self.drop_message(key));
     }
 
-    /// Deletes the greetings of mailboxes that have left the site. Their messages stay until their days are
-    /// over, since the mailbox may come back, but not if the extension or queue has left too: somebody else
-    /// may get that number.
-    pub(in crate::state) fn site_mailboxes(&mut self, site: &Site) {
-        let has_owner = |mailbox: &MailboxName| {
-            let name = mailbox.as_str();
-            site.extensions.contains_key(&Extension::from(name))
-                || site.queues.contains_key(&QueueName::from(name))
-        };
-        let is_gone = |row: &&MessageRow| {
-            row.tenant == site.tenant
-                && !site.mailboxes.all.contains_key(&row.mailbox)
-                && (row.is_greeting || !has_owner(&row.mailbox))
-        };
-        let gone = self.messages.values().filter(is_gone);
-        let gone: Vec<MessageKey> = gone.map(MessageRow::key).collect();
-        gone.iter().for_each(|key| self.drop_message(key));
+    /// The voicemail and greetings that `site` would take out of use. Messages stay accessible while
+    /// their extension or queue remains, even without a mailbox.
+    pub fn orphaned_messages(&self, site: &Site) -> impl Iterator<Item = &MessageRow> {
+        let in_use = self.messages.values().filter(|row| row.removal.is_none());
+        in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
     }
+
+    /// Takes the voicemail of removed mailboxes out of use: another person may get that extension.
+    pub(in crate::state) fn site_mailboxes(&mut self, site: &Site, removal: Removal) {
+        let orphaned: Vec<MessageKey> = self.orphaned_messages(site).map(MessageRow::key).collect();
+        for key in orphaned {
+            if !self.has_level(2) {
+                self.drop_message(&key);
+            } else if let Some(row) = self.messages.get_mut(&key) {
+                row.removal = Some(removal);
+            }
+        }
+    }
+
+    /// Restores the voicemail of mailboxes that return with a rollback to `version`.
+    pub(in crate::state) fn restore_messages(&mut self, site: &Site, version: u64) {
+        let returns = |row: &MessageRow| {
+            let was_there = row.removal.is_some_and(|removal| version < removal.version);
+            was_there && row.tenant == site.tenant && has_owner(site, row)
+        };
+        for row in self.messages.iter_mut_if(returns) {
+            row.removal = None;
+        }
+    }
+}
+
+fn has_owner(site: &Site, row: &MessageRow) -> bool {
+    let name = row.mailbox.as_str();
+    let is_named = || {
+        site.extensions.contains_key(&Extension::from(name))
+            || site.queues.contains_key(&QueueName::from(name))
+    };
+    site.mailboxes.all.contains_key(&row.mailbox) || !row.is_greeting && is_named()
 }

@@ -9,6 +9,7 @@ use crate::centre::address::{AddressRow, NodeRow, imbalance, leads};
 use crate::centre::agent::{Activity, AgentRow};
 use crate::centre::figure::{FigureRow, Subject};
 use crate::centre::host::Bar;
+use crate::centre::removed::Removal;
 use crate::ids::{AgentId, CallId, NodeId, TenantId};
 use crate::limits;
 use crate::ports::Rows;
@@ -192,6 +193,7 @@ impl State {
         self.refounded_phones(rows);
         self.refounded_subscriptions();
         self.refounded_duties();
+        self.refounded_removed();
         self.event("cluster.refounded", "", []);
         self.batch.wakes.push(Wake::Cluster);
         Reply::Done
@@ -270,8 +272,14 @@ impl State {
         idle.is_some()
     }
 
-    /// Puts a site in force. Live calls go on; counters stay.
-    pub(in crate::state) fn site_apply(&mut self, apply: SiteApply, leaving: Leaving) -> Reply {
+    /// Puts a site in force. Live calls go on; counters stay. `rollback` is the version that it equals.
+    pub(in crate::state) fn site_apply(
+        &mut self,
+        rows: &dyn Rows,
+        apply: SiteApply,
+        leaving: Leaving,
+        rollback: Option<u64>,
+    ) -> Reply {
         let tenant = apply.site.tenant.clone();
         let current = self.sites.get(&tenant).map_or(0, |row| row.version);
         if apply.base != current {
@@ -304,6 +312,16 @@ impl State {
                 .push(((tenant.clone(), extension), Some(secret)));
         }
         self.sites.insert(Arc::new(row));
+        let removal = Removal {
+            version,
+            at: self.meta.now,
+        };
+        if self.has_level(2) {
+            self.retain_removed(rows, &site, removal, leaving);
+        }
+        if let Some(version) = rollback {
+            self.restore_removed(&site, version);
+        }
         self.site_hours(&tenant, &site, apply.times);
         self.site_queues(&tenant, &site);
         self.site_addresses(&site);
@@ -314,7 +332,7 @@ impl State {
         self.site_usage(&site);
         self.site_forwarding(&site, leaving);
         if leaving == Leaving::Forgotten {
-            self.site_mailboxes(&site);
+            self.site_mailboxes(&site, removal);
         }
         self.site_subscriptions(&site);
         self.site_phones(&site);

@@ -11,7 +11,7 @@ use crate::state::rules::nodes::Leaving;
 use crate::time::TimeMs;
 
 /// The duties that a site gives the cluster.
-fn duties(site: &Site) -> impl Iterator<Item = Duty> {
+pub(in crate::state) fn duties(site: &Site) -> impl Iterator<Item = Duty> {
     let reports = site.reports.keys().cloned().map(Duty::Report);
     let webhooks = site.webhooks.keys().cloned().map(Duty::Webhook);
     reports.chain(webhooks)

@@ -144,7 +144,7 @@ impl State {
     }
 
     /// A sealed secret, as the entry being applied has left it so far.
-    fn secret(&self, rows: &dyn Rows, key: &Of<Extension>) -> Option<Vec<u8>> {
+    pub(in crate::state) fn secret(&self, rows: &dyn Rows, key: &Of<Extension>) -> Option<Vec<u8>> {
         let mut written = self.batch.secrets.iter().rev();
         match written.find(|(other, _)| other == key) {
             Some((_, secret)) => secret.clone(),

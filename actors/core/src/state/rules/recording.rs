@@ -1,12 +1,12 @@
-//! Recordings: which calls are recorded, who begins, pauses or refuses that, and what people leave on a
-//! recording.
+//! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls
+//! are recorded.
 //!
 //! Invariants: a call has one recording, also after a takeover or a transfer; no call is recorded for
 //! which the site says "never", or one of whose parties has refused, in this call or in one from which it
 //! came; an emergency call and a conference room are never recorded.
 
-use crate::call::{CallRow, Cause, LegRole, LegRow};
-use crate::ids::{AgentId, CallId, LegId, QueueName, RecordingId, TenantId};
+use crate::call::{CallRow, LegRole};
+use crate::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
 use crate::ivr::speech::Key;
 use crate::limits;
 use crate::ports::{Rows, Table};
@@ -16,7 +16,6 @@ use crate::state::State;
 use crate::state::command::{RecordingChange, Refusal, Reply};
 use crate::state::engine::store::Writer;
 use crate::state::event::Value;
-use crate::state::rules::transfer::Progress;
 
 impl CallRow {
     /// True for a call that may have a recording, as far as the call itself is concerned.
@@ -45,75 +44,6 @@ impl RecordingRow {
 }
 
 impl State {
-    /// The agent at the far end of a leg.
-    pub(in crate::state) fn agent_of_leg(&self, call: &CallRow, leg: &LegRow) -> Option<AgentId> {
-        let extension = match &leg.role {
-            LegRole::Agent(agent) => return Some(agent.clone()),
-            LegRole::Caller => call.from.extension.clone()?,
-            LegRole::Extension(extension) | LegRole::Supervisor(extension) => extension.clone(),
-            LegRole::Trunk(..) => return None,
-        };
-        let seated = self.stations.get(&(call.tenant.clone(), extension));
-        let is_signed_in = |agent: &&AgentId| {
-            let row = self.agents.get(&(call.tenant.clone(), (*agent).clone()));
-            row.is_some_and(|row| row.signed_in)
-        };
-        seated.into_iter().flatten().find(is_signed_in).cloned()
-    }
-
-    /// True if nobody is signed in at the far end of a leg, and the site gives this phone to an agent who is
-    /// never recorded. The agent may be there all the same.
-    fn is_unrecorded_home(&self, call: &CallRow, leg: &LegRow) -> bool {
-        let home = self.party(call, leg).extension;
-        if home.is_none() || self.agent_of_leg(call, leg).is_some() {
-            return false;
-        }
-        let site = self.site(&call.tenant);
-        let mut agents = site.into_iter().flat_map(|site| site.agents.values());
-        agents.any(|agent| agent.record == Some(RecordRule::Never) && agent.extension == home)
-    }
-
-    /// The rule of the site for the queue and the dialled numbers of a call: the strictest one.
-    fn record_rule_of_call(&self, call: &CallRow) -> Option<RecordRule> {
-        let site = self.site(&call.tenant)?;
-        let talks = || call.transfers.iter().filter_map(|one| one.talk.as_ref());
-        let own = call.visit.as_ref().map(|visit| &visit.queue);
-        let queue = own.or_else(|| talks().rev().find_map(|talk| talk.queue.as_ref()));
-        let queue = queue.and_then(|queue| site.queues.get(queue)?.record);
-        // A party that was passed on has come to that number as if it had dialled it.
-        let taken = [Cause::NORMAL, Cause::JOINED].map(Progress::Over);
-        let passed_on = call.transfers.iter();
-        let passed_on = passed_on.filter(|one| taken.contains(&one.progress));
-        let dialled = passed_on.map(|one| &one.to).chain([&call.to]);
-        let numbers = dialled.filter_map(|to| site.numbers.get(to)?.record);
-        numbers.chain(queue).max()
-    }
-
-    /// The rule of the site for this call: the strictest of those for its queue, the dialled number, and
-    /// the agents who talk.
-    fn record_rule(&self, call: &CallRow) -> Option<RecordRule> {
-        let site = self.site(&call.tenant)?;
-        let agents = call
-            .talking()
-            .filter_map(|leg| self.agent_of_leg(call, leg));
-        let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
-        let rule = agents.chain(self.record_rule_of_call(call)).max()?;
-        // Only where somebody would be recorded: this looks at all agents of the site.
-        let is_barred = || {
-            let mut talking = call.talking();
-            talking.any(|leg| self.is_unrecorded_home(call, leg))
-        };
-        let is_never = rule == RecordRule::Never || is_barred();
-        Some(if is_never { RecordRule::Never } else { rule })
-    }
-
-    /// True if the parties of a call are not recorded in other calls either in which they go on: somebody
-    /// has refused that, or the call is never recorded, whichever agents talk.
-    pub(in crate::state) fn stays_unrecorded(&self, call: &CallRow) -> bool {
-        let is_closed = call.recording.is_refused || call.recording.is_over;
-        is_closed || self.record_rule_of_call(call) == Some(RecordRule::Never)
-    }
-
     /// Brings the recording of a call that has changed up to date with those who take part in it.
     pub(in crate::state) fn note_recording(&mut self, id: CallId) {
         let call = self
@@ -125,7 +55,7 @@ impl State {
         if !talks && !call.has_place() {
             return;
         }
-        let rule = self.record_rule(call);
+        let rule = self.recording_policy(call);
         let is_barred = rule == Some(RecordRule::Never) && call.recording.id.is_some();
         let is_changed = call.recording.is_barred != is_barred;
         let begins = call.recording.id.is_none() && talks;
@@ -202,7 +132,7 @@ impl State {
         let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
         let has_begun = call.recording.id.is_some();
         let can_begin = call.is_recordable() || has_begun;
-        let rule = self.record_rule(call);
+        let rule = self.recording_policy(call);
         let may_record = matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand));
         let why = if call.recording.is_refused {
             format!("a party of {id} is not to be recorded")
@@ -251,7 +181,7 @@ impl State {
         });
         let is_open = is_ours && call.is_open_to_recording() && call.is_recordable();
         let rule = if is_open {
-            self.record_rule(call)
+            self.recording_policy(call)
         } else {
             None
         };

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::centre::address::NodeRow;
+use crate::centre::host::Disk;
 use crate::ids::{NodeId, RecordingId};
 use crate::limits;
 use crate::mailbox::{MessageKey, MessageRow};
@@ -46,6 +47,12 @@ impl State {
     pub fn has_lost_sound(&self, recording: &RecordingRow) -> bool {
         let had_sound = recording.ended_at.is_some() && recording.samples > 0;
         had_sound && self.holders_of(recording).is_empty()
+    }
+
+    /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
+    pub(in crate::state) fn can_store_audio(&self) -> bool {
+        let stores = |node: &NodeRow| node.up && node.host.disk != Disk::Full;
+        !self.has_level(2) || self.nodes.values().any(stores)
     }
 
     /// True if another node of this cluster should have the sound of a recording as well.

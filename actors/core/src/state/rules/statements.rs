@@ -3,7 +3,7 @@
 //!
 //! Invariant: the wrap-ups noted on calls and in their records add up to the wrap-up in the figures.
 
-use crate::call::{CallRow, LegRole, LegRow};
+use crate::call::CallRow;
 use crate::cdr::{CdrRow, record_of};
 use crate::ids::ClientName;
 use crate::limits;
@@ -33,12 +33,11 @@ impl State {
 
     /// The client company for which the caller, an extension, has called outside.
     pub(in crate::state) fn called_out_for(&self, call: &CallRow) -> Option<ClientName> {
-        let is_dialled = |leg: &LegRow| {
-            let is_outside = matches!(leg.role, LegRole::Trunk(..));
-            is_outside && leg.target.is_some() && leg.forwarded.is_none()
-        };
-        let went_out = call.emergency.is_none() && call.legs.iter().any(is_dialled);
-        let caller = call.from.extension.as_ref().filter(|_| went_out)?;
+        let caller = call
+            .from
+            .extension
+            .as_ref()
+            .filter(|_| call.was_dialled_out())?;
         let spec = self.site(&call.tenant)?.extensions.get(caller)?;
         spec.client.clone()
     }
@@ -48,7 +47,9 @@ impl State {
         for (id, wrapped) in std::mem::take(&mut self.batch.wrapped) {
             let mut new = self.batch.cdrs.iter_mut();
             if let Some(cdr) = new.find(|cdr| cdr.call == id) {
-                cdr.counted.push(wrapped);
+                cdr.counted.push(wrapped.clone());
+                let cdr = cdr.clone();
+                self.count_for_client(&cdr, &wrapped);
                 continue;
             }
             let record = record_of(rows, id);
@@ -56,6 +57,7 @@ impl State {
             let Some(mut cdr) = record.filter(has_room) else {
                 continue;
             };
+            self.count_for_client(&cdr, &wrapped);
             cdr.counted.push(wrapped);
             let key = cdr.id.0.to_be_bytes();
             self.writer(rows).put(Table::Cdr, &key, &cdr);

@@ -67,6 +67,30 @@ impl State {
         }
     }
 
+    /// The agent at the far end of a leg.
+    pub(in crate::state) fn agent_of_leg(&self, call: &CallRow, leg: &LegRow) -> Option<AgentId> {
+        let extension = match &leg.role {
+            LegRole::Agent(agent) => return Some(agent.clone()),
+            LegRole::Caller => call.from.extension.clone()?,
+            LegRole::Extension(extension) | LegRole::Supervisor(extension) => extension.clone(),
+            LegRole::Trunk(..) => return None,
+        };
+        self.signed_in_at(&(call.tenant.clone(), extension))
+    }
+
+    /// The agent who is signed in at an extension.
+    pub(in crate::state) fn signed_in_at(&self, station: &Of<Extension>) -> Option<AgentId> {
+        let is_signed_in = |agent: &&AgentId| {
+            let row = self.agents.get(&(station.0.clone(), (*agent).clone()));
+            row.is_some_and(|row| row.signed_in)
+        };
+        self.stations
+            .get(station)?
+            .iter()
+            .find(is_signed_in)
+            .cloned()
+    }
+
     /// The agent at an extension, for feature codes.
     pub(in crate::state) fn agent_at(&self, station: &Of<Extension>) -> Option<Of<AgentId>> {
         let site = self.site(&station.0)?;

@@ -105,7 +105,7 @@ impl State {
     pub(in crate::state) fn complete_records(&mut self, rows: &mut dyn Rows) {
         for (id, entry) in std::mem::take(&mut self.batch.written_later) {
             let result = |summary: &Summary| summary.answer.as_ref().map(|answer| answer.result);
-            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcome());
+            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes());
             let mut new = self.batch.cdrs.iter_mut();
             let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
                 Some(cdr) => {
@@ -129,8 +129,8 @@ impl State {
                 }
             };
             if is_other {
-                let (answer, outcome) = before;
-                self.count_outcome(&record, outcome);
+                let (answer, outcomes) = before;
+                self.count_outcome(&record, &outcomes);
                 self.complete_contact(rows, &record);
                 self.contact_written(&record, answer);
                 self.follow_outcome(rows, &record);

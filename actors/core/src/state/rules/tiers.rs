@@ -6,7 +6,7 @@
 
 use crate::call::CallRow;
 use crate::centre::figure::{Fact, Subject};
-use crate::ids::{AgentId, BlobId, CallId};
+use crate::ids::{AgentId, BlobId, CallId, QueueName};
 use crate::site::TierSpec;
 use crate::state::{Deadline, State};
 
@@ -14,6 +14,20 @@ impl State {
     /// How the customer of a call is served; `None` if there is nothing beside the weight of the tier.
     fn tier_of(&self, call: &CallRow) -> Option<&TierSpec> {
         self.site(&call.tenant)?.tier_spec(call.tier.as_deref())
+    }
+
+    /// The client's greeting, for a caller who reaches its queue through an IVR or a ring group.
+    pub(in crate::state) fn client_greeting(
+        &self,
+        id: CallId,
+        queue: &QueueName,
+    ) -> Option<BlobId> {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| call.transfers.is_empty() && call.exits.is_empty())?;
+        let site = self.site(&call.tenant).filter(|_| self.has_level(2))?;
+        site.clients.get(site.client_of_queue(queue)?)?.greeting
     }
 
     /// The greeting of the customer's tier. Somebody who was passed on has heard one.

@@ -22,6 +22,7 @@ impl State {
             | Disposition::Abandoned
             | Disposition::Overflowed
             | Disposition::CallbackTaken
+            | Disposition::SelfService
             | Disposition::NodeLost => false,
         };
         // The customer of a callback is called for an agent who listens.

@@ -170,13 +170,16 @@ impl State {
         cdr.counted.extend(talked.into_iter().chain(surveyed));
         self.note_reached(call, &cdr);
         cdr.client = cdr.client.take().or_else(|| self.called_out_for(call));
+        if self.has_level(2) {
+            self.attribute(call, &mut cdr);
+        }
         let fields = [
             ("disposition", Value::from(cdr.disposition.as_str())),
             ("cdr", cdr.id.to_string().into()),
             ("talk_ms", cdr.talk_ms.into()),
         ];
         self.event("call.ended", call.id, fields);
-        self.count_outcome(&cdr, None);
+        self.count_outcome(&cdr, &[]);
         self.batch.cdrs.push(cdr);
         let recording = RecordingRow::of(call, Some(self.meta.now));
         self.batch.recordings.extend(recording);

@@ -326,6 +326,7 @@ impl CallRow {
         stage: Stage,
     ) -> Self {
         Self {
+            placed_by: None,
             id,
             tenant: row.tenant.clone(),
             address,

@@ -453,7 +453,8 @@ impl State {
                 let tenant = self.calls.get(&id)?.tenant.clone();
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
-                self.send_to_queue(id, queue.clone(), (None, music), forwarded)
+                let greeting = self.client_greeting(id, queue);
+                self.send_to_queue(id, queue.clone(), (greeting, music), forwarded)
             }
             Some(Target::Script(_)) if !self.may_be_guided(id) => {
                 Some((Disposition::Rejected, Cause::FORBIDDEN))
@@ -622,7 +623,7 @@ impl State {
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
                 self.transfer_taken(id);
-                self.arrive_in_queue(id, queue.clone(), None, music);
+                self.arrive_in_queue(id, queue.clone(), self.client_greeting(id, queue), music);
                 self.spare_transferrer(id);
                 None
             }

@@ -188,6 +188,7 @@ impl State {
             is_greeting,
             is_to_mail: false,
             is_lost: false,
+            removal: None,
         };
         self.batch.recordings.push(row.recording());
         self.messages.insert(row);

@@ -160,6 +160,7 @@ impl State {
         };
         let has_room = self.meta.spoken_ms.saturating_mul(100) / limits::SPOKEN_MS < percent;
         has_room
+            && self.can_store_audio()
             && match &step.owner {
                 Some(RecordingOwner::Mailbox(mailbox)) => self.takes_message_of(id, mailbox),
                 Some(RecordingOwner::Queue(_)) | None => true,
@@ -276,6 +277,7 @@ impl State {
             is_greeting: false,
             is_to_mail: false,
             is_lost: false,
+            removal: None,
         };
         if self.put_message(message) {
             self.free_words(spoken.room_ms);

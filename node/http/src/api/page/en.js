@@ -96,6 +96,7 @@ export default {
   ended_overflowed: 'sent on',
   ended_callback_taken: 'wanted a callback',
   ended_node_lost: 'cut off by a fault',
+  ended_self_service: 'IVR self-service',
   left_message: 'left a message',
   called_back: 'called back',
   note: 'Note, saved as you type',

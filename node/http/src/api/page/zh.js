@@ -96,6 +96,7 @@ export default {
   ended_overflowed: '溢出',
   ended_callback_taken: '预约回呼',
   ended_node_lost: '故障中断',
+  ended_self_service: '自助服务',
   left_message: '已留言',
   called_back: '回呼',
   note: '备注（自动保存）',

@@ -1,0 +1,97 @@
+//! Properties of commands: their urgency, and the feature level they need.
+
+use super::{Command, Observation};
+use crate::site::Site;
+
+impl Command {
+    /// True for a command whose commit may come some milliseconds later without harm: nobody waits
+    /// for the end of a call or for half a number, sound waits in memory, and a phone that registers waits for
+    /// half a second.
+    pub fn is_patient(&self) -> bool {
+        match self {
+            Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
+            Self::CallObserved { observations, .. } => observations.iter().all(|one| {
+                matches!(
+                    one,
+                    Observation::LegEnded { .. } | Observation::DigitsTyped { .. }
+                )
+            }),
+            _ => false,
+        }
+    }
+
+    /// True for a command until whose commit calls are silent.
+    pub fn is_urgent(&self) -> bool {
+        matches!(self, Self::NodeDown { .. })
+    }
+
+    /// The feature level from which on it may be proposed. Before, it is refused as unreadable
+    /// everywhere, since nodes may be up that cannot read it.
+    ///
+    /// The contents of a command count as well: a new variant of [`Action`] or [`Observation`]
+    /// needs an arm of its own here, and so does a new field that is stored. An older node would drop
+    /// it, and its state would diverge.
+    ///
+    /// [`Action`]: super::Action
+    pub fn level(&self) -> u32 {
+        match self {
+            Self::SiteRollback { .. } => 2,
+            Self::SiteApply(apply) if apply.site.level_2_key().is_some() => 2,
+            Self::Statement(row) if row.statement.inbound.is_some() => 2,
+            Self::Tick
+            | Self::NodeUp { .. }
+            | Self::NodeDown { .. }
+            | Self::SiteApply(_)
+            | Self::Register(_)
+            | Self::CallArrived(_)
+            | Self::CallObserved { .. }
+            | Self::Act { .. }
+            | Self::Crm { .. }
+            | Self::Released { .. }
+            | Self::Compare
+            | Self::HashTold { .. }
+            | Self::PhoneSeen(_)
+            | Self::HoursSet { .. }
+            | Self::Refounded
+            | Self::AddressBarred { .. }
+            | Self::Raise { .. }
+            | Self::Conditions { .. }
+            | Self::DestinationSeen(_)
+            | Self::AddressFree { .. }
+            | Self::HostTold { .. }
+            | Self::SiteReturned(_)
+            | Self::LoginsFailed { .. }
+            | Self::RegistrarSeen(_)
+            | Self::CallObservedLate { .. }
+            | Self::TokenCreate { .. }
+            | Self::TokenRevoke { .. }
+            | Self::AdminRenew
+            | Self::PhonesAdd { .. }
+            | Self::PhoneRemove { .. }
+            | Self::PhoneRenew { .. }
+            | Self::PhoneFetch { .. }
+            | Self::Subscribe(_)
+            | Self::SubscriptionLost { .. }
+            | Self::Dial { .. }
+            | Self::Recording { .. }
+            | Self::RecordingKeys { .. }
+            | Self::RecordingCopies { .. }
+            | Self::Message { .. }
+            | Self::Progress(_)
+            | Self::Suspects { .. }
+            | Self::BanAdd(_)
+            | Self::BanLift { .. }
+            | Self::Statement(_) => 1,
+            Self::Given(given) => given.command.level(),
+        }
+    }
+}
+
+impl Site {
+    /// A key of this site that needs feature level 2, if it has one.
+    pub fn level_2_key(&self) -> Option<&'static str> {
+        let mut campaigns = self.records.campaigns.values();
+        let is_set = campaigns.any(|spec| spec.record.is_some());
+        is_set.then_some("`record` of a campaign")
+    }
+}
