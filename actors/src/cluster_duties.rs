@@ -48,6 +48,9 @@ pub trait Membership: Send + Sync + 'static {
     /// True while this node holds a lease, and so may act on its own.
     fn lease_valid(&self) -> bool;
 
+    /// This node was declared down at `declared`: the lease it held then is void.
+    fn surrender_lease(&self, declared: TimeMs);
+
     /// True while this node leads, as far as it knows.
     fn leads(&self) -> bool;
 
@@ -85,6 +88,8 @@ pub struct ClusterDuties {
     pub address: IpAddr,
     /// Its program version.
     pub version: &'static str,
+    /// It votes, but carries no calls or recordings.
+    pub witness: bool,
     /// The replicated state.
     pub state: SharedState,
     /// Where commands go.
@@ -96,16 +101,34 @@ pub struct ClusterDuties {
 impl ClusterDuties {
     /// Announces that this node is up, unless the state says so already.
     pub async fn announce(&self) {
-        if self.is_up() || !self.cluster.lease_valid() {
+        let incarnation = self.cluster.incarnation();
+        let (own, witness) = {
+            let state = self.state.read();
+            let own = state
+                .nodes
+                .get(&self.node)
+                .filter(|node| node.incarnation == incarnation);
+            (
+                own.map(|node| (node.up, node.since, node.witness)),
+                self.witness && state.has_level(2),
+            )
+        };
+        match own {
+            Some((true, _, known)) if known == witness => return,
+            // Under its old lease it would come up, and be declared down again.
+            Some((false, declared, _)) => self.cluster.surrender_lease(declared),
+            Some(_) | None => {}
+        }
+        if !self.cluster.lease_valid() {
             return;
         }
-        let incarnation = self.cluster.incarnation();
         let command = Command::NodeUp {
             node: self.node,
             incarnation,
             address: self.address,
             version: self.version.to_owned(),
             level: FEATURE_LEVEL,
+            witness,
         };
         match self.commands.propose(&command, PROPOSE).await {
             Ok(Reply::Done) => info!(node = %self.node, incarnation, "this node is up"),

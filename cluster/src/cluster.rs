@@ -255,6 +255,13 @@ impl Cluster {
         self.core.lease_valid()
     }
 
+    /// Gives up the lease, once for each `verdict`, because this node was declared down.
+    pub fn surrender_lease(&self, verdict: u64) {
+        self.core
+            .leases
+            .surrender(verdict, strowger_lease::BootTime::now());
+    }
+
     /// True while this node may act on its own: it holds the leader's lease and that of the voters.
     /// The latter is short, and may be missing for a moment on a machine that stood still.
     pub fn may_act(&self) -> bool {

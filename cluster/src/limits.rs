@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE};
+pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD};
 
 /// While this much of its lease is left, a node leaves out every second renewal. Only the long leases of machines
 /// with few processors have so much.

@@ -154,6 +154,7 @@ fn main() {
             address: address.ip(),
             version: "1".to_owned(),
             level: strowger_core::state::FEATURE_LEVEL,
+            witness: false,
         };
         let site = Command::SiteApply(SiteApply {
             site: Arc::new(site::site()),

@@ -79,7 +79,12 @@ impl Gauges for Calls {
     fn call_actors(&self) -> u64 {
         let call_registry = self.0.shared().call_registry();
         let alive = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::alive);
-        u64::try_from(alive).unwrap_or(u64::MAX)
+        let local = self
+            .0
+            .shared()
+            .survivor()
+            .map_or(0, |survivor| survivor.pinned().len());
+        u64::try_from(alive + local).unwrap_or(u64::MAX)
     }
 
     fn tasks(&self) -> u64 {
@@ -340,6 +345,7 @@ impl Node {
             shown: Some(Arc::clone(&own) as Arc<dyn ResolvesClientCert>),
             disk: Arc::new(DiskWatch::new(&config.data)),
             name_servers: config.name_servers.clone(),
+            witness: config.witness,
         })
         .await
         .map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
@@ -479,7 +485,7 @@ impl Node {
         let others = {
             let state = self.context.state.read();
             let others = state.nodes.values();
-            let mut others = others.filter(|node| node.up && node.id.0 != config.id);
+            let mut others = others.filter(|node| node.is_serving() && node.id.0 != config.id);
             state.has_room() && others.next().is_some()
         };
         others

@@ -43,6 +43,9 @@ enum Verb {
         /// Join token
         #[arg(long)]
         token: String,
+        /// Join as a witness, which votes but carries no calls or recordings
+        #[arg(long)]
+        witness: bool,
     },
     /// Tell this node the new addresses of all machines, when these have moved at once
     Move(MoveOptions),
@@ -87,7 +90,11 @@ fn main() -> ExitCode {
     };
     let done = match line.verb {
         Verb::Init { options, name } => setup::init(&options, &name),
-        Verb::Join { options, token } => setup::join(&options, &token),
+        Verb::Join {
+            options,
+            token,
+            witness,
+        } => setup::join(&options, &token, witness),
         Verb::Move(options) => setup::relocate(&options),
         Verb::Run { config } => run(&config),
         Verb::Doctor { data, output } => doctor::run(&data, output),

@@ -129,6 +129,7 @@ async fn bench() -> Bench {
         address: config.listen.address,
         version: "test".to_owned(),
         level: strowger_core::state::FEATURE_LEVEL,
+        witness: false,
     };
     cluster
         .propose(encode_command(&up), Duration::from_secs(10))

@@ -178,6 +178,9 @@ pub struct CdrRow {
     /// The caller withheld the number (CLIR).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_withheld: bool,
+    /// When it was committed, if the call was connected without quorum.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub committed_at: Option<TimeMs>,
 }
 
 impl CdrRow {
@@ -268,6 +271,7 @@ impl CdrRow {
             is_erased: false,
             has_outcome_per_agent: false,
             is_withheld: false,
+            committed_at: None,
         }
     }
 

@@ -257,6 +257,7 @@ impl Bench {
             address: site::address(1),
             version: String::from("1"),
             level: strowger_core::state::FEATURE_LEVEL,
+            witness: false,
         });
     }
 

@@ -42,6 +42,7 @@ impl Log {
             address: IpAddr::from([127, 0, 0, 1]),
             version: String::from("1"),
             level: strowger_core::state::FEATURE_LEVEL,
+            witness: false,
         }));
     }
 
@@ -83,6 +84,8 @@ impl Membership for Alone {
     fn lease_valid(&self) -> bool {
         true
     }
+    fn surrender_lease(&self, _declared: TimeMs) {}
+
     fn leads(&self) -> bool {
         true
     }
@@ -112,6 +115,7 @@ fn cluster_duties(log: &Arc<Log>, over: u64) -> ClusterDuties {
 fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterDuties {
     let state = log.0.lock().expect("nobody panicked").0.state.clone();
     ClusterDuties {
+        witness: false,
         node: NodeId(1),
         address: IpAddr::from([127, 0, 0, 1]),
         version: "1",

@@ -164,6 +164,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         address: site::address(1),
         version: String::from("1"),
         level: strowger_core::state::FEATURE_LEVEL,
+        witness: false,
     };
     let apply = Command::SiteApply(SiteApply {
         site: Arc::new(site::site()),
@@ -270,6 +271,7 @@ async fn moved(known: bool) {
         address: site::address(2),
         version: String::from("1"),
         level: strowger_core::state::FEATURE_LEVEL,
+        witness: false,
     };
     for command in [other, down] {
         let said = withdrawal.commands.propose(&command, ARRIVAL).await;

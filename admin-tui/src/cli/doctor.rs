@@ -521,6 +521,7 @@ mod tests {
             version: Some("0.1.0".to_owned()),
             certificate_ends_at: Some("2027-03-01T00:00:00.000Z".to_owned()),
             state_hash: Some(hash.to_owned()),
+            witness: false,
             service_addresses: Vec::new(),
         }
     }

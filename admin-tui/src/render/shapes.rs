@@ -41,9 +41,10 @@ shapes! {
     /// A node.
     NODE: ["NODE" "id", "ADDRESS" "address", "STATE" "state", "ROLE" "role", "TERM" "term",
         "APPLIED" "applied", "LAG" "lag", "CALLS" "calls", "VERSION" "version",
-        "CERTIFICATE ENDS" "certificate_ends_at", "SERVICE ADDRESSES" "service_addresses"],
+        "CERTIFICATE ENDS" "certificate_ends_at", "WITNESS" "witness",
+        "SERVICE ADDRESSES" "service_addresses"],
         csv ["id" "address" "state" "role" "term" "applied" "lag" "calls" "version"
-            "certificate_ends_at" "state_hash" "service_addresses"];
+            "certificate_ends_at" "state_hash" "service_addresses" "witness"];
     /// An alarm.
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",
         "WHAT" "what", "WHAT TO DO" "next"],

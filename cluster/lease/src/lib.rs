@@ -62,6 +62,8 @@ struct State {
     /// Length of the longest leases known from other leaders; `None` before the first.
     others: Option<Duration>,
     own_until: Option<BootTime>,
+    /// The last verdict for which the lease was surrendered, and when.
+    surrendered: Option<(u64, BootTime)>,
     /// See [`Leases::lapses`].
     lapses: u64,
     confirmed: Option<BootTime>,
@@ -203,10 +205,20 @@ impl Leases {
     /// This node got a lease that lasts for `remaining` from the time `sent`.
     pub fn granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
         let mut state = self.state.lock();
-        if !remaining.is_zero() {
+        let is_void = state.surrendered.is_some_and(|(_, at)| sent < at);
+        if !remaining.is_zero() && !is_void {
             state.own_until = state.own_until.max(Some(sent.plus(remaining)));
         }
         state.own_offset = offset_ms;
+    }
+
+    /// This node has learnt that it was declared down: its lease ends, as do grants in flight. Calls with
+    /// the same `verdict` after the first do nothing.
+    pub fn surrender(&self, verdict: u64, now: BootTime) {
+        let mut state = self.state.lock();
+        if state.surrendered.is_none_or(|(last, _)| last != verdict) {
+            (state.surrendered, state.own_until) = (Some((verdict, now)), None);
+        }
     }
 
     /// A grant has arrived at `now`. True if the lease before it had ended.
@@ -343,6 +355,18 @@ mod tests {
             !leader.valid(ms(600)),
             "the leader's own right ends with its quorum"
         );
+    }
+
+    #[test]
+    fn surrendered_lease_returns_only_with_a_later_request() {
+        let (node, length) = (Leases::new(limits::LEASE_MAX), limits::LEASE_MAX);
+        node.granted(at(0), length, 0);
+        node.surrender(7, at(200));
+        node.granted(at(100), length, 0);
+        assert!(!node.valid(at(300)));
+        node.granted(at(300), length, 0);
+        node.surrender(7, at(400));
+        assert!(node.valid(at(500)));
     }
 
     #[test]

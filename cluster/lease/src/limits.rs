@@ -50,3 +50,7 @@ const _: () = assert!(ECHO_LEASE.as_millis() + PULSE.as_millis() < VANISHED.as_m
 /// How long a voter may report a node after the node's last permit. Afterwards the leader's lease
 /// ends soon anyway.
 pub const PERMIT: Duration = Duration::from_millis(1_000);
+
+/// How long the verdict that a process has died stands against signs of life. Its last messages have
+/// arrived by then. A later one proves the verdict wrong: a firewall's REJECT looks like a closed port.
+pub const VERDICT_HOLD: Duration = Duration::from_secs(2);

@@ -1,7 +1,7 @@
 //! The death watch: a plain TCP connection between each pair of nodes, on the cluster port.
 //!
-//! When a process dies, its kernel closes its connections and refuses new ones; no other fault
-//! does both. So a node has certainly died if its connection ends or is reset, and an immediate
+//! When a process dies, its kernel closes its connections and refuses new ones; only a firewall's REJECT
+//! does the same. So a node counts as certainly dead if its connection ends or is reset, and an immediate
 //! reconnect is refused or answered by another incarnation. Everything else (silence, a reconnect
 //! that hangs) is only suspicion.
 //!
@@ -361,6 +361,14 @@ impl Watcher {
                 }
             };
             strangers = 0;
+            if self
+                .peers
+                .verdict_stands(node, greeted.ends.peer.incarnation)
+            {
+                // Only a later greeting can withdraw the verdict.
+                tokio::time::sleep(limits::DEATH_REDIAL).await;
+                continue;
+            }
             self.transport.found(node);
             self.peers.alive(node, greeted.ends.peer.incarnation);
             self.peers.watching(node, true);

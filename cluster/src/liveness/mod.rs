@@ -6,7 +6,8 @@
 //! shows it. `election` replaces a dead or silent leader at once; `succession` tells a new leader how
 //! long leases of earlier leaders may still last.
 //!
-//! Invariant: a node that may still act is never reported as `Dead`.
+//! Invariant: a node that may still act is never reported as `Dead`, unless a firewall refuses connections
+//! for it. Such a node gets no lease while the verdict stands, and its next sign of life then withdraws it.
 
 pub mod clocks;
 pub mod death;
@@ -35,6 +36,8 @@ pub struct Peers {
     watched: Mutex<BTreeSet<NodeNumber>>,
     /// For each node, the time at which its lease was found to have run out.
     over_since: Mutex<HashMap<NodeNumber, Instant>>,
+    /// For each node, when its process was last found dead.
+    dead_since: Mutex<HashMap<NodeNumber, Instant>>,
     /// Nodes for which `NodeDown` is being proposed. Locked while a lease is granted: so either
     /// the proposer sees that the node is alive again, or the node gets no lease.
     declaring: Mutex<BTreeSet<NodeNumber>>,
@@ -54,6 +57,7 @@ impl Peers {
             incarnations: Mutex::default(),
             watched: Mutex::default(),
             over_since: Mutex::default(),
+            dead_since: Mutex::default(),
             declaring: Mutex::default(),
             granted: Mutex::default(),
             events,
@@ -96,14 +100,29 @@ impl Peers {
             }
             *last = incarnation;
         }
-        // Messages of a dead process may still arrive; its incarnation stays dead.
-        let over = Liveness::Dead {
-            incarnation,
-            certain: true,
-        };
         self.set(node, Liveness::Alive { incarnation }, |old| {
-            old != Some(over)
+            !self.stands(old, node, incarnation)
         });
+    }
+
+    /// True while signs of life are ignored, because a dead process's last messages may still arrive.
+    pub fn verdict_stands(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
+        self.stands(self.liveness(node), node, incarnation)
+    }
+
+    fn stands(
+        &self,
+        verdict: Option<Liveness>,
+        node: NodeNumber,
+        incarnation: IncarnationNumber,
+    ) -> bool {
+        let is_recent = |since: &Instant| since.elapsed() < limits::VERDICT_HOLD;
+        verdict
+            == Some(Liveness::Dead {
+                incarnation,
+                certain: true,
+            })
+            && self.dead_since.lock().get(&node).is_some_and(is_recent)
     }
 
     /// `node` stopped answering.
@@ -127,6 +146,7 @@ impl Peers {
         if self.incarnation(node) > incarnation {
             return;
         }
+        self.dead_since.lock().insert(node, Instant::now());
         self.set(
             node,
             Liveness::Dead {
@@ -182,7 +202,10 @@ impl Peers {
         grant: impl FnOnce() -> T,
     ) -> Option<T> {
         let declaring = self.declaring.lock();
-        if declaring.contains(&node) || self.is_being_declared(node) {
+        if declaring.contains(&node)
+            || self.is_being_declared(node)
+            || self.verdict_stands(node, incarnation)
+        {
             return None;
         }
         let granted = grant();
@@ -276,6 +299,20 @@ mod tests {
             certain: true,
         };
         assert_eq!(peers.liveness(4), Some(dead));
+    }
+
+    #[test]
+    fn wrong_verdict_denies_leases_and_is_then_withdrawn() {
+        let peers = peers();
+        peers.alive(2, 5);
+        peers.certainly_dead(2, 5);
+        assert!(peers.unless_declared(2, 5, || ()).is_none());
+        peers
+            .dead_since
+            .lock()
+            .insert(2, Instant::now() - limits::VERDICT_HOLD);
+        assert!(peers.unless_declared(2, 5, || ()).is_some());
+        assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
     }
 
     #[test]

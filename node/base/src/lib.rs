@@ -37,6 +37,7 @@ pub mod directory;
 pub mod disk;
 pub mod doctor;
 pub mod document;
+pub mod durable;
 pub mod fault;
 pub mod fields;
 pub mod figures;

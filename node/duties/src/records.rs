@@ -384,11 +384,13 @@ fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row> {
     rows.scan(Table::Cdr, &[], after, limit)
 }
 
-/// The first record from this key on, with the time at which its call ended.
+/// The first record from this key on, with the time at which it was written: usually the end of its call.
 fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     let page = scan_from(rows, key, 1);
     let (key, value) = page.first()?;
-    let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| row.ended_at);
+    let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| {
+        row.committed_at.unwrap_or(row.ended_at)
+    });
     Some((number_of(key), ended_at))
 }
 

@@ -104,6 +104,25 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The leg it concerns.
+    pub fn leg(&self) -> LegKey {
+        match self {
+            Self::FirstPacket { leg, .. }
+            | Self::Secured { leg, .. }
+            | Self::Digit { leg, .. }
+            | Self::HeldDigit { leg, .. }
+            | Self::PlayEnded { leg, .. }
+            | Self::NoAudio { leg, .. }
+            | Self::AudioMissing { leg, .. }
+            | Self::AudioBack { leg, .. }
+            | Self::RolledOver { leg, .. }
+            | Self::Measured { leg, .. }
+            | Self::Closed { leg, .. } => *leg,
+        }
+    }
+}
+
 /// Counters of one leg since it was opened. Bytes are RTP payload bytes. Datagrams of fax count as
 /// packets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -7,6 +7,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use strowger_actors::arrivals::{Arrival, Claim};
@@ -15,6 +16,7 @@ use strowger_actors::command_client::CommandError;
 use strowger_actors::withdrawal::Withdrawal;
 use strowger_core::call::{AckProof, Caller, Cause};
 use strowger_core::ids::{Extension, TenantId, TrunkName};
+use strowger_core::ports::RequestId;
 use strowger_core::route::{Destination, emergency_service, may_dial_out, route};
 use strowger_core::site::Site;
 use strowger_core::state::Of;
@@ -107,8 +109,9 @@ fn is_for_help(shared: &Shared, to: &Uri) -> bool {
 
 /// Takes in a new INVITE. Does not wait.
 pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
-    if !shared.cluster.lease_valid() {
-        // A node without its lease starts nothing new.
+    let has_lease = shared.cluster.lease_valid();
+    let local = (!has_lease).then(|| local_for(shared, &invite)).flatten();
+    if !has_lease && local.is_none() {
         return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
     }
     let Some(permit) = permit(shared, &invite) else {
@@ -154,6 +157,10 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
         Sender::Known(from) => {
             let to = as_sent(shared, &site, (&from, invite.request()), to);
             let to = again::meant(shared, &site, &from, to);
+            let owner = local.unwrap_or(shared);
+            let Some(to) = admissible(owner, &site, &from, to) else {
+                return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
+            };
             let line = (&from, to.as_str());
             let refused = security::refusal(&site, line, &offer, &invite.flow());
             let why = refused.as_ref().map(|(cause, _)| *cause);
@@ -184,7 +191,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
                 replaces: None,
             };
             let Some(index) = ahead else {
-                return enter(shared, invite, admitted);
+                return enter(owner, invite, admitted);
             };
             let shared = Arc::clone(shared);
             tokio::spawn(async move {
@@ -211,6 +218,27 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             invite.turn_away(&response);
         }
     }
+}
+
+/// The telephony that takes a call without quorum, if it may be an emergency call or its callback.
+fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
+    let awaits = |one: &Shared| one.state.read().awaiting_callback(wall()).next().is_some();
+    let may_be = is_for_help(shared, &invite.request().uri)
+        || awaits(shared)
+        || awaits(shared.survivor()?.telephony());
+    may_be.then(|| shared.local()).flatten()
+}
+
+/// The number to route. Without quorum or disk space, only emergency calls and their callbacks have one.
+fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
+    if !owner.is_local && owner.has_room() || calls_for_help(site, from, &to) {
+        return Some(to);
+    }
+    let extension = owner
+        .state
+        .read()
+        .emergency_callback(site, (from, &to), wall());
+    extension.map(|extension| extension.to_string())
 }
 
 /// The permit for a new call. Where this node has as many as it can, a few more are kept for emergency calls.
@@ -325,11 +353,6 @@ fn places(
     };
     if let Some(cause) = turned_away {
         return Err((Refused::Crowded, cause));
-    }
-    // If the disk is nearly full, the room that is left is for calls under way and for emergency
-    // calls.
-    if !shared.has_room() && !calls_for_help(site, from, to) {
-        return Err((Refused::Busy, Cause::FAILURE));
     }
     let source = invite.flow().remote.ip();
     if from.extension.is_none() && names_leg {
@@ -516,12 +539,12 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         checkpoint.bytes(Encryption::default(), &shared.vault)
     };
     let command = Command::CallArrived(CallArrived {
-        tenant: admitted.tenant,
+        tenant: admitted.tenant.clone(),
         address,
         node: shared.node,
         epoch,
-        from: admitted.from,
-        to: admitted.to,
+        from: admitted.from.clone(),
+        to: admitted.to.clone(),
         sip_call_id: invite.request().headers.call_id().to_owned(),
         remote: contact(invite.request()),
         called,
@@ -546,6 +569,19 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         }
     };
     arrival.committed(Instant::now());
+    // Quorum was lost within the lease.
+    if let Err(why) = reply
+        && calls_for_help(&admitted.site, &admitted.from, &admitted.to)
+        && let Some(local) = shared.local()
+    {
+        enter(local, invite, admitted);
+        if let (CommandError::Unknown(request), Some(permit)) =
+            (why, shared.limiter.enter_for_help())
+        {
+            withdraw(&shared, request, Arc::new(AtomicBool::new(true)), permit).await;
+        }
+        return;
+    }
     match reply {
         Ok(Reply::Call { call, leg }) => {
             let token = LegToken {
@@ -597,18 +633,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         Err(CommandError::Unknown(request)) => {
             let response = refusal(invite.response(503), 503, Some(41));
             let refusal_known = invite.reject(&response);
-            let withdrawal = Withdrawal {
-                commands: shared.commands.clone(),
-                state: shared.state.clone(),
-                request,
-                refusal_known,
-                permit: admitted.permit,
-            };
-            if let Some(call) = withdrawal.carry_out().await
-                && let Some(call_registry) = shared.call_registry()
-            {
-                call_registry.open(call, shared.limiter.enter()).await;
-            }
+            withdraw(&shared, request, refusal_known, admitted.permit).await;
         }
         // This node has proposed so much since that the outcome is not stored any more.
         Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, 503, Some(41)),
@@ -616,6 +641,27 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             warn!("a reply to a new call cannot be read");
             refuse(invite, 500, Some(41));
         }
+    }
+}
+
+/// Makes sure that a call whose commit is uncertain rings nobody.
+async fn withdraw(
+    shared: &Shared,
+    request: RequestId,
+    refusal_known: Arc<AtomicBool>,
+    permit: CallPermit,
+) {
+    let withdrawal = Withdrawal {
+        commands: shared.commands.clone(),
+        state: shared.state.clone(),
+        request,
+        refusal_known,
+        permit,
+    };
+    if let Some(call) = withdrawal.carry_out().await
+        && let Some(call_registry) = shared.call_registry()
+    {
+        call_registry.open(call, shared.limiter.enter()).await;
     }
 }
 

@@ -38,6 +38,10 @@ impl Membership for Member {
         self.0.may_act()
     }
 
+    fn surrender_lease(&self, declared: TimeMs) {
+        self.0.surrender_lease(declared.0);
+    }
+
     fn leads(&self) -> bool {
         self.0.leader() == Some(self.0.node())
     }
@@ -77,8 +81,9 @@ impl Membership for Member {
 }
 
 /// Carries out the duties, for ever.
-pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
+pub async fn keep(shared: Arc<Shared>, wakes: WakeHub, witness: bool) {
     let cluster_duties = ClusterDuties {
+        witness,
         node: shared.node,
         address: shared.address,
         version: env!("CARGO_PKG_VERSION"),
@@ -164,7 +169,12 @@ async fn lease(shared: Arc<Shared>) {
         let now = Instant::now();
         let left = shared.cluster.lease_left();
         let valid = !left.is_zero() || shared.cluster.lease_valid();
-        shared.engine.set_in_doubt(left.is_zero());
+        let survivor = shared
+            .survivor()
+            .inspect(|survivor| survivor.note_lease(valid));
+        // A silent party of an emergency call has not moved to another node, and must go on hearing.
+        let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned().is_empty());
+        shared.engine.set_in_doubt(left.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {
             endpoint.send_until(now + left, shared.cluster.lease_checks());
         }

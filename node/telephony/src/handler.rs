@@ -15,6 +15,7 @@ use super::{
     Shared, admission, forward, orphaned_legs, registrar, secure, subscriptions, unacknowledged,
     ways,
 };
+use crate::survivability::Survivor;
 
 /// The daemon's side of the endpoint.
 pub struct SipHandler {
@@ -25,6 +26,10 @@ impl SipHandler {
     /// A handler for this node.
     pub fn new(shared: Arc<Shared>) -> Self {
         Self { shared }
+    }
+
+    fn of(&self, token: LegToken) -> &Arc<Shared> {
+        self.shared.carrier_of(forward::leg_of(token))
     }
 }
 
@@ -60,7 +65,7 @@ impl Handler for SipHandler {
     }
 
     fn on_unrouted(&self, token: LegToken, raw: &[u8], flow: Flow) -> bool {
-        forward::to_owner(&self.shared, token, raw, flow)
+        forward::to_owner(self.of(token), token, raw, flow)
     }
 
     fn is_awaited(&self, call_id: &str) -> bool {
@@ -68,7 +73,7 @@ impl Handler for SipHandler {
     }
 
     fn on_orphaned_leg(&self, token: LegToken) -> bool {
-        forward::is_over(&self.shared, token)
+        forward::is_over(self.of(token), token)
     }
 
     fn on_orphaned_leg_ended(&self, token: LegToken) {
@@ -76,11 +81,11 @@ impl Handler for SipHandler {
     }
 
     fn credentials(&self, token: LegToken) -> Option<Credentials> {
-        orphaned_legs::credentials(&self.shared, forward::leg_of(token))
+        orphaned_legs::credentials(self.of(token), forward::leg_of(token))
     }
 
     fn ways_to(&self, token: LegToken) -> Option<Ways> {
-        ways::to_phone(&self.shared, forward::leg_of(token))
+        ways::to_phone(self.of(token), forward::leg_of(token))
     }
 
     fn server_at(&self, remote: SocketAddr) -> Option<Server> {
@@ -100,6 +105,23 @@ impl Handler for SipHandler {
     }
 
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
-        forward::to_holder(&self.shared, flow, bytes)
+        // Without quorum the holder is unreachable. In the private state the address has none.
+        let is_cut_off = !self.shared.cluster.lease_valid();
+        let survivor = self
+            .shared
+            .survivor()
+            .filter(|survivor| is_cut_off && survivor.is_seeded());
+        forward::to_holder(
+            survivor.map_or(&self.shared, |survivor| &**survivor.telephony()),
+            flow,
+            bytes,
+        )
+    }
+
+    fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
+        match leg {
+            Some(token) => self.of(token).is_local,
+            None => self.shared.survivor().is_some_and(Survivor::is_seeded),
+        }
     }
 }

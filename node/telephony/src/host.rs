@@ -17,6 +17,7 @@ use crate::alarms::Severity;
 use crate::backup_note;
 use crate::disk::STORE_NEEDS;
 use crate::fault::code;
+use crate::survivability::Survivor;
 
 /// How often the disk is checked. A flood of requests or a large copy fills a disk within
 /// seconds.
@@ -80,11 +81,16 @@ pub async fn keep(shared: Arc<Shared>) {
             let noted = tokio::task::spawn_blocking(move || backup_note::read(disk.folder()));
             backups = noted.await.unwrap_or_default().bounded();
         }
+        let survivor = shared
+            .survivor()
+            .filter(|_| shared.state.read().has_level(2));
+        let pinned = survivor.map(Survivor::pinned);
         let host = Host {
             networks: networks.clone(),
             disk: looked.unwrap_or_default(),
             backups: backups.clone(),
             wiped: shared.cluster.wiped(),
+            pinned: pinned.unwrap_or_default(),
         };
         let incarnation = shared.cluster.incarnation();
         let (is_up, is_known) = {

@@ -730,7 +730,7 @@ impl Legs for NodeLegs {
 
     fn may_signal(&self) -> bool {
         let endpoint = self.shared.endpoint();
-        endpoint.is_some_and(|endpoint| !endpoint.is_quiet())
+        self.shared.is_local || endpoint.is_some_and(|endpoint| !endpoint.is_quiet())
     }
 
     fn is_heard_of(&self, leg: LegId) -> bool {

@@ -62,6 +62,7 @@
 //! | [`ways`] | finds the registrations of a phone that is in a call |
 //! | [`host`] | reports this machine's networks and disk to the other nodes |
 //! | [`cluster_duties`] | node up and down, ticks, no SIP without a lease |
+//! | [`survivability`] | emergency calls without quorum |
 //! | [`forward`] | SIP messages between nodes |
 //!
 //! Nothing here decides what becomes of a call.
@@ -119,6 +120,7 @@ pub mod soundless;
 pub mod stale;
 pub mod strangers;
 pub mod subscriptions;
+pub mod survivability;
 pub mod terms;
 pub mod transports;
 pub mod unacknowledged;
@@ -146,6 +148,7 @@ use strowger_base::{
 pub use strowger_base::{bucket, page_login as page_phone, speech};
 use strowger_cluster::Cluster;
 use strowger_core::ids::{LegId, NodeId};
+use strowger_core::ports::SharedProposer;
 use strowger_core::state::SharedState;
 use strowger_media::{Engine, EngineConfig, Recorder};
 use strowger_sip::digest::Verifier;
@@ -165,6 +168,8 @@ use self::recordings::keep::{self, Recordings};
 use self::secrets::Vault;
 use self::sound::Sounds;
 use self::speech::Speech;
+use self::survivability::Survivor;
+use self::survivability::log::LocalLog;
 pub use self::transports::SipPorts;
 use self::voice::Voices;
 use self::wake::WakeHub;
@@ -201,6 +206,8 @@ pub struct Parts {
     pub disk: Arc<DiskWatch>,
     /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
     pub name_servers: Vec<SocketAddr>,
+    /// The node votes, but carries no calls or recordings.
+    pub witness: bool,
 }
 
 /// Shared by all parts of telephony on this node.
@@ -270,7 +277,7 @@ pub struct Shared {
     /// Numbers and devices of a site, indexed for the look-ups of each call.
     pub directories: Directories,
     /// Addresses of the hosts that trunks name.
-    pub names: names::Names,
+    pub names: Arc<names::Names>,
     /// Answers what flows look up.
     pub look_ups: Arc<LookUps>,
     /// SIP ports.
@@ -302,6 +309,10 @@ pub struct Shared {
     endpoint: std::sync::OnceLock<Endpoint>,
     /// Call actors; set before any address is bound.
     call_registry: std::sync::OnceLock<CallRegistry>,
+    /// True for the telephony of [`survivability`], whose state and commands are private to this node.
+    is_local: bool,
+    /// Set in the other one, before any address is bound.
+    survivor: std::sync::OnceLock<Survivor>,
 }
 
 impl Shared {
@@ -376,19 +387,16 @@ impl Telephony {
     /// [`StartError`].
     pub async fn start(parts: Parts) -> Result<Self, StartError> {
         let port_pairs = parts.media.ports.len() / 2;
-        let strangers = strangers::Strangers::new(port_pairs, parts.media.pairs_max);
-        let pairs = port_pairs.min(parts.media.pairs_max);
-        let extensions = extensions::Extensions::new(pairs);
+        let pairs_max = parts.media.pairs_max;
         let (engine, media_events) = Engine::start(parts.media)?;
         let archive = Archive::new(&parts.cluster, &parts.vault);
-        let recordings = Recordings::new(Arc::clone(&parts.disk));
+        let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
         let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
         let wakes = parts.wakes.deletions();
         let recorder = keep::begin(&engine, own, archive.clone(), conditions, wakes)?;
         let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
         let wakes = parts.wakes.copies();
         copies::begin(archive, own, parts.state.clone(), conditions, wakes);
-        let (reports, reported) = mpsc::unbounded_channel();
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
         let look_ups = LookUps::new(
             parts.cluster.clone(),
@@ -396,77 +404,71 @@ impl Telephony {
             Arc::clone(&parts.vault),
             parts.conditions.clone(),
         );
-        let shared = Arc::new(Shared {
-            node: parts.node,
-            address: parts.address,
-            commands: CommandClient::new(Arc::new(parts.cluster.clone())),
-            cluster: parts.cluster,
-            state: parts.state,
-            conditions: parts.conditions,
-            vault: parts.vault,
-            sounds: parts.sounds,
-            voices: parts.voices,
-            speech: Speech::load(),
-            engine,
-            recorder,
-            recordings,
-            limiter: CallLimiter::new(strowger_actors::limits::CALLS_MAX),
-            arriving: Arrivals::default(),
-            registering: Arrivals::default(),
-            verifier: Verifier::new(),
-            logins: logins::Logins::default(),
-            suspects: bans::Suspects::default(),
-            unanswered: unanswered::Unanswered::default(),
-            unknown: unknown::Unknown::default(),
-            strangers,
-            proving: proving::Proving::default(),
-            unacknowledged: unacknowledged::Unacknowledged::default(),
-            routes: no_route::Routes::default(),
-            refusals: refusals::Refusals::default(),
-            lost_callers: lost_callers::LostCallers::default(),
-            no_account: no_account::NoAccount::default(),
-            phones_gone: phones_gone::PhonesGone::default(),
-            pushed_out: pushed_out::PushedOut::default(),
-            extensions,
-            directories: Directories::default(),
-            names: names::Names::default(),
-            look_ups,
-            ports: parts.ports,
-            shown: parts.shown,
-            legs: LegTable::default(),
-            silent: silence::Silent::default(),
-            quality: quality::Quality::default(),
-            reports,
-            released,
-            told: parking_lot::Mutex::default(),
-            disk: parts.disk,
-            interfaces: Arc::default(),
-            runtime: tokio::runtime::Handle::current(),
-            stopped: std::sync::atomic::AtomicBool::new(false),
-            endpoint: std::sync::OnceLock::new(),
-            call_registry: std::sync::OnceLock::new(),
-        });
+        let (names, interfaces) = (Arc::default(), Arc::default());
+        let build = |state: SharedState, log: SharedProposer, is_local: bool| {
+            let (reports, reported) = mpsc::unbounded_channel();
+            let shared = Arc::new(Shared {
+                node: parts.node,
+                address: parts.address,
+                commands: CommandClient::new(log),
+                cluster: parts.cluster.clone(),
+                state,
+                conditions: parts.conditions.clone(),
+                vault: parts.vault.clone(),
+                sounds: parts.sounds.clone(),
+                voices: parts.voices.clone(),
+                speech: Speech::load(),
+                engine: engine.clone(),
+                recorder: recorder.clone(),
+                recordings: recordings.clone(),
+                limiter: CallLimiter::new(strowger_actors::limits::CALLS_MAX),
+                arriving: Arrivals::default(),
+                registering: Arrivals::default(),
+                verifier: Verifier::new(),
+                logins: logins::Logins::default(),
+                suspects: bans::Suspects::default(),
+                unanswered: unanswered::Unanswered::default(),
+                unknown: unknown::Unknown::default(),
+                strangers: strangers::Strangers::new(port_pairs, pairs_max),
+                proving: proving::Proving::default(),
+                unacknowledged: unacknowledged::Unacknowledged::default(),
+                routes: no_route::Routes::default(),
+                refusals: refusals::Refusals::default(),
+                lost_callers: lost_callers::LostCallers::default(),
+                no_account: no_account::NoAccount::default(),
+                phones_gone: phones_gone::PhonesGone::default(),
+                pushed_out: pushed_out::PushedOut::default(),
+                extensions: extensions::Extensions::new(port_pairs.min(pairs_max)),
+                directories: Directories::default(),
+                names: Arc::clone(&names),
+                look_ups: look_ups.clone(),
+                ports: parts.ports,
+                shown: parts.shown.clone(),
+                legs: LegTable::default(),
+                silent: silence::Silent::default(),
+                quality: quality::Quality::default(),
+                reports,
+                released: released.clone(),
+                told: parking_lot::Mutex::default(),
+                disk: parts.disk.clone(),
+                interfaces: Arc::clone(&interfaces),
+                runtime: tokio::runtime::Handle::current(),
+                stopped: std::sync::atomic::AtomicBool::new(false),
+                endpoint: std::sync::OnceLock::new(),
+                call_registry: std::sync::OnceLock::new(),
+                is_local,
+                survivor: std::sync::OnceLock::new(),
+            });
+            tokio::spawn(legs::run(Arc::clone(&shared), reported));
+            shared
+        };
+        let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
+        let log = LocalLog::new(parts.node);
+        let local = build(log.state.clone(), log.clone(), true);
         let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
-        let _ = shared.endpoint.set(endpoint);
-        let context = CallContext {
-            state: shared.state.clone(),
-            commands: shared.commands.clone(),
-            legs: Arc::new(legs::NodeLegs::new(Arc::clone(&shared))),
-            node: shared.node,
-        };
-        let call_registry = CallRegistry::start(shared.node, context)
-            .await
-            .map_err(Box::new)?;
-        let dispatcher = WakeDispatcher {
-            node: shared.node,
-            incarnation: shared.cluster.incarnation(),
-            state: shared.state.clone(),
-            call_registry: call_registry.clone(),
-            limiter: shared.limiter.clone(),
-        };
-        let _ = shared.call_registry.set(call_registry);
-        tokio::spawn(legs::run(Arc::clone(&shared), reported));
-        tokio::spawn(legs::pass_on_stored(Arc::clone(&shared)));
+        start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
+        let _ = shared.survivor.set(Survivor::start(&shared, local, log));
+        start_calls(&shared, endpoint, parts.wakes.clone()).await?;
         sound::pump(Arc::clone(&shared), media_events);
         tokio::spawn(sound::keep(Arc::clone(&shared)));
         tokio::spawn(addresses::keep(Arc::clone(&shared), parts.wakes.clone()));
@@ -474,6 +476,7 @@ impl Telephony {
         tokio::spawn(cluster_duties::keep(
             Arc::clone(&shared),
             parts.wakes.clone(),
+            parts.witness,
         ));
         tokio::spawn(orphaned_legs::keep(
             Arc::clone(&shared),
@@ -498,8 +501,6 @@ impl Telephony {
         tokio::spawn(lamps::keep(Arc::clone(&shared), parts.wakes.clone()));
         tokio::spawn(logins::report(Arc::clone(&shared)));
         tokio::spawn(bans::keep(Arc::clone(&shared), parts.wakes.clone()));
-        tokio::spawn(dispatcher.clone().dispatch(parts.wakes));
-        tokio::spawn(dispatcher.sweep());
         Ok(Self { shared })
     }
 
@@ -545,4 +546,34 @@ impl Telephony {
         drop(vacated);
         info!("telephony has stopped");
     }
+}
+
+/// Starts the call actors for the state of `shared`.
+async fn start_calls(
+    shared: &Arc<Shared>,
+    endpoint: Endpoint,
+    wakes: WakeHub,
+) -> Result<(), StartError> {
+    let _ = shared.endpoint.set(endpoint);
+    let context = CallContext {
+        state: shared.state.clone(),
+        commands: shared.commands.clone(),
+        legs: Arc::new(legs::NodeLegs::new(Arc::clone(shared))),
+        node: shared.node,
+    };
+    let call_registry = CallRegistry::start(shared.node, context)
+        .await
+        .map_err(Box::new)?;
+    let dispatcher = WakeDispatcher {
+        node: shared.node,
+        incarnation: shared.cluster.incarnation(),
+        state: shared.state.clone(),
+        call_registry: call_registry.clone(),
+        limiter: shared.limiter.clone(),
+    };
+    let _ = shared.call_registry.set(call_registry);
+    tokio::spawn(legs::pass_on_stored(Arc::clone(shared)));
+    tokio::spawn(dispatcher.clone().dispatch(wakes));
+    tokio::spawn(dispatcher.sweep());
+    Ok(())
 }

@@ -93,6 +93,9 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
 /// Begins and ends registrations as the state says. True while an address is not bound yet.
 fn settle(shared: &Arc<Shared>, kept: &mut BTreeMap<Of<TrunkName>, Kept>) -> bool {
     let mut wanted = wanted(&shared.state.read(), shared.node, shared.ports);
+    if shared.is_local && !shared.may_register() {
+        wanted.clear();
+    }
     let bound = shared.endpoint().map(|endpoint| endpoint.bound());
     let bound = bound.unwrap_or_default();
     let before = wanted.len();
@@ -230,7 +233,7 @@ impl Line {
                 () = tokio::time::sleep_until(due.into()) => {}
                 () = leave.notified() => registrant.leave(Instant::now()),
             }
-            if !self.shared.cluster.lease_valid() {
+            if !self.shared.may_register() {
                 // Nothing would be sent, so that the silence would prove nothing.
                 tokio::time::sleep(LOOK_LEASE).await;
                 continue;

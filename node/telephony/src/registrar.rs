@@ -26,6 +26,7 @@ use super::pushed_out::{self, Registrant};
 use super::transports::transport_of;
 use super::{Shared, admission, auth, known, legs};
 use crate::limits::{PHONE_EXPIRES_S, TCP_EXPIRES_S};
+use crate::survivability::REGISTRATION_S;
 
 /// Longest name of a host (RFC 1035 §2.3.4).
 const HOST_BYTES_MAX: usize = 253;
@@ -96,10 +97,17 @@ pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     }
 }
 
+/// The private state that takes registrations without quorum: many phones dial only while registered.
+fn in_outage(shared: &Shared) -> Option<&Arc<Shared>> {
+    shared.survivor().filter(|survivor| survivor.is_outage())?;
+    shared.local()
+}
+
 /// Checks that the sender has a password of the extension in To. The error is the response to send.
 fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, LoggedIn), Response> {
     let request = incoming.request();
-    if !shared.cluster.lease_valid() || shared.registering.is_full(admission::claim_of(request)) {
+    let is_served = shared.cluster.lease_valid() || in_outage(shared).is_some();
+    if !is_served || shared.registering.is_full(admission::claim_of(request)) {
         return Err(busy(incoming));
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
@@ -142,7 +150,11 @@ async fn register(
         return busy(incoming);
     }
     let registered = shared.state.read().registrations.len();
-    let bounds = bounds(sender.is_of_phone, flow.protocol, registered);
+    let mut bounds = bounds(sender.is_of_phone, flow.protocol, registered);
+    let store = in_outage(shared).unwrap_or(shared);
+    if store.is_local {
+        (bounds.max_s, bounds.default_s) = (REGISTRATION_S, REGISTRATION_S);
+    }
     let wanted = match parse_register(request, bounds) {
         Ok(wanted) => wanted,
         Err(why) => return why.complete(incoming.response(why.status())),
@@ -179,8 +191,8 @@ async fn register(
     let Some(arrival) = shared.registering.enter(claim, Instant::now()) else {
         return busy(incoming);
     };
-    let before = pushed_out::phones_of(&shared.state.read(), &own);
-    let reply = shared.commands.propose(&command, DEADLINE).await;
+    let before = pushed_out::phones_of(&store.state.read(), &own);
+    let reply = store.commands.propose(&command, DEADLINE).await;
     arrival.committed(Instant::now());
     match reply {
         Ok(Reply::Registered { now, bindings }) => {

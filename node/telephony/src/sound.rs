@@ -58,7 +58,8 @@ pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
         // A key that goes on by signalling may need a new connection.
         let _signalling = runtime.enter();
         while let Some(event) = events.recv() {
-            take(&shared, &event);
+            let carrier = leg_of(event.leg()).map_or(&shared, |leg| shared.carrier_of(leg));
+            take(carrier, &event);
         }
     };
     if let Err(why) = std::thread::Builder::new()

@@ -385,6 +385,7 @@ mod tests {
             draining: false,
             since: LOST_AT.plus(4_000),
             diverged: None,
+            witness: false,
             conditions: Vec::new(),
             host: Host::default(),
         });

@@ -52,6 +52,7 @@ impl Bench {
             address: known.address,
             version: known.version,
             level: known.level,
+            witness: false,
         };
         let reply = self.context.commands.propose(&up, PATIENCE).await;
         assert_eq!(reply, Ok(Reply::Done));

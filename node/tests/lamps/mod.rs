@@ -79,6 +79,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         shown: None,
         disk: Arc::new(DiskWatch::new(bench._folder.path())),
         name_servers: Vec::new(),
+        witness: false,
     });
     let telephony = telephony.await.expect("it starts");
     let serves = async {

@@ -67,7 +67,7 @@ impl Bench {
         let archive = Archive::new(&context.cluster, &context.vault);
         archive.propose_keys([id].into()).await;
         let key = archive.key(id).expect("it was committed");
-        let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())));
+        let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
         let sound = passage::write(&key, id, 1, 0, &[passage::SILENCE; 8_000]);
         recordings.store().add(id, &sound).expect("a folder");
         let service = PeerService::new(&context.cluster, Arc::clone(&context.blobs), None);
@@ -135,7 +135,7 @@ async fn exported_files_play_as_long_as_they_say() {
     let key = archive.key(id).expect("it was committed");
     let later = passage::write(&key, id, 1, 24_000, &[passage::SILENCE; 8_000]);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
-    let added = Recordings::new(disk).store().add(id, &later);
+    let added = Recordings::new(disk, false).store().add(id, &later);
     added.expect("the disk takes it");
     let path = format!("/v1/recordings/{id}");
     let shown = bench.get(&path).await;
@@ -217,7 +217,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let context = &bench.context;
     let archive = Archive::new(&context.cluster, &context.vault);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
-    let stored = Recordings::new(disk).store().passage(id, 0);
+    let stored = Recordings::new(disk, false).store().passage(id, 0);
     let stored = stored.expect("it is on the disk");
     let silence = [passage::SILENCE; 16];
     assert!(!stored.windows(16).any(|part| part == silence), "sealed");

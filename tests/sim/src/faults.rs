@@ -93,6 +93,7 @@ impl World {
                     own.clock_offset_ms = i64::try_from(offset).unwrap_or(0) - 400;
                 }
             }
+            90..=93 => self.reject(node),
             _ => {
                 if self.agreement.leader != Some(node) && self.is_electable(node) {
                     self.lead(node);

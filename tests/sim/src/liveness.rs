@@ -50,6 +50,36 @@ impl World {
         }
     }
 
+    /// A firewall rejects the death watch of a live node, so the nodes that reach it take it for dead.
+    pub fn reject(&mut self, node: u64) {
+        let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) else {
+            return;
+        };
+        let verdict = (life.incarnation, self.now());
+        self.note(&format!("a firewall rejects connections to node {node}"));
+        for observer in self
+            .reached_by(node)
+            .into_iter()
+            .filter(|other| *other != node)
+        {
+            self.wrong_verdicts.insert((observer, node), verdict);
+        }
+    }
+
+    /// Withdraws verdicts on nodes that have restarted, or still answer after the hold time.
+    fn withdraw_verdicts(&mut self) {
+        let mut verdicts = std::mem::take(&mut self.wrong_verdicts);
+        verdicts.retain(|(observer, node), (incarnation, at)| {
+            let is_held = Duration::from_millis(self.now() - *at) < limits::VERDICT_HOLD;
+            let is_same = self
+                .nodes
+                .get(node)
+                .is_some_and(|node| node.incarnation == *incarnation);
+            is_same && (is_held || !self.is_linked(*observer, *node))
+        });
+        self.wrong_verdicts = verdicts;
+    }
+
     /// True if some node learns from most voters that the leader is silent.
     pub fn is_leader_reported(&self) -> bool {
         let is_reported = |leader| {
@@ -86,6 +116,7 @@ impl World {
     /// Pulses, probes and checks since the last heartbeat. They take no time here; the tests of
     /// [`Pulses`] delay them.
     pub fn pulse(&mut self) {
+        self.withdraw_verdicts();
         let (voters, now) = (self.voters(), self.boot_time());
         for (from, sender) in &self.nodes {
             let Some(own) = self.running_pulses(*from) else {
@@ -132,7 +163,9 @@ impl World {
     /// A node asks the leader for a lease.
     pub fn renew(&mut self, leader: u64, node: u64, sent: u64) {
         let follows = self.agreement.members.get(&node);
-        if follows.is_none_or(|member| member.leader != Some(leader)) {
+        if follows.is_none_or(|member| member.leader != Some(leader))
+            || self.wrong_verdicts.contains_key(&(leader, node))
+        {
             return;
         }
         let now = self.boot_time();

@@ -344,6 +344,14 @@ impl Membership for Member {
         !world.is_frozen(self.0.node) && world.has_lease(self.0.node)
     }
 
+    fn surrender_lease(&self, declared: TimeMs) {
+        let mut world = self.0.sim.world();
+        let now = world.boot_time();
+        if let Some(life) = world.life(self.0.node, self.0.life) {
+            life.leases.surrender(declared.0, now);
+        }
+    }
+
     fn leads(&self) -> bool {
         self.0.sim.world().leads(self.0.node)
     }
@@ -354,6 +362,9 @@ impl Membership for Member {
 
     fn over(&self, node: NodeId) -> Option<u64> {
         let mut world = self.0.sim.world();
+        if let Some((incarnation, _)) = world.wrong_verdicts.get(&(self.0.node, node.0)) {
+            return Some(*incarnation);
+        }
         let over = world.surely_over(self.0.node, node.0);
         if over.is_some() {
             world.check_over(self.0.node, node.0);
@@ -434,6 +445,7 @@ pub async fn start(sim: &Sim, number: u64) {
         return;
     };
     let cluster_duties = ClusterDuties {
+        witness: false,
         node: NodeId(number),
         address: site::node_address(number),
         version: "simulated",

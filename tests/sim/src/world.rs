@@ -118,6 +118,8 @@ pub struct World {
     pub nodes: BTreeMap<u64, Node>,
     /// Directions in which no message gets through, and until when.
     pub cuts: BTreeMap<(u64, u64), u64>,
+    /// By observer and node: the incarnation that a firewall made look dead, and when.
+    pub wrong_verdicts: BTreeMap<(u64, u64), (u64, u64)>,
     /// The node that has bound each service address.
     pub route: BTreeMap<IpAddr, u64>,
     /// Phones of agents, extensions and trunks.
@@ -164,6 +166,7 @@ impl Sim {
             agreement: Agreement::new(plan.nodes),
             nodes: (1..=plan.nodes).map(|n| (n, Node::new(n))).collect(),
             cuts: BTreeMap::new(),
+            wrong_verdicts: BTreeMap::new(),
             route: BTreeMap::new(),
             phones: BTreeMap::new(),
             fars: BTreeMap::new(),

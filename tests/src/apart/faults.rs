@@ -128,6 +128,26 @@ impl Apart {
         out.lines().count()
     }
 
+    /// The firewall of a live node rejects TCP on the cluster port, as a closed port would.
+    pub fn reject(&self, number: u8) {
+        let rule = format!("tcp dport {CLUSTER_PORT} reject with tcp reset");
+        let chain = format!("chain input {{ type filter hook input priority 0; {rule}; }}");
+        self.nft(number, &format!("table inet fault {{ {chain}; }}"));
+        self.reset_connections(number);
+    }
+
+    /// Ends [`Apart::reject`].
+    pub fn accept(&self, number: u8) {
+        self.nft(number, "delete table inet fault");
+    }
+
+    fn nft(&self, number: u8, script: &str) {
+        let mut command = std::process::Command::new("ip");
+        let (code, _, err) =
+            run(command.args(["netns", "exec", &self.namespace(number), "nft", script]));
+        assert_eq!(code, 0, "nft: {err}");
+    }
+
     /// Runs `act` on a node's machine, as an operator would who cannot reach it otherwise.
     pub fn on_machine<T: Send>(&self, number: u8, act: impl FnOnce() -> T + Send) -> T {
         let path = format!("/run/netns/{}", self.namespace(number));

@@ -19,7 +19,7 @@ fn address(text: &str) -> SocketAddr {
 }
 
 /// Another host of the carrier, from which its calls come.
-fn border() -> IpAddr {
+pub fn border() -> IpAddr {
     address("127.0.0.51:0").ip()
 }
 
@@ -36,7 +36,7 @@ fn gateway() -> SocketAddr {
 
 /// A cluster, its carrier, and a phone at 1001 that answers. The trunk of the site has these lines
 /// in the place of `auth = "register"`.
-fn start(expires_s: u64, auth: &str) -> (Cluster, std::sync::Arc<Carrier>, Phone) {
+pub fn start(expires_s: u64, auth: &str) -> (Cluster, std::sync::Arc<Carrier>, Phone) {
     let cluster = Cluster::start_with("carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
         let site = std::fs::read_to_string(&path).expect("the site is there");

@@ -14,7 +14,8 @@ use strowger_tests::programs;
 const SOON: Duration = Duration::from_secs(45);
 const SITE: &str = r#"
 cluster = { service_addresses = ["127.0.0.1"] }
-tenant = { name = "t", domain = "t.invalid" }
+tenant = { name = "t", domain = "t.invalid", country = "49" }
+trunk = [{ name = "out", destinations = ["sip:127.0.0.50:5070"], sources = ["127.0.0.50/32"], qualify_s = 0 }]
 extension = [{ range = "1001", contact = "sip:1001@127.0.0.60:5080", qualify_s = 0 }]
 mailbox = [{ extension = "1001" }]
 number = [
@@ -108,4 +109,13 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     }
     let (_, route, _) = cli(&["route", "test", "1001", "4000"]);
     assert!(route.contains("SW0126"), "{route}");
+
+    let psap = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 620);
+    let refused = psap.call(server, "4000").ended(SOON);
+    assert_eq!(refused.and_then(|view| view.status), Some(503));
+    let emergency = device.call(server, "112");
+    psap.incoming(1, SOON).expect("an emergency call goes out");
+    emergency.hang_up();
+    psap.call(server, "4000");
+    device.incoming(2, SOON).expect("the callback rings");
 }

@@ -20,7 +20,7 @@ fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
 }
 
-fn service_of(cluster: &Cluster, node: u64) -> SocketAddr {
+pub fn service_of(cluster: &Cluster, node: u64) -> SocketAddr {
     let mut services = cluster.sip().iter().copied();
     services
         .find(|&service| cluster.holder(service) == node)

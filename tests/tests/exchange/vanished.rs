@@ -91,6 +91,27 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
 }
 
 #[test]
+fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
+    let Some(cluster) = start() else { return };
+    for offset in [1, 0] {
+        let victim = (cluster.leader() + offset - 1) % 3 + 1;
+        let talks = talk(&[service(victim)], 3);
+        let (down, up) = ("declaring a node down", "this node is up");
+        let before = [down, up].map(|message| cluster.said(message));
+        cluster.reject(victim);
+        eventually(SOON, "it rejoins behind the firewall", || {
+            (cluster.said(up) > before[1]).then_some(())
+        });
+        cluster.wait_at_home();
+        cluster.accept(victim);
+        talks.end();
+        talk(&[service(victim)], 3).end();
+        // A second verdict can come from a new leader.
+        assert!((1..=2).contains(&(cluster.said(down) - before[0])));
+    }
+}
+
+#[test]
 fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     let Some(cluster) = start() else { return };
     let owner = cluster.leader();

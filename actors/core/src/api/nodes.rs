@@ -85,6 +85,9 @@ pub struct Node {
     pub state_hash: Option<String>,
     /// Service addresses it holds.
     pub service_addresses: Vec<String>,
+    /// True for a witness, which votes but carries no calls or recordings.
+    #[serde(default)]
+    pub witness: bool,
 }
 
 /// Answer to a request for an invitation.

@@ -41,9 +41,17 @@ pub struct NodeRow {
     pub conditions: Vec<Condition>,
     /// Its machine, as the node last reported it.
     pub host: Host,
+    /// It votes, but holds no service address and stores no recordings.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub witness: bool,
 }
 
 impl NodeRow {
+    /// True while it can carry calls and recordings.
+    pub fn is_serving(&self) -> bool {
+        self.up && !self.witness
+    }
+
     /// True while it takes no new addresses and gives its own away: an operator drains it, or
     /// its disk has no room for new work.
     pub fn is_leaving(&self) -> bool {
@@ -52,7 +60,7 @@ impl NodeRow {
 
     /// True while it can make new copies of recordings: its disk has room for more than calls need.
     pub fn takes_copies(&self) -> bool {
-        self.up && !self.draining && self.host.disk == Disk::Fine
+        self.is_serving() && !self.draining && self.host.disk == Disk::Fine
     }
 }
 
@@ -102,7 +110,7 @@ pub fn next_holder(
     if let Some(lead) = row.follows.and_then(|lead| addresses.get(&lead)) {
         return lead.holder.filter(|node| !row.barred.contains_key(node));
     }
-    let may = |node: &&NodeRow| node.up && !row.barred.contains_key(&node.id);
+    let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
     let eligible: Vec<NodeId> = nodes
         .values()
         .filter(|node| may(node) && !node.is_leaving())
@@ -145,10 +153,14 @@ pub fn imbalance(
         rows.any(|row| !row.barred.contains_key(&to))
     };
     let open = || {
-        let open = nodes.values().filter(|node| node.up && !node.is_leaving());
+        let open = nodes
+            .values()
+            .filter(|node| node.is_serving() && !node.is_leaving());
         open.map(|node| node.id)
     };
-    let leaving = nodes.values().filter(|node| node.up && node.is_leaving());
+    let leaving = nodes
+        .values()
+        .filter(|node| node.is_serving() && node.is_leaving());
     for from in leaving.map(|node| node.id) {
         let takers = open().filter(|to| takes(from, *to));
         if let Some(to) = takers.min_by_key(|to| count(*to)) {

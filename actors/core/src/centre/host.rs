@@ -5,6 +5,7 @@
 //! crate from rows.
 
 use std::fmt;
+use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,9 @@ pub struct Host {
     /// The disk of this node has nothing more of people who were erased up to this log index.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub wiped: u64,
+    /// Service addresses with an emergency call that began without quorum. No other node could resume it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pinned: Vec<IpAddr>,
 }
 
 /// The last backups that were taken through a node. Each is one of the whole exchange.

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{Author, TokenSpec};
 use crate::call::{AckProof, Caller, Cause};
+use crate::cdr::CdrRow;
 use crate::centre::ban::{NewBan, Suspect};
 use crate::centre::condition::Condition;
 use crate::centre::host::{Bar, Host};
@@ -62,6 +63,9 @@ pub enum Command {
         version: String,
         /// The feature level its program reads.
         level: u32,
+        /// It votes, but carries no calls or recordings.
+        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+        witness: bool,
     },
     /// An incarnation of a node is over.
     NodeDown {
@@ -331,6 +335,8 @@ pub enum Command {
         /// Its version in the history.
         version: u64,
     },
+    /// The CDR of an emergency call or callback that a node connected without quorum. Idempotent.
+    LocalCallEnded(Box<CdrRow>),
 }
 
 /// A command with its author. It is refused if the author's token is not valid any more by the time

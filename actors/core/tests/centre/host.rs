@@ -123,6 +123,7 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
         address: ip("192.0.2.4"),
         version: String::new(),
         level: 3,
+        witness: false,
     };
     assert_eq!(world.propose(up), Reply::Done);
     let refused = |world: &mut World, takeover, address: &str| {
@@ -172,6 +173,7 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
             address: ip("192.0.2.50"),
             version: String::new(),
             level: 3,
+            witness: false,
         };
         let reply = world.propose(up);
         assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
@@ -229,4 +231,46 @@ fn caller_is_told_before_the_beep_if_all_disks_are_full() {
         );
         world.leaves(call);
     }
+}
+
+#[test]
+fn pinned_address_returns_and_stays_through_a_drain() {
+    let mut world = World::new();
+    let holder_with = |world: &mut World, pinned| {
+        let host = Host {
+            pinned,
+            ..Host::default()
+        };
+        world.propose(Command::HostTold {
+            node: NodeId(1),
+            incarnation: 1,
+            host,
+        });
+        world.state(|state| state.holder(crate::harness::address(2)))
+    };
+    world.act(strowger_core::state::command::Action::Drain {
+        node: NodeId(1),
+        on: true,
+    });
+    assert_eq!(
+        holder_with(&mut world, vec![crate::harness::address(2)]),
+        Some(NodeId(1))
+    );
+    assert_ne!(holder_with(&mut world, Vec::new()), Some(NodeId(1)));
+}
+
+#[test]
+fn journalled_cdr_is_stored_once() {
+    let mut cut_off = World::new();
+    let call = cut_off.call("1001", "112");
+    cut_off.leaves(call);
+    let command = Command::LocalCallEnded(Box::new(cut_off.cdr(call)));
+    let mut world = World::new();
+    world.propose_all(&[command.clone(), command.clone()]);
+    world.propose(command);
+    assert_eq!(world.cdrs().len(), 1);
+    assert_eq!(
+        world.state(|state| state.awaiting_callback(state.meta.now).count()),
+        1
+    );
 }

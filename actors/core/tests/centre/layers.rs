@@ -201,6 +201,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rules/hours",
             "rules/nodes",
             "rules/removed",
+            "rules/survivability",
             "rules/silent_strangers",
             "rules/subscriptions",
         ],

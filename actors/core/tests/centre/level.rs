@@ -22,6 +22,7 @@ fn up(world: &mut World, node: u64, incarnation: u64, level: u32) -> Reply {
         address,
         version: "other".to_string(),
         level,
+        witness: false,
     })
 }
 

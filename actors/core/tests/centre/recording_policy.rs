@@ -73,13 +73,31 @@ const MOVES: [Move; 9] = [
 fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: Source, rule: RecordRule) {
     let rule = Some(rule);
     match source {
-        Source::Agent => site.agents.get_mut(&"amy".into()).unwrap().record = rule,
-        Source::Queue => site.queues.get_mut(&"support".into()).unwrap().record = rule,
-        Source::Client => site.clients.get_mut(&"acme".into()).unwrap().record = rule,
+        Source::Agent => {
+            site.agents
+                .get_mut(&"amy".into())
+                .expect("the test has set it up")
+                .record = rule
+        }
+        Source::Queue => {
+            site.queues
+                .get_mut(&"support".into())
+                .expect("the test has set it up")
+                .record = rule
+        }
+        Source::Client => {
+            site.clients
+                .get_mut(&"acme".into())
+                .expect("the test has set it up")
+                .record = rule
+        }
         Source::Campaign => campaign.record = rule,
         Source::Number => {
             for number in ["4008", "4010", "5000"] {
-                site.numbers.get_mut(number).unwrap().record = rule;
+                site.numbers
+                    .get_mut(number)
+                    .expect("the test has set it up")
+                    .record = rule;
             }
         }
     }
@@ -94,7 +112,10 @@ fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
             ..ClientSpec::default()
         };
         site.clients.insert("acme".into(), acme);
-        site.extensions.get_mut(&"1001".into()).unwrap().client = Some("acme".into());
+        site.extensions
+            .get_mut(&"1001".into())
+            .expect("the test has set it up")
+            .client = Some("acme".into());
         site.parking
             .insert("701".into(), ParkSpec { return_ms: 60_000 });
         campaign.client = Some("acme".into());
@@ -161,7 +182,7 @@ fn start(world: &mut World, how: Start) -> CallId {
         }
         Start::Manual => _ = world.call("1001", "062345678"),
     }
-    let call = world.state(|state| *state.calls.keys().last().unwrap());
+    let call = world.state(|state| *state.calls.keys().last().expect("the test has set it up"));
     answer_all(world, call);
     call
 }
@@ -177,7 +198,7 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     let leg = |is_amy: bool| -> LegId {
         row.talking()
             .find(|leg| (leg.role == own) == is_amy)
-            .unwrap()
+            .expect("the test has set it up")
             .id
     };
     let (amy, customer, by) = (leg(true), leg(false), Some("1001".into()));
@@ -216,7 +237,12 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
             world.call("1004", "701");
         }
     }
-    let call = world.state(|state| state.call_with(customer).unwrap().id);
+    let call = world.state(|state| {
+        state
+            .call_with(customer)
+            .expect("the test has set it up")
+            .id
+    });
     answer_all(world, call);
     let dan = [
         LegRole::Agent("dan".into()),

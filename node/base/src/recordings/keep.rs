@@ -79,17 +79,20 @@ pub struct Recordings {
     quiet: Mutex<BTreeMap<RecordingId, Duration>>,
     /// Those of the whole exchange whose sound is lost, as far as this node has looked at them.
     lost: Mutex<Lost>,
+    /// A witness stores none.
+    is_witness: bool,
 }
 
 impl Recordings {
     /// The recordings in the data folder that is watched.
-    pub fn new(disk: Arc<DiskWatch>) -> Arc<Self> {
+    pub fn new(disk: Arc<DiskWatch>, is_witness: bool) -> Arc<Self> {
         let store = Store::new(disk.folder());
         Arc::new(Self {
             store,
             disk,
             quiet: Mutex::default(),
             lost: Mutex::default(),
+            is_witness,
         })
     }
 
@@ -140,7 +143,7 @@ impl Recordings {
 
     /// True while the disk takes recordings: down to the critical level, at which new calls are refused too.
     pub fn has_room(&self) -> bool {
-        self.disk.state() != Disk::Full
+        !self.is_witness && self.disk.state() != Disk::Full
     }
 
     /// Notes from now on how long a recording has had only silence. False if that is noted already.

@@ -167,6 +167,7 @@ mod tests {
                 draining: false,
                 since: TimeMs(0),
                 diverged: None,
+                witness: false,
                 conditions: Vec::new(),
                 host: Host {
                     wiped: wiped.unwrap_or(0),

@@ -496,12 +496,15 @@ pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<
     let trial = trial.await.map_err(|error| super::sites::defect(&error))?;
     let mut way = trial.way(&context.state.read(), &site);
     let is_emergency = way.leads_to.starts_with("emergency:");
-    if context.is_cut_off() {
+    if !is_emergency && context.is_cut_off() {
         way.refused = Some("no quorum: new calls get 503 (SW0605)".to_owned());
     } else if !is_emergency && !context.state.read().has_room() {
         way.refused = Some("disks are full: new calls get 503 (SW0126)".to_owned());
     }
     for trunk in &mut way.trunks {
+        if context.is_cut_off() {
+            "unknown".clone_into(&mut trunk.state);
+        }
         let spec = site.trunks.get(&TrunkName::from(trunk.name.as_str()));
         let destinations = spec.into_iter().flat_map(|spec| &spec.destinations);
         let addresses = destinations.flat_map(|to| context.gauges.addresses_of(&to.what));

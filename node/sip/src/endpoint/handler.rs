@@ -129,6 +129,13 @@ pub trait Handler: Send + Sync + 'static {
         let _ = origin;
         false
     }
+
+    /// True if messages of this leg go out although the endpoint is quiet. `None` stands for registrations,
+    /// and for responses to requests outside dialogs.
+    fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
+        let _ = leg;
+        false
+    }
 }
 
 /// A request that waits for its answer. If it is dropped without one, it is answered with 500,

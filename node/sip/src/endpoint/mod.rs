@@ -232,7 +232,7 @@ impl Endpoint {
     }
 
     /// Makes the endpoint quiet, because this node lost its lease. It then sends only answers to
-    /// BYE, and 503 to requests that would start something new.
+    /// BYE, 503 to requests that would start something new, and what [`Handler::sends_without_lease`] allows.
     pub fn set_quiet(&self, quiet: bool) {
         self.core.transport.set_quiet(quiet);
         if quiet {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::{Core, Endpoint};
 use crate::limits;
+use crate::message::{self, Message, Method};
 use crate::stats::Drop;
 use crate::timer::Due;
 use crate::transaction::{Class, Wire};
@@ -55,6 +56,19 @@ impl Core {
         }
     }
 
+    /// True if the handler lets this message pass while the endpoint is quiet.
+    fn is_exempt(&self, bytes: &Bytes) -> bool {
+        let (headers, is_stateless) = match message::parse(bytes) {
+            Ok(Message::Request(request)) => (request.headers, request.method == Method::Register),
+            // 481 would deny a call that another node may have.
+            Ok(Message::Response(response)) => (response.headers, response.status != 481),
+            Err(_) => return false,
+        };
+        let mut tags = headers.from_tag().into_iter().chain(headers.to_tag());
+        let leg = tags.find_map(|tag| self.tokens.from_tag(tag));
+        (leg.is_some() || is_stateless) && self.handler.sends_without_lease(leg)
+    }
+
     /// True if the message may not go out now.
     fn holds_back(&self, flow: &Flow, bytes: &Bytes) -> bool {
         let mut lease = self.lease.lock();
@@ -86,6 +100,9 @@ impl Core {
 impl Wire for Core {
     fn send(&self, flow: &Flow, bytes: &Bytes, class: Class) {
         if self.transport.is_quiet() && class == Class::Ordinary {
+            if self.is_exempt(bytes) {
+                return self.put_on_wire(flow, bytes);
+            }
             return self.stats.dropped(Drop::Quiet);
         }
         if class != Class::Ordinary || !self.holds_back(flow, bytes) {

@@ -74,6 +74,7 @@ mod tests {
                 draining: false,
                 since: TimeMs(0),
                 diverged: None,
+                witness: false,
                 conditions: Vec::new(),
                 host: Host {
                     backups,

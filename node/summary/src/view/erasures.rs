@@ -124,6 +124,7 @@ mod tests {
                 draining: false,
                 since: TimeMs(5),
                 diverged: None,
+                witness: false,
                 conditions: Vec::new(),
                 host: Host {
                     wiped,

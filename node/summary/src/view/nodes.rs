@@ -145,6 +145,7 @@ pub fn nodes(
                 applied: answer.map(|status| status.applied),
                 lag: answer.map(|status| end.saturating_sub(status.applied)),
                 calls: count(state.calls_of(id).count()),
+                witness: row.is_some_and(|row| row.witness),
                 version: answer.map(|status| status.version.clone()),
                 certificate_ends_at: answer
                     .and_then(|status| status.certificate_ends)
@@ -261,6 +262,7 @@ mod tests {
                 draining: false,
                 since: strowger_core::time::TimeMs(0),
                 diverged: None,
+                witness: false,
                 conditions: Vec::new(),
                 host: Host::default(),
             };

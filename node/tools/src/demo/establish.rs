@@ -245,6 +245,7 @@ mod tests {
 
     fn row(id: &str, state: &str, role: &str) -> Node {
         Node {
+            witness: false,
             id: id.to_owned(),
             address: String::new(),
             state: state.to_owned(),

@@ -68,6 +68,27 @@ impl NodeFile {
         done
     }
 
+    /// Makes the node of a new file a witness.
+    ///
+    /// # Errors
+    /// The file existed before without that setting, or cannot be written.
+    pub fn set_witness(&self) -> Result<(), Fault> {
+        let file = &self.config.file;
+        if self.is_new {
+            let text = std::fs::read_to_string(file);
+            let written = text.and_then(|text| std::fs::write(file, set(&text, "witness", "true")));
+            return written.map_err(|error| unwritable(file, &error));
+        }
+        if self.config.witness {
+            return Ok(());
+        }
+        let what = "the node file exists; --witness is for a new one";
+        Err(
+            Fault::new(code::USAGE, what, "set witness = true in [node]")
+                .at(file.display().to_string()),
+        )
+    }
+
     /// Writes the number of this node into a new file.
     ///
     /// # Errors

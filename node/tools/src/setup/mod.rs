@@ -69,8 +69,11 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// As [`init`]; or the token is refused, or nobody answers.
-pub fn join(options: &SetupOptions, token: &str) -> Result<(), Fault> {
+pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Fault> {
     let mut file = NodeFile::open(options)?;
+    if witness {
+        file.keep_if(file.set_witness())?;
+    }
     let number = (!file.is_new).then_some(file.config.id);
     let joined = Owner::of_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
         checks::tell(&file.config, owner)?;
@@ -136,7 +139,7 @@ mod tests {
     fn failed_command_leaves_no_node_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("node.toml");
-        let refused = join(&options(&file), "not-a-token").expect_err("no token");
+        let refused = join(&options(&file), "not-a-token", false).expect_err("no token");
         assert_eq!(refused.code, "SW0430", "{refused}");
         assert!(!file.exists());
         let nobody = SetupOptions {
@@ -158,7 +161,7 @@ mod tests {
         };
         let founding = init(&elsewhere, "lab").expect_err("it could not start");
         // The token is not looked at, so that it can be used again.
-        let joining = join(&elsewhere, "not-a-token").expect_err("it could not start");
+        let joining = join(&elsewhere, "not-a-token", false).expect_err("it could not start");
         for refused in [founding, joining] {
             assert_eq!(refused.code, "SW0107", "{refused}");
             assert!(refused.what.contains("203.0.113.7"), "{refused}");

@@ -35,6 +35,7 @@ pub enum Class {
     Drain,
     Membership,
     MajorityLost,
+    Reject,
 }
 
 impl Class {
@@ -52,7 +53,8 @@ impl Class {
         Self::OneWay,
         Self::Flapping,
     ];
-    const OTHERS: [Self; 6] = [
+    const OTHERS: [Self; 7] = [
+        Self::Reject,
         Self::Kill,
         Self::Restart,
         Self::Resets,
@@ -79,6 +81,7 @@ impl Class {
             Self::Flapping => "flapping link",
             Self::Resets => "injected resets",
             Self::Drain => "drain",
+            Self::Reject => "firewall REJECT",
             Self::Membership => "removed, joined",
             Self::MajorityLost => "majority lost",
         }
@@ -180,6 +183,7 @@ impl Fault {
             | Class::Split
             | Class::CutLink
             | Class::Flapping
+            | Class::Reject
             | Class::Membership
             | Class::MajorityLost => {}
         }
@@ -246,6 +250,11 @@ impl Fault {
                     }
                     load.goes_on(self.lasts / 10);
                 }
+            }
+            Class::Reject => {
+                nodes.iter().for_each(|node| cluster.reject(*node));
+                load.goes_on(self.lasts);
+                nodes.iter().for_each(|node| cluster.accept(*node));
             }
             Class::Drain => drain(cluster, nodes[0], load),
             Class::Membership => {

@@ -35,8 +35,11 @@ impl Command {
     /// [`Action`]: super::Action
     pub fn level(&self) -> u32 {
         match self {
-            Self::SiteRollback { .. } => 2,
+            Self::SiteRollback { .. }
+            | Self::LocalCallEnded(_)
+            | Self::NodeUp { witness: true, .. } => 2,
             Self::SiteApply(apply) if apply.site.level_2_key().is_some() => 2,
+            Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
             Self::Statement(row) if row.statement.inbound.is_some() => 2,
             Self::Tick
             | Self::NodeUp { .. }

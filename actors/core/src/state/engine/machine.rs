@@ -360,7 +360,8 @@ impl State {
                 address,
                 version,
                 level,
-            } => self.node_up(node, incarnation, address, (version, level)),
+                witness,
+            } => self.node_up(node, incarnation, address, (version, level, witness)),
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
             Command::SiteApply(site) => self.site_apply(rows, site, Leaving::Forgotten, None),
             Command::SiteReturned(site) => self.site_apply(rows, site, Leaving::Kept, None),
@@ -464,6 +465,7 @@ impl State {
             Command::BanAdd(new) => self.add_ban(new),
             Command::BanLift { source } => self.lift_ban(source),
             Command::Statement(row) => self.keep_statement(rows, &row),
+            Command::LocalCallEnded(cdr) => self.local_call_ended(rows, *cdr),
         }
     }
 

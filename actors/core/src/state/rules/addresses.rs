@@ -13,6 +13,14 @@ impl State {
         next_holder(&self.nodes, &self.addresses, row)
     }
 
+    /// True if the holder of an address carries an emergency call there that no other node knows of.
+    pub(in crate::state) fn is_pinned(&self, address: IpAddr) -> bool {
+        let holder = self
+            .holder(address)
+            .and_then(|holder| self.nodes.get(&holder));
+        holder.is_some_and(|node| node.host.pinned.contains(&address))
+    }
+
     pub(in crate::state) fn move_address(&mut self, address: IpAddr, holder: NodeId) {
         let Some(row) = self.addresses.get_mut(&address) else {
             return;

@@ -367,6 +367,7 @@ mod tests {
             address: IpAddr::from([127, 0, 2, 1]),
             version: String::new(),
             level: FEATURE_LEVEL,
+            witness: false,
         };
         assert_eq!(carry_out(&mut state, node), Reply::Done);
         let site = Command::SiteApply(SiteApply {

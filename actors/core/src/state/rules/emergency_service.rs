@@ -16,7 +16,9 @@ impl State {
         let until = self.meta.now.plus(limits::EMERGENCY_RING_MS);
         let fields = [("service", Value::from(number.as_str()))];
         self.event("call.emergency", id, fields);
-        self.let_call_back(id);
+        if let Some(key) = self.extension_of_caller(id) {
+            self.let_call_back(&key);
+        }
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
             call.emergency = Some(Emergency {
@@ -40,19 +42,14 @@ impl State {
     }
 
     /// The emergency service may call back: the phones of the caller ring then, whatever was set.
-    fn let_call_back(&mut self, id: CallId) {
-        let Some(key) = self.extension_of_caller(id) else {
-            return;
-        };
-        if let Some(mut row) = self.forwarding.get(&key).cloned() {
+    pub(in crate::state) fn let_call_back(&mut self, key: &Of<Extension>) {
+        if let Some(mut row) = self.forwarding.get(key).cloned() {
             (row.do_not_disturb, row.always, row.busy) = (false, None, None);
             self.store_forwarding(row);
         }
         let now = self.meta.now;
         let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        self.usage
-            .get_or_insert_with(&key, new)
-            .begin_emergency(now);
+        self.usage.get_or_insert_with(key, new).begin_emergency(now);
     }
 
     /// A call of this extension to an emergency service ends.

@@ -88,6 +88,7 @@ pub(in crate::state) mod station;
 pub(in crate::state) mod strangers;
 pub(in crate::state) mod subscriptions;
 pub(in crate::state) mod survey;
+pub mod survivability;
 pub(in crate::state) mod take_over;
 pub(in crate::state) mod talk_end;
 pub(in crate::state) mod task_ends;

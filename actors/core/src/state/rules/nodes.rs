@@ -35,7 +35,7 @@ impl State {
         id: NodeId,
         incarnation: u64,
         address: IpAddr,
-        (version, level): (String, u32),
+        (version, level, witness): (String, u32, bool),
     ) -> Reply {
         let in_force = self.meta.feature_level;
         if level < in_force {
@@ -50,7 +50,11 @@ impl State {
             Some(known) if known.incarnation > incarnation => {
                 return Reply::Refused(Refusal::Stale);
             }
-            Some(known) if known.incarnation == incarnation && known.up => return Reply::Done,
+            Some(known)
+                if known.incarnation == incarnation && known.up && known.witness == witness =>
+            {
+                return Reply::Done;
+            }
             Some(known) if known.incarnation == incarnation => {
                 // It was declared down while it was alive: it may come back as the same
                 // incarnation.
@@ -84,6 +88,7 @@ impl State {
             diverged: None,
             conditions: Vec::new(),
             host: known.map(|known| known.host.clone()).unwrap_or_default(),
+            witness,
         };
         self.nodes.insert(row);
         self.event("node.up", id, [("address", address.to_string().into())]);
@@ -95,6 +100,12 @@ impl State {
         };
         for row in self.addresses.iter_mut_if(is_tried_anew) {
             row.barred.remove(&id);
+        }
+        if witness {
+            for row in self.addresses.iter_mut_if(|row| row.holder == Some(id)) {
+                row.holder = None;
+            }
+            self.move_calls_elsewhere(id, None);
         }
         // An older incarnation that was never declared down still holds addresses. The new one
         // holds them with a higher epoch, so late messages of the older one about them are out of
@@ -109,7 +120,7 @@ impl State {
             self.move_address(address, id);
         }
         self.place_addresses();
-        if is_new_life {
+        if is_new_life || witness {
             self.move_calls(id);
         }
         self.batch.wakes.push(Wake::Cluster);
@@ -230,6 +241,7 @@ impl State {
     /// a node that came back carries its share again. The addresses of a draining node move
     /// together with their calls.
     pub(in crate::state) fn rebalance(&mut self) {
+        self.return_pinned();
         self.leave_draining();
         // Each move lessens the difference, so that as many moves as there are addresses
         // always suffice.
@@ -256,6 +268,7 @@ impl State {
             .values()
             .filter(|row| row.holder == Some(from) && !row.barred.contains_key(&to))
             .filter(|row| row.follows.is_none() && !in_use.contains(&row.address))
+            .filter(|row| !self.is_pinned(row.address))
             .min_by_key(|row| {
                 // A node prefers the places it had at the start.
                 let count = u32::try_from(self.nodes.len()).unwrap_or(1).max(1);

@@ -51,13 +51,14 @@ impl State {
 
     /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
     pub(in crate::state) fn can_store_audio(&self) -> bool {
-        let stores = |node: &NodeRow| node.up && node.host.disk != Disk::Full;
+        let stores = |node: &NodeRow| node.is_serving() && node.host.disk != Disk::Full;
         !self.has_level(2) || self.nodes.values().any(stores)
     }
 
     /// True if another node of this cluster should have the sound of a recording as well.
     pub fn lacks_copies(&self, recording: &RecordingRow) -> bool {
-        let wanted = limits::RECORDING_COPIES.min(self.nodes.len());
+        let storing = self.nodes.values().filter(|node| !node.witness);
+        let wanted = limits::RECORDING_COPIES.min(storing.count());
         self.holders_of(recording).len() < wanted
     }
 

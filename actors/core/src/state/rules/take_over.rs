@@ -159,7 +159,7 @@ impl State {
         for node in leaving {
             self.move_calls_elsewhere(node, None);
             let held = self.addresses.values();
-            let held = held.filter(|row| row.holder == Some(node));
+            let held = held.filter(|row| row.holder == Some(node) && !self.is_pinned(row.address));
             let held: Vec<IpAddr> = held.map(|row| row.address).collect();
             let mut moved = false;
             for address in held {

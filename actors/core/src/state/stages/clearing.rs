@@ -173,16 +173,21 @@ impl State {
         if self.has_level(2) {
             self.attribute(call, &mut cdr);
         }
+        self.store_cdr(cdr);
+        let recording = RecordingRow::of(call, Some(self.meta.now));
+        self.batch.recordings.extend(recording);
+    }
+
+    /// Stores a complete CDR, with its event.
+    pub(in crate::state) fn store_cdr(&mut self, cdr: CdrRow) {
         let fields = [
             ("disposition", Value::from(cdr.disposition.as_str())),
             ("cdr", cdr.id.to_string().into()),
             ("talk_ms", cdr.talk_ms.into()),
         ];
-        self.event("call.ended", call.id, fields);
+        self.event("call.ended", cdr.call, fields);
         self.count_outcome(&cdr, &[]);
         self.batch.cdrs.push(cdr);
-        let recording = RecordingRow::of(call, Some(self.meta.now));
-        self.batch.recordings.extend(recording);
     }
 
     /// How many letters at the beginning of the dialled number only get a line outside.

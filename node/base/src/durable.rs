@@ -1,0 +1,23 @@
+//! Files that are replaced atomically, and survive a power failure.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+
+/// Writes `path` through a temporary file with the extension `part`, and syncs it and its directory. Blocks.
+///
+/// # Errors
+/// The file cannot be written. An earlier version of it is then unchanged.
+pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    fs::create_dir_all(directory)?;
+    let part = path.with_extension("part");
+    let written = File::create(&part).and_then(|mut file| {
+        file.write_all(bytes)?;
+        file.sync_all()?;
+        fs::rename(&part, path)
+    });
+    // The first error is the one to report.
+    written.inspect_err(|_| drop(fs::remove_file(&part)))?;
+    File::open(directory)?.sync_all()
+}

@@ -1,0 +1,109 @@
+//! The journal of calls connected without quorum: one file for each, until its CDR is committed.
+//!
+//! No call waits for it. If the disk is full, the CDR is committed from memory.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::limits::PROPOSE;
+use strowger_base::durable;
+use strowger_core::cdr::CdrRow;
+use strowger_core::crm::Direction;
+use strowger_core::ids::CallId;
+use strowger_core::state::command::{Command, Reply};
+use strowger_core::state::{decode_row, encode_row};
+use tokio::task::spawn_blocking;
+use tracing::{error, info};
+
+use super::log::LocalLog;
+use crate::Shared;
+use crate::alarms::Severity;
+use crate::fault::code;
+
+/// The journal's directory, in the data directory.
+const DIRECTORY: &str = "emergency";
+
+/// How often the entries of live calls are refreshed, and commits retried.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
+    let directory = shared.disk.folder().join(DIRECTORY);
+    let found = directory.clone();
+    // Each CDR, with whether it is final. Those of an earlier process are.
+    let mut entries = spawn_blocking(move || read(&found))
+        .await
+        .unwrap_or_default();
+    loop {
+        for entry in log.cdrs() {
+            let call = entry.0.call;
+            if entries.get(&call) == Some(&entry) {
+                continue;
+            }
+            raise_alarm(&shared, &entry.0);
+            let (path, bytes) = (directory.join(call.to_string()), encode_row(&entry.0));
+            if let Ok(Err(why)) = spawn_blocking(move || durable::write(&path, &bytes)).await {
+                error!(%call, %why, "cannot journal an emergency call");
+            }
+            entries.insert(call, entry);
+        }
+        while shared.cluster.lease_valid()
+            && let Some((cdr, _)) = entries.values().find(|(_, is_final)| *is_final)
+            && commit(&shared, cdr).await
+        {
+            let (call, path) = (cdr.call, directory.join(cdr.call.to_string()));
+            info!(%call, "committed the CDR of a call connected without quorum");
+            shared.conditions.clear(code::EMERGENCY_CALL, &cdr.from);
+            // If the file stays, it is proposed again after a restart, without effect.
+            let _ = spawn_blocking(move || std::fs::remove_file(path)).await;
+            log.forget(call);
+            entries.remove(&call);
+        }
+        tokio::select! {
+            () = log.changed.notified() => {}
+            () = tokio::time::sleep(INTERVAL), if !entries.is_empty() => {}
+        }
+    }
+}
+
+async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
+    let command = Command::LocalCallEnded(Box::new(cdr.clone()));
+    let is_readable = shared.state.read().has_level(command.level());
+    is_readable && shared.commands.propose(&command, PROPOSE).await == Ok(Reply::Done)
+}
+
+/// Until the commit, the replicated state knows nothing of the call, and cannot raise its alarm.
+fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
+    if cdr.direction == Direction::Out {
+        let what = format!(
+            "extension {} has called {} while there was no quorum",
+            cdr.from, cdr.to
+        );
+        let next = "send somebody to that phone, and somebody to meet the responders";
+        shared.conditions.raise(
+            code::EMERGENCY_CALL,
+            &cdr.from,
+            Severity::Critical,
+            what,
+            next,
+        );
+    }
+}
+
+fn read(directory: &Path) -> BTreeMap<CallId, (CdrRow, bool)> {
+    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let complete = files
+        .map(|file| file.path())
+        .filter(|path| path.extension().is_none());
+    let cdrs = complete.filter_map(|path| {
+        let cdr = std::fs::read(&path)
+            .ok()
+            .and_then(|bytes| decode_row::<CdrRow>(&bytes));
+        if cdr.is_none() {
+            error!(path = %path.display(), "cannot read the journal entry of an emergency call");
+        }
+        cdr
+    });
+    cdrs.map(|cdr| (cdr.call, (cdr, true))).collect()
+}

@@ -1,0 +1,189 @@
+//! The private state machine of a node without quorum. Commands are applied at once, in memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_core::call::{Cause, Disposition};
+use strowger_core::cdr::CdrRow;
+use strowger_core::ids::{CallId, CdrId, NodeId};
+use strowger_core::ports::{
+    Machine, Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
+    Table,
+};
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::machine::encode_command;
+use strowger_core::state::rules::survivability::LOCAL_INDEX;
+use strowger_core::state::{ExchangeMachine, SharedState, decode_row};
+use tokio::sync::Notify;
+
+use crate::alarms::wall;
+use crate::wake::WakeHub;
+
+/// The shortest interval between two ticks.
+const TICK_MS_MIN: u64 = 5;
+
+pub(crate) struct LocalLog {
+    pub state: SharedState,
+    pub wakes: WakeHub,
+    /// Notified when a call may have changed.
+    pub changed: Notify,
+    pub is_seeded: AtomicBool,
+    node: NodeId,
+    inner: Mutex<Inner>,
+}
+
+struct Inner {
+    machine: ExchangeMachine,
+    rows: LocalRows,
+    index: u64,
+    /// The replicated log index at which the state was copied.
+    seeded_at: Option<u64>,
+}
+
+/// The machine keeps its live state itself, so of all that it writes only CDRs are needed.
+#[derive(Default)]
+struct LocalRows {
+    /// Sorted. Empty except while the machine loads it.
+    seed: Vec<(Table, Row)>,
+    /// CDRs that are not committed yet.
+    ended: BTreeMap<CallId, CdrRow>,
+}
+
+impl RowsRead for LocalRows {
+    fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+        let (found, value) = self.scan(table, key, None, 1).pop()?;
+        (found == key).then_some(value)
+    }
+
+    fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        let rows = self.seed.iter().filter(|(of, (key, _))| {
+            *of == table && key.starts_with(prefix) && after < Some(key.as_slice())
+        });
+        rows.take(limit).map(|(_, row)| row.clone()).collect()
+    }
+}
+
+impl Rows for LocalRows {
+    fn put(&mut self, table: Table, _key: &[u8], value: Vec<u8>) {
+        if table == Table::Cdr
+            && let Some(cdr) = decode_row::<CdrRow>(&value)
+        {
+            self.ended.insert(cdr.call, cdr);
+        }
+    }
+
+    fn delete(&mut self, _table: Table, _key: &[u8]) {}
+}
+
+impl LocalLog {
+    pub fn new(node: NodeId) -> Arc<Self> {
+        let (state, wakes) = (SharedState::default(), WakeHub::default());
+        let inner = Mutex::new(Inner {
+            machine: ExchangeMachine::new(state.clone(), Box::new(wakes.clone())),
+            rows: LocalRows::default(),
+            // Random, so that call ids differ between nodes and between restarts.
+            index: LOCAL_INDEX + rand::random::<u64>() % (LOCAL_INDEX / 2),
+            seeded_at: None,
+        });
+        Arc::new(Self {
+            state,
+            wakes,
+            changed: Notify::new(),
+            is_seeded: AtomicBool::default(),
+            node,
+            inner,
+        })
+    }
+
+    /// Copies the replicated state if it has advanced, unless that would forget a call.
+    pub fn seed(&self, replicated: &SharedState) {
+        let inner = &mut *self.inner.lock();
+        let replicated = replicated.read();
+        let is_in_use = !inner.rows.ended.is_empty() || !self.state.read().calls.is_empty();
+        if is_in_use || inner.seeded_at == Some(replicated.meta.index) {
+            return;
+        }
+        inner.seeded_at = Some(replicated.meta.index);
+        inner.rows.seed = replicated.local_rows(self.node);
+        drop(replicated);
+        inner.rows.seed.sort();
+        inner.machine.restore(&inner.rows);
+        inner.rows.seed = Vec::new();
+        self.is_seeded.store(true, Ordering::Release);
+    }
+
+    /// The uncommitted CDRs, each with whether it is final. That of a live call is what remains if this node dies.
+    pub fn cdrs(&self) -> Vec<(CdrRow, bool)> {
+        let inner = self.inner.lock();
+        let (state, lost) = (self.state.read(), (Disposition::NodeLost, Cause::NODE_LOST));
+        let live = state.calls.values().map(|call| {
+            (
+                CdrRow::of(CdrId(0), call, wall(), call.ending.unwrap_or(lost)),
+                false,
+            )
+        });
+        live.chain(inner.rows.ended.values().map(|cdr| (cdr.clone(), true)))
+            .collect()
+    }
+
+    /// The CDR of this call is committed.
+    pub fn forget(&self, call: CallId) {
+        self.inner.lock().rows.ended.remove(&call);
+    }
+
+    /// Applies a tick whenever a deadline passes.
+    pub async fn tick(self: Arc<Self>) {
+        let mut changed = self.wakes.deadline();
+        loop {
+            let due = self.state.read().next_deadline();
+            let wait =
+                Duration::from_millis(due.map_or(0, |due| due.since(wall())).max(TICK_MS_MIN));
+            tokio::select! {
+                _ = changed.changed() => {}
+                () = tokio::time::sleep(wait), if due.is_some() => {
+                    self.apply(encode_command(&Command::Tick));
+                }
+            }
+        }
+    }
+
+    fn apply(&self, command: Vec<u8>) -> Outcome {
+        let inner = &mut *self.inner.lock();
+        inner.index += 1;
+        let meta = Meta {
+            index: inner.index,
+            stamp_ms: wall().0,
+        };
+        let request = RequestId {
+            node: self.node.0,
+            incarnation: 1,
+            sequence: inner.index,
+        };
+        let mut replies =
+            inner
+                .machine
+                .apply(&mut inner.rows, meta, &[Proposal { request, command }]);
+        inner.machine.published(meta.index);
+        self.changed.notify_one();
+        replies.pop().map_or(Outcome::NoQuorum, Outcome::Committed)
+    }
+}
+
+impl Proposer for LocalLog {
+    fn propose(&self, command: Vec<u8>, _deadline: Duration) -> ProposeFuture<'_> {
+        Box::pin(async move { self.apply(command) })
+    }
+
+    fn propose_again(
+        &self,
+        _request: RequestId,
+        command: Vec<u8>,
+        deadline: Duration,
+    ) -> ProposeFuture<'_> {
+        // No outcome is ever unknown here, so nothing is proposed twice.
+        self.propose(command, deadline)
+    }
+}

@@ -1,0 +1,113 @@
+//! Survivability: emergency calls and their callbacks on a node without quorum.
+//!
+//! Such calls run on a second [`Shared`], which has the same sockets and media engine, but a private state
+//! machine ([`log`]), legs and call actors of its own. They stay there when quorum returns, and cannot fail
+//! over. [`journal`] commits their CDRs.
+//!
+//! Invariant: the node takes over no address and changes nothing replicated, since the others may be alive.
+
+mod journal;
+pub(crate) mod log;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_core::ids::LegId;
+use strowger_core::state::rules::survivability::LOCAL_INDEX;
+
+use self::log::LocalLog;
+use crate::alarms::wall;
+use crate::{Shared, registrant};
+
+/// After this time without a lease, REGISTER is answered from memory. An election takes less.
+const OUTAGE: Duration = Duration::from_secs(3);
+
+/// The lifetime of such a registration, s. The phone's next refresh after the outage stores it.
+pub const REGISTRATION_S: u32 = 30;
+
+/// The part of a node that works without quorum.
+pub struct Survivor {
+    local: Arc<Shared>,
+    log: Arc<LocalLog>,
+    lease_lost_at: Mutex<Option<Instant>>,
+}
+
+impl Survivor {
+    pub(crate) fn start(main: &Arc<Shared>, local: Arc<Shared>, log: Arc<LocalLog>) -> Self {
+        tokio::spawn(Arc::clone(&log).tick());
+        tokio::spawn(journal::run(Arc::clone(main), Arc::clone(&log)));
+        tokio::spawn(registrant::keep(Arc::clone(&local), log.wakes.clone()));
+        Self {
+            local,
+            log,
+            lease_lost_at: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn note_lease(&self, is_valid: bool) {
+        let mut lost_at = self.lease_lost_at.lock();
+        *lost_at = (!is_valid).then(|| lost_at.unwrap_or_else(Instant::now));
+    }
+
+    /// True once the lease has been missing for longer than an election takes.
+    pub fn is_outage(&self) -> bool {
+        self.lease_lost_at
+            .lock()
+            .is_some_and(|at| at.elapsed() >= OUTAGE)
+    }
+
+    /// True once the private state was needed. Takes no lock, because the SIP endpoint asks while it sends.
+    pub(crate) fn is_seeded(&self) -> bool {
+        self.log.is_seeded.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn telephony(&self) -> &Arc<Shared> {
+        &self.local
+    }
+
+    /// The service address of each live call.
+    pub fn pinned(&self) -> Vec<IpAddr> {
+        self.local
+            .state
+            .read()
+            .calls
+            .values()
+            .map(|call| call.address)
+            .collect()
+    }
+}
+
+impl Shared {
+    /// The part that works without quorum; `None` in that part itself.
+    pub fn survivor(&self) -> Option<&Survivor> {
+        self.survivor.get()
+    }
+
+    /// Telephony on the private state, brought up to date. `None` if there is no emergency route.
+    pub(crate) fn local(&self) -> Option<&Arc<Self>> {
+        let survivor = self
+            .survivor()
+            .filter(|_| self.state.read().has_emergency_route())?;
+        survivor.log.seed(&self.state);
+        Some(&survivor.local)
+    }
+
+    /// The telephony that carries a leg: this one, or that on the private state.
+    pub(crate) fn carrier_of(self: &Arc<Self>, leg: LegId) -> &Arc<Self> {
+        let survivor = self.survivor().filter(|_| leg.index() >= LOCAL_INDEX);
+        survivor.map_or(self, |survivor| &survivor.local)
+    }
+
+    /// True if this node may register at carriers. Without quorum it does so only for an emergency callback,
+    /// because that takes inbound calls away from nodes that may be alive.
+    pub(crate) fn may_register(&self) -> bool {
+        let has_lease = self.cluster.lease_valid();
+        if !self.is_local {
+            return has_lease;
+        }
+        !has_lease && self.state.read().awaiting_callback(wall()).next().is_some()
+    }
+}
