@@ -10,6 +10,7 @@
 #   packaging/setup.sh machines      small Debian systems to start as containers; prints their folder
 #   packaging/setup.sh transfers     phones of other makers; prints the Python that runs one of them
 #   packaging/setup.sh browser       a browser for the pages of agents; prints its program
+#   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh databases     PostgreSQL and MariaDB; prints the folder of PostgreSQL's programs
 #   packaging/setup.sh licenses      cargo-deny
 #   packaging/setup.sh apt PKG ...   the Debian packages that are missing of these
@@ -479,6 +480,12 @@ browser)
 databases)
     prepare_databases
     ;;
+s3)
+    prefix=$cache/tools/seaweedfs
+    [ -x "$prefix/bin/weed" ] || "$root/packaging/conda.sh" "$prefix" seaweedfs=4.18 >&2 \
+        || fail "SeaweedFS could not be installed from conda-forge"
+    echo "$prefix/bin/weed"
+    ;;
 run | dev)
     [ $# -gt 1 ] || fail "$1: which command?"
     [ "$1" = run ] || use_prebuilt_rocksdb
@@ -490,6 +497,6 @@ run | dev)
     ;;
 *)
     fail "usage: packaging/setup.sh build | debug | test | bench | package | tuning | machines" \
-        "| transfers | browser | databases | licenses | apt PACKAGE ... | run COMMAND ... | dev COMMAND ..."
+        "| transfers | browser | databases | s3 | licenses | apt PACKAGE ... | run COMMAND ... | dev COMMAND ..."
     ;;
 esac

@@ -153,6 +153,9 @@ pub const LAG_MAX: u64 = 1_000;
 /// A certificate that ends sooner should have been renewed months ago.
 pub const CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(60 * 86_400);
 
+/// The same for SIP over TLS. ACME clients renew only 30 days before expiry.
+pub const SIP_CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(14 * 86_400);
+
 /// How often `doctor` asks again while the nodes have applied different entries, because state
 /// hashes can be compared only at the same entry.
 pub const HASH_ROUNDS: u32 = 5;

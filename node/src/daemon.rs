@@ -34,7 +34,7 @@ use crate::alarms::Conditions;
 use crate::api::page_phone::WebPorts;
 use crate::api::{self, Gauges, NodeContext};
 use crate::blobs::Blobs;
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Certificates};
 use crate::config::NodeConfig;
 use crate::disk::DiskWatch;
 use crate::fault::{Fault, code};
@@ -303,8 +303,11 @@ impl Node {
         let blobs = Blobs::new(&config.data);
         let authority = founding::pem(identity.authority_certificate());
         let own = certificate_of_sip(config, identity.clone(), state.clone())?;
-        let certificate = certificate(config, identity)?;
-        let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificate.clone());
+        let certificates = Certificates {
+            https: certificate(config, identity)?,
+            sip: Some(Arc::clone(&own)),
+        };
+        let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
         let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
         let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
@@ -313,6 +316,7 @@ impl Node {
         let check = voice::check::keep(Arc::clone(&voices), state.clone(), conditions.clone());
         tokio::spawn(check);
         let cards_wanted = wakes.clone();
+        let archive = config.archive.clone().map(Arc::new);
         let telephony = Telephony::start(Parts {
             node: NodeId(config.id),
             address: config.listen.address,
@@ -346,6 +350,7 @@ impl Node {
             disk: Arc::new(DiskWatch::new(&config.data)),
             name_servers: config.name_servers.clone(),
             witness: config.witness,
+            archive: archive.clone(),
         })
         .await
         .map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
@@ -363,8 +368,11 @@ impl Node {
             Arc::clone(&blobs),
             gauges,
             conditions,
-            certificate,
+            certificates,
         );
+        if let Some(archive) = archive {
+            context.archive.get_or_init(|| archive);
+        }
         let cards = own_crm::cards::Cards {
             node: NodeId(config.id),
             state: context.state.clone(),
@@ -564,6 +572,10 @@ async fn begin_office(
     carry_out(there, rights::search::keep(own()));
     carry_out(there, rights::wiping::keep(own()));
     carry_out(there, webhooks::keep(own()));
+    carry_out(
+        there,
+        strowger_duties::archiver::run(own(), config.data.clone()),
+    );
     carry_out(there, own_crm::writing::keep(own()));
     Ok(api)
 }

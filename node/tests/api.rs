@@ -41,6 +41,7 @@ use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_node::alarms::Conditions;
 use strowger_node::api::{self, Gauges, NodeContext};
 use strowger_node::blobs::Blobs;
+use strowger_node::certificate::Certificates;
 use strowger_node::config::NodeConfig;
 use strowger_node::founding;
 use strowger_node::look_up::LookUps;
@@ -122,7 +123,11 @@ async fn bench() -> Bench {
     let cluster = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let cluster = cluster.await.expect("no panic").expect("opened");
     let blobs = Blobs::new(&config.data);
-    cluster.set_handler(PeerService::new(&cluster, Arc::clone(&blobs), None));
+    cluster.set_handler(PeerService::new(
+        &cluster,
+        Arc::clone(&blobs),
+        Certificates::default(),
+    ));
     let up = Command::NodeUp {
         node: NodeId(1),
         incarnation: cluster.incarnation(),
@@ -152,7 +157,7 @@ async fn bench() -> Bench {
         blobs,
         Arc::new(Still(voices, Arc::clone(&has_room), look_ups)),
         conditions,
-        None,
+        Certificates::default(),
     );
     let address = SocketAddr::new(config.listen.address, api);
     api::serve(&context, address).await.expect("listening");

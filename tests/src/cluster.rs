@@ -285,7 +285,8 @@ impl Cluster {
         programs::run(command.envs(environment.iter().copied()))
     }
 
-    fn node_file(&self, number: u64) -> PathBuf {
+    /// The path of a node file.
+    pub fn node_file(&self, number: u64) -> PathBuf {
         self.dir().join(format!("n{number}/node.toml"))
     }
 

@@ -40,6 +40,7 @@ pub mod phone;
 pub mod poll;
 pub mod programs;
 pub mod rtp;
+pub mod seaweedfs;
 pub mod single;
 pub mod sipp;
 pub mod softphone;

@@ -12,6 +12,7 @@ mod cases;
 mod columns;
 mod counted;
 mod customers;
+mod dead_letters;
 mod desk;
 mod explanations;
 mod figures;
@@ -59,6 +60,7 @@ pub use self::customers::{
     CustomerMerge, CustomerPatch, CustomerProfile, CustomerReject, CustomerUpload, Interaction,
     LeftOutText, MergeWish, UnwrittenCall,
 };
+pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
     CallOffer, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard, DeskChoice, DeskClient,
     DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskMessage, DeskOutcome, DeskOutcomes,

@@ -111,6 +111,12 @@ tables! {
     Progress = 62, "progress";
     /// People who are being erased, by the id of the erasure, until no node has anything of them any more.
     Erasure = 59, "erasure";
+    /// Acknowledgements of alarms, by code.
+    Acknowledgement = 55, "acknowledgement";
+    /// Cluster-wide alarms for which `alarm.raised` was emitted, by code and cause.
+    Alarm = 54, "alarm";
+    /// Messages that a webhook or CRM has rejected, oldest first.
+    DeadLetter = 53, "dead_letter";
     /// Rows of removed site objects, retained for a rollback.
     Removed = 52, "removed";
     /// Call detail records, by end time and call id. Stored apart from the contact-centre state.
@@ -172,6 +178,8 @@ tables! {
     Recording = 110, "recording";
     /// Erasures that all nodes have confirmed, by tenant and id. They know a person again only in an old backup.
     Erased = 112, "erased";
+    /// Archive objects that are still to be deleted, by name.
+    Tombstone = 113, "tombstone";
 }
 
 impl Table {

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::call::{CallRow, LegRole, LegRow};
+use crate::centre::archive::ArchiveObject;
 use crate::ids::{
     AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId,
 };
@@ -162,6 +163,9 @@ pub struct RecordingRow {
     /// The client company for which the call was answered.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
+    /// Its object in the archive, from just before the upload on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub archive: Option<ArchiveObject>,
 }
 
 /// A new key for the sound of a recording.
@@ -184,6 +188,11 @@ pub struct SoundCopy {
 }
 
 impl RecordingRow {
+    /// Its object in the archive, once that is verified.
+    pub fn archived(&self) -> Option<&ArchiveObject> {
+        self.archive.as_ref().filter(|object| object.is_verified)
+    }
+
     /// The row of something that the caller has spoken alone.
     pub(crate) fn new(spoken: Spoken, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
         Self {
@@ -203,6 +212,7 @@ impl RecordingRow {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: false,
+            archive: None,
             answers: None,
             client: call.client.clone(),
         }
@@ -242,6 +252,7 @@ impl RecordingRow {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: false,
+            archive: None,
             answers: None,
             client: call.client.clone(),
         })
@@ -258,6 +269,7 @@ impl RecordingRow {
                 key: known.key,
                 copies: known.copies,
                 samples: known.samples,
+                archive: known.archive,
                 ..self.clone()
             }),
             None => self.ended_at.is_none().then(|| self.clone()),

@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use super::alarm::AlarmVerb;
 use super::call::CallVerb;
 use super::campaign::CampaignVerb;
 use super::case::CaseVerb;
 use super::cdr::{ExportArgs, ListArgs};
 use super::customer::CustomerVerb;
+use super::dead_letter::DeadLetterVerb;
 use super::faq::FaqVerb;
 use super::figures::FiguresArgs;
 use super::limit::{BanVerb, LimitVerb};
@@ -227,7 +229,13 @@ pub enum Verb {
     Alarm {
         /// The subcommand.
         #[command(subcommand)]
-        verb: ListVerb,
+        verb: AlarmVerb,
+    },
+    /// Messages that a webhook or CRM has rejected
+    DeadLetter {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: DeadLetterVerb,
     },
     /// Recordings of calls
     Recording {

@@ -1,6 +1,7 @@
 //! The operator's commands: one file per family of verbs.
 
 mod agent;
+mod alarm;
 mod args;
 mod call;
 mod campaign;
@@ -8,6 +9,7 @@ mod case;
 mod case_import;
 mod cdr;
 mod customer;
+mod dead_letter;
 mod doctor;
 #[cfg(test)]
 mod documents;
@@ -172,7 +174,8 @@ fn carry_out(
         Verb::Route { verb } => lists::route(&session()?, verb),
         Verb::Flow { verb } => lists::flow(&session()?, verb),
         Verb::LookUp { verb } => lists::look_up(&session()?, &verb),
-        Verb::Alarm { verb } => lists::alarms(&session()?, &verb),
+        Verb::Alarm { verb } => alarm::run(&session()?, &verb),
+        Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
         Verb::Cdr { verb } => cdr::run(&session()?, &verb),
         Verb::Report { verb } => lists::reports(&session()?, &verb),
         Verb::Figures(asked) => figures::run(&session()?, &asked),

@@ -47,8 +47,12 @@ shapes! {
             "certificate_ends_at" "state_hash" "service_addresses" "witness"];
     /// An alarm.
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",
-        "WHAT" "what", "WHAT TO DO" "next"],
-        csv ["code" "severity" "what" "since_at" "count" "next" "about"];
+        "ACKNOWLEDGED" "acknowledged_by", "WHAT" "what", "WHAT TO DO" "next"],
+        csv ["code" "severity" "what" "since_at" "count" "next" "about" "acknowledged_by"];
+    /// A rejected message.
+    DEAD_LETTER: ["ID" "id", "RECEIVER" "receiver", "REJECTED" "rejected_at", "REASON" "reason",
+        "EVENT" "event", "ENTITY" "entity", "RESENDING" "resending"],
+        csv ["id" "kind" "receiver" "event" "entity" "reason" "rejected_at" "resending"];
     /// An extension.
     EXTENSION: ["EXTENSION" "extension", "NAME" "name", "REGISTERED" "registrations",
         "AGENTS" "agents", "DND" "do_not_disturb", "FORWARDS" "forwards", "CONTACT" "contact",
@@ -204,7 +208,7 @@ shapes! {
         "ANSWERS" "answers", "KEPT" "held", "NO SOUND" "lost", "RECORDING" "id", "CURSOR" "cursor",
         "MARK" "review"],
         csv ["id" "cursor" "call" "from" "to" "queue" "agents" "began_at" "ended_at" "held"
-            "copies" "length_ms" "review" "gaps" "answers" "lost"];
+            "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as"];
     /// A place of a recording where sound is missing.
     GAP: ["AT" "at_ms", "MISSING" "missing_ms", "CAUSE" "cause"],
         csv ["at_ms" "missing_ms" "cause"];

@@ -58,6 +58,15 @@ pub struct Certificate {
     served: Mutex<Served>,
 }
 
+/// The certificates that a node serves.
+#[derive(Clone, Debug, Default)]
+pub struct Certificates {
+    /// For HTTPS. Not needed where the API is served on loopback only.
+    pub https: Option<Arc<Certificate>>,
+    /// For SIP over TLS and secure WebSockets.
+    pub sip: Option<Arc<Certificate>>,
+}
+
 struct Served {
     key: Arc<CertifiedKey>,
     made_of: String,

@@ -221,6 +221,10 @@ pub mod code {
     pub const CALLS_UNWRITTEN: &str = "SW0665";
     /// Another program does not take the events that are sent to it.
     pub const WEBHOOK_DOWN: &str = "SW0672";
+    /// The archive of recordings is failing.
+    pub const ARCHIVE: &str = "SW0648";
+    /// A webhook or CRM has rejected messages.
+    pub const DEAD_LETTERS: &str = "SW0666";
     /// Another machine uses a service address that a node holds.
     pub const ADDRESS_USED_TWICE: &str = "SW0622";
     /// A carrier sends calls to a number that the site lacks.

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::blobs::Blobs;
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Certificates};
 use crate::limits;
 use crate::recordings::keep::Recordings;
 use crate::recordings::passage::Place;
@@ -84,6 +84,9 @@ pub struct PeerStatus {
     /// End of its certificate for HTTPS, if it serves that.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub certificate_ends: Option<TimeMs>,
+    /// Expiry of its certificate for SIP over TLS.
+    #[serde(default, skip_serializing_if = "encoding::is_default")]
+    pub sip_certificate_ends: Option<TimeMs>,
 }
 
 /// A piece of a blob; `None` if the node does not have it.
@@ -117,8 +120,8 @@ pub async fn ask<T: serde::de::DeserializeOwned>(
     encoding::decode(&answer).ok()
 }
 
-/// The status of this node, which serves HTTPS with this certificate.
-pub async fn status(cluster: &Cluster, certificate: Option<&Certificate>) -> PeerStatus {
+/// The status of this node.
+pub async fn status(cluster: &Cluster, certificates: &Certificates) -> PeerStatus {
     let hash = cluster.state_hash().await;
     let figures = cluster.figures();
     PeerStatus {
@@ -128,7 +131,8 @@ pub async fn status(cluster: &Cluster, certificate: Option<&Certificate>) -> Pee
         version: crate::VERSION.to_owned(),
         state_hash: hash.map(|(_, hash)| hash),
         aside: cluster.fenced_off().is_some(),
-        certificate_ends: certificate.map(Certificate::ends),
+        certificate_ends: certificates.https.as_deref().map(Certificate::ends),
+        sip_certificate_ends: certificates.sip.as_deref().map(Certificate::ends),
     }
 }
 
@@ -143,7 +147,7 @@ pub struct PeerService {
     own: Weak<Self>,
     cluster: Cluster,
     blobs: Arc<Blobs>,
-    certificate: Option<Arc<Certificate>>,
+    certificates: Certificates,
     daemon: Handle,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
     recordings: OnceLock<Arc<Recordings>>,
@@ -156,16 +160,12 @@ type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send
 impl PeerService {
     /// A service with these blobs that works on the runtime of its caller, and tells when this
     /// certificate ends. It and the cluster refer to each other: both live as long as the daemon.
-    pub fn new(
-        cluster: &Cluster,
-        blobs: Arc<Blobs>,
-        certificate: Option<Arc<Certificate>>,
-    ) -> Arc<Self> {
+    pub fn new(cluster: &Cluster, blobs: Arc<Blobs>, certificates: Certificates) -> Arc<Self> {
         Arc::new_cyclic(|own| Self {
             own: own.clone(),
             cluster: cluster.clone(),
             blobs,
-            certificate,
+            certificates,
             daemon: Handle::current(),
             messages: OnceLock::new(),
             recordings: OnceLock::new(),
@@ -220,9 +220,7 @@ impl PeerService {
         let request = encoding::decode(body).map_err(|_| "unreadable request".to_owned())?;
         let cluster = &self.cluster;
         Ok(match request {
-            PeerRequest::Status => {
-                encoding::encode(&status(cluster, self.certificate.as_deref()).await)
-            }
+            PeerRequest::Status => encoding::encode(&status(cluster, &self.certificates).await),
             PeerRequest::Piece(id, offset) => {
                 let piece = self
                     .blobs

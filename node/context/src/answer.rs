@@ -105,9 +105,11 @@ impl Refused {
             code::REFUSED | code::NOBODY_DUE | code::CALLERS_WAIT | code::ERASURE_OPEN => {
                 StatusCode::CONFLICT
             }
-            code::NO_QUORUM | code::BLOB_MAJORITY | code::BUSY | code::DISK_FULL => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            code::NO_QUORUM
+            | code::BLOB_MAJORITY
+            | code::BUSY
+            | code::DISK_FULL
+            | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::OUTCOME_UNKNOWN => StatusCode::GATEWAY_TIMEOUT,
             site if site.starts_with("SW02") => StatusCode::UNPROCESSABLE_ENTITY,

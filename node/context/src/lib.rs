@@ -14,6 +14,7 @@
 //! | [`links`], [`page_phone`] | links to recordings, phones in the pages of agents |
 //! | [`provisioning`] | phones that set themselves up: who gets which file |
 
+mod alarm_events;
 pub mod allowance;
 pub mod answer;
 pub mod bearer;
@@ -39,11 +40,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use strowger_actors::command_client::CommandClient;
+use strowger_base::recordings::archive::Archive;
+use strowger_base::recordings::catalog::Catalog;
 use strowger_base::{
     alarms, blobs, bucket, certificate, clocks, descriptors, document, fault, fields, figures,
     limits, look_up, numbering, page_login, privacy, scores, secrets, voice,
@@ -61,7 +65,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::alarms::Conditions;
 use crate::blobs::Blobs;
-use crate::certificate::Certificate;
+use crate::certificate::Certificates;
 use crate::figures::recent::Recent;
 use crate::look_up::LookUps;
 use crate::provisioning::PhoneFiles;
@@ -200,8 +204,8 @@ pub struct NodeContext {
     pub gauges: Arc<dyn Gauges>,
     /// The conditions of this node.
     pub conditions: Conditions,
-    /// The certificate for HTTPS. Not needed where the interface is served on loopback only.
-    pub certificate: Option<Arc<Certificate>>,
+    /// The certificates that this node serves.
+    pub certificates: Certificates,
     /// Set when the node shuts down: it is not ready any more.
     pub ending: AtomicBool,
     /// Set if the node file names no mail server.
@@ -248,6 +252,8 @@ pub struct NodeContext {
     pub boards: boards::Boards,
     /// The usual questions of the site.
     pub questions: questions::Questions,
+    /// The archive of recordings, if the node file has one.
+    pub archive: OnceLock<Arc<Archive>>,
 }
 
 /// The tenant of all commands. So far there is only one.
@@ -256,6 +262,11 @@ pub fn tenant(state: &State) -> Option<TenantId> {
 }
 
 impl NodeContext {
+    /// The recordings of the cluster, including archived ones.
+    pub fn recordings(&self) -> Catalog {
+        Catalog::new(&self.cluster, &self.vault).with_archive(self.archive.get().cloned())
+    }
+
     /// The interface of a node, not yet listening.
     pub fn new(
         cluster: Cluster,
@@ -264,7 +275,7 @@ impl NodeContext {
         blobs: Arc<Blobs>,
         gauges: Arc<dyn Gauges>,
         conditions: Conditions,
-        certificate: Option<Arc<Certificate>>,
+        certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
             commands: CommandClient::new(Arc::new(cluster.clone())),
@@ -274,7 +285,8 @@ impl NodeContext {
             blobs,
             gauges,
             conditions,
-            certificate,
+            certificates,
+            archive: OnceLock::new(),
             ending: AtomicBool::new(false),
             without_mail: AtomicBool::new(false),
             stop: CancellationToken::new(),

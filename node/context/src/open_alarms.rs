@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use strowger_cluster::{FencedOff, beat};
 use strowger_core::api;
+use strowger_core::centre::alarm::AcknowledgementRow;
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;
+use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 
 use super::answer::Refused;
@@ -18,13 +20,17 @@ use super::bearer::sight;
 use super::people::name_alarms;
 use crate::NodeContext;
 use crate::alarms::Severity;
+use crate::committing::{applied, commit};
 use crate::fault::code;
 use crate::sight::Sight;
 use crate::view::alarms::{Finding, alarms, findings};
-use crate::{clocks, limits};
+use crate::{alarm_events, clocks, limits};
 
 /// Used where the page of a code says more than fits into one line.
 const PAGE: &str = "see the page of this code";
+
+/// All nodes notice a fault within this time. Shorter than [`limits::ALARM_GONE`], so that a recurrence is new.
+const NOTICED_WITHIN_MS: u64 = 5_000;
 
 /// A code and a cause.
 type Cause = (String, String);
@@ -118,10 +124,20 @@ impl NodeContext {
     /// Alarms in force that a token sees, worst first, one for each cause.
     pub fn alarms(&self, sight: &Sight) -> Vec<api::Alarm> {
         let now = self.now();
-        let mut found = self.findings(now);
-        // This node's own conditions are known here before the log has them.
-        let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
-        found.extend(told.iter().map(|one| Finding::told(own, one)));
+        let mut found = self.all_findings(now);
+        {
+            let state = self.state.read();
+            for one in &mut found {
+                let covers = |row: &&AcknowledgementRow| {
+                    self.began(one, now) <= row.at && row.faults.contains(&fingerprint(one))
+                };
+                one.acknowledged_by = state
+                    .acknowledgements
+                    .get(&one.code)
+                    .filter(covers)
+                    .map(|row| row.by.clone());
+            }
+        }
         if !sight.is_everything() {
             let state = self.state.read();
             found.retain(|one| sight.sees_finding(&state, one));
@@ -134,7 +150,43 @@ impl NodeContext {
         })
     }
 
-    /// Findings except this node's own conditions, which have their own lines in the log.
+    fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
+        let mut found = self.findings(now);
+        found.extend(self.peer_conditions());
+        // This node's own conditions are known here before the log has them.
+        let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
+        found.extend(told.iter().map(|one| Finding::told(own, one)));
+        found
+    }
+
+    /// The start of a fault. If the state has none, each node notices it at a slightly different time.
+    fn began(&self, finding: &Finding, now: TimeMs) -> TimeMs {
+        let noticed = || {
+            self.open_alarms
+                .since(&finding.code, &finding.cause)
+                .unwrap_or(now)
+        };
+        finding
+            .since
+            .unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
+    }
+
+    fn peer_conditions(&self) -> Vec<Finding> {
+        let state = self.state.read();
+        let peers = state
+            .nodes
+            .values()
+            .filter(|node| node.up && node.id.0 != self.cluster.node());
+        peers
+            .flat_map(|node| {
+                node.conditions
+                    .iter()
+                    .map(|one| Finding::told(node.id, one))
+            })
+            .collect()
+    }
+
+    /// Findings that are no condition of a node.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
         let own = NodeId(self.cluster.node());
         let mut found = self.agreement(own);
@@ -159,10 +211,6 @@ impl NodeContext {
                 let next = "keep a copy of its data folder for analysis, remove the node, remove that folder \
                             and its node file, and join it anew";
                 found.push(Finding::new("SW0403", id, what, next));
-            }
-            if node.up && node.id != own {
-                let told = node.conditions.iter();
-                found.extend(told.map(|one| Finding::told(node.id, one)));
             }
         }
         if state.compare.undecided {
@@ -221,6 +269,8 @@ impl NodeContext {
 
 /// Writes a line into the log when an alarm begins and when it is over.
 pub async fn watch(context: Arc<NodeContext>) {
+    let (latest, findings) = tokio::sync::watch::channel(Vec::new());
+    tokio::spawn(alarm_events::publish(Arc::clone(&context), findings));
     let mut every = beat::every(limits::CHECK_INTERVAL);
     loop {
         tokio::select! {
@@ -228,7 +278,10 @@ pub async fn watch(context: Arc<NodeContext>) {
             _ = every.tick() => {}
         }
         let now = context.now();
-        let (new, over) = context.open_alarms.note(&context.findings(now), now);
+        let mut found = context.findings(now);
+        latest.send_replace(found.clone());
+        found.extend(context.peer_conditions());
+        let (new, over) = context.open_alarms.note(&found, now);
         if context.ending.load(Ordering::Relaxed) {
             continue;
         }
@@ -267,6 +320,50 @@ pub async fn list(
     let mut alarms = context.alarms(&sight());
     name_alarms(&context, &mut alarms).await?;
     Ok(Json(alarms))
+}
+
+/// Acknowledges the active alarms with a code, until they clear, spread or change severity.
+#[utoipa::path(post, path = "/v1/alarms/{code}/acknowledge", params(("code" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn acknowledge(
+    State(context): State<Arc<NodeContext>>,
+    Path(code): Path<String>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let (code, now) = (code.to_uppercase(), context.now());
+    let mut found = context.all_findings(now);
+    found.retain(|one| one.code == code);
+    let latest = found.iter().map(|one| context.began(one, now)).max();
+    let at = latest
+        .ok_or_else(|| Refused::not_found(format!("active alarm {code}")))?
+        .max(now);
+    let row = AcknowledgementRow {
+        code: code.clone(),
+        by: String::new(),
+        at,
+        faults: found.iter().map(fingerprint).collect(),
+    };
+    commit(
+        &context,
+        &Command::Acknowledge(row),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    applied(&context, |state| {
+        state
+            .acknowledgements
+            .get(&code)
+            .is_some_and(|row| row.at >= at)
+    })
+    .await;
+    Ok(Json(
+        serde_json::json!({ "code": code, "count": found.len() }),
+    ))
+}
+
+fn fingerprint(finding: &Finding) -> u64 {
+    let text = [&finding.cause, &finding.about, finding.severity.as_str()].join("\n");
+    let hash = blake3::hash(text.as_bytes());
+    u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -13,12 +13,15 @@
 //! | [`campaigns`] | finds the customers who are to be called, and gives calls to free agents |
 //! | [`own_crm`] | asks companies' own systems who calls, and writes calls there |
 //! | [`rights`] | a person gets all data, or is erased |
+//! | [`archiver`] | moves old recordings to the archive |
 //! | [`backup`] | backups |
 //! | [`migrate`] | converts data and backups from the postcard format |
 
+pub mod archiver;
 pub mod backup;
 pub mod campaigns;
 pub mod copying;
+mod dead_letters;
 pub mod mail;
 pub mod migrate;
 pub mod own_crm;

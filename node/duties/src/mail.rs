@@ -32,7 +32,6 @@ use crate::config::Mail;
 use crate::fault::code;
 use crate::limits;
 use crate::mail_server::Server;
-use crate::recordings::archive::Archive;
 use crate::recordings::layout::Layout;
 
 /// The key of the alarm that messages cannot be sent.
@@ -167,12 +166,12 @@ impl Post {
 
     /// The sound of a message as a WAV file with one channel.
     async fn sound(&self, id: RecordingId) -> Result<Vec<u8>, String> {
-        let archive = Archive::new(&self.context.cluster, &self.context.vault);
-        let layout = Layout::find(&archive.cluster, id).await;
+        let catalog = self.context.recordings();
+        let layout = Layout::find(&catalog.cluster, id).await;
         if layout.parts.is_empty() {
             return Err("no node that is up has its sound".to_owned());
         }
-        let sound = layout.mixed(&archive, id, &(0..layout.samples)).await;
+        let sound = layout.mixed(&catalog, id, &(0..layout.samples)).await;
         Ok(Clip::from_pcm(sound).to_wav())
     }
 

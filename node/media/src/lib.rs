@@ -83,7 +83,7 @@ pub use engine::Engine;
 pub use error::{MediaError, OpenError, StartError};
 pub use event::{Event, EventReceiver, LegStats, TimedOut, Totals};
 pub use g711::Law;
-pub use ogg_opus::OpusFile;
+pub use ogg_opus::{OpusFile, OpusReader};
 pub use recorder::{PASSAGE_BYTES, Passage, PassageReceiver, Recorder, RecordingKey};
 pub use simulated::Simulated;
 pub use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys, Suite};

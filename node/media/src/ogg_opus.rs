@@ -11,6 +11,7 @@ use ::opus::{Application, Bitrate, Channels, Decoder, Encoder};
 use crate::clip::SAMPLE_RATE;
 use crate::clock;
 use crate::compressed::{check_length, damaged};
+use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
 use crate::wav::ClipError;
 
@@ -222,6 +223,53 @@ impl OpusFile {
             None => PacketWriteEndInfo::NormalPacket,
         };
         self.pages.add(packet, info, end.unwrap_or(all))
+    }
+}
+
+/// Random access to a file that [`OpusFile`] wrote.
+#[derive(Debug, PartialEq, Eq)]
+pub struct OpusReader {
+    packets: Vec<Vec<u8>>,
+    pre_skip: usize,
+}
+
+impl OpusReader {
+    /// Packets decoded before a seek target, so that the decoder converges (RFC 7845 §4.6 asks for four).
+    const PRE_ROLL: usize = 10;
+
+    /// Splits a file into its packets.
+    ///
+    /// # Errors
+    /// It is not Ogg Opus.
+    pub fn new(bytes: &[u8]) -> io::Result<Self> {
+        let mut reader = PacketReader::new(Cursor::new(bytes));
+        let head = reader.read_packet_expected().map_err(io::Error::other)?;
+        let (pre_skip, _) = begin(&head.data).map_err(io::Error::other)?;
+        let audio = std::iter::from_fn(|| reader.read_packet().transpose()).skip(1);
+        let packets = audio.map(|packet| Ok(packet.map_err(io::Error::other)?.data));
+        Ok(Self {
+            packets: packets.collect::<io::Result<_>>()?,
+            pre_skip,
+        })
+    }
+
+    /// `count` samples per channel from sample `first` on, interleaved in A-law like a passage.
+    /// `None` if the file does not have them.
+    pub fn decode(&self, first: usize, count: usize) -> Option<Vec<u8>> {
+        let first = first + self.pre_skip;
+        let start = (first / FRAME).saturating_sub(Self::PRE_ROLL);
+        let mut decoder = Decoder::new(SAMPLE_RATE, Channels::Stereo).ok()?;
+        let (mut audio, mut frame) = (Vec::new(), [0; 2 * FRAME]);
+        for packet in self.packets.get(start..(first + count).div_ceil(FRAME))? {
+            decoder.decode(packet, &mut frame, false).ok()?;
+            audio.extend(frame.map(|sample| g711::encode(Law::A, sample)));
+        }
+        Some(
+            audio
+                .get(2 * (first - start * FRAME)..)?
+                .get(..2 * count)?
+                .to_vec(),
+        )
     }
 }
 

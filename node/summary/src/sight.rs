@@ -567,6 +567,7 @@ mod tests {
                 copies: BTreeSet::new(),
                 samples: 0,
                 is_message: false,
+                archive: None,
                 answers: None,
                 client: None,
             };

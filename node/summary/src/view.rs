@@ -36,6 +36,7 @@ mod called;
 mod card;
 mod cases;
 mod customers;
+pub mod dead_letters;
 pub mod desk;
 mod emergencies;
 mod erasures;

@@ -163,6 +163,7 @@ use self::handler::SipHandler;
 use self::legs::LegTable;
 use self::look_up::LookUps;
 use self::recordings::archive::Archive;
+use self::recordings::catalog::Catalog;
 use self::recordings::copies;
 use self::recordings::keep::{self, Recordings};
 use self::secrets::Vault;
@@ -208,6 +209,8 @@ pub struct Parts {
     pub name_servers: Vec<SocketAddr>,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
+    /// The archive of recordings.
+    pub archive: Option<Arc<Archive>>,
 }
 
 /// Shared by all parts of telephony on this node.
@@ -313,6 +316,8 @@ pub struct Shared {
     is_local: bool,
     /// Set in the other one, before any address is bound.
     survivor: std::sync::OnceLock<Survivor>,
+    /// The recordings of the cluster.
+    pub catalog: Catalog,
 }
 
 impl Shared {
@@ -389,14 +394,15 @@ impl Telephony {
         let port_pairs = parts.media.ports.len() / 2;
         let pairs_max = parts.media.pairs_max;
         let (engine, media_events) = Engine::start(parts.media)?;
-        let archive = Archive::new(&parts.cluster, &parts.vault);
+        let catalog =
+            Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
         let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
         let wakes = parts.wakes.deletions();
-        let recorder = keep::begin(&engine, own, archive.clone(), conditions, wakes)?;
+        let recorder = keep::begin(&engine, own, catalog.clone(), conditions, wakes)?;
         let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
         let wakes = parts.wakes.copies();
-        copies::begin(archive, own, parts.state.clone(), conditions, wakes);
+        copies::begin(catalog.clone(), own, parts.state.clone(), conditions, wakes);
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
         let look_ups = LookUps::new(
             parts.cluster.clone(),
@@ -415,6 +421,7 @@ impl Telephony {
                 state,
                 conditions: parts.conditions.clone(),
                 vault: parts.vault.clone(),
+                catalog: catalog.clone(),
                 sounds: parts.sounds.clone(),
                 voices: parts.voices.clone(),
                 speech: Speech::load(),

@@ -257,3 +257,55 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
     assert!(line.ends_with(&end) && line.lines().count() == 1, "{line}");
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
+    let section = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n";
+    let _program = Program::start(folder.path(), address, section).await;
+    let site =
+        format!("[[crm]]\nname = \"table\"\ncalls = \"{address}\"\nsecret_file = \"own.secret\"\n");
+    let bench = Bench::with_crm(&site).await;
+    let mut calls = Vec::new();
+    for _ in 0..3 {
+        let call = call_to(&bench, "4008").await;
+        bench.caller_leaves(call).await;
+        calls.push(call.to_string());
+    }
+    sql(
+        folder.path(),
+        "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT UNIQUE)",
+    );
+    sql(
+        folder.path(),
+        &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]),
+    );
+    let late = bench.context.now().plus(LATE_MS);
+    let mut writer = writing::writers(&bench.context).pop().expect("one CRM");
+    writer.turn(late).await;
+    let listed = bench.get("/v1/dead-letters").await;
+    assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");
+    assert_eq!(
+        text_at(&listed, "/0/reason"),
+        "UNIQUE constraint failed: calls.number"
+    );
+    assert!(
+        bench
+            .get("/v1/alarms")
+            .await
+            .to_string()
+            .contains("rejected by crm table: 1")
+    );
+
+    sql(folder.path(), "DELETE FROM calls");
+    let resend = || bench.ask("POST", "/v1/dead-letters/table/resend", None);
+    assert_eq!(
+        (resend().await.1["count"].as_u64(), resend().await.0),
+        (Some(1), 404)
+    );
+    writer.turn(late).await;
+    assert!(stored(folder.path()).contains(&calls[2]));
+    assert!(!bench.get("/v1/alarms").await.to_string().contains("SW0666"));
+    bench.context.stop.cancel();
+}

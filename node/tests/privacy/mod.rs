@@ -317,3 +317,55 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
     drop(state);
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_never_sees_a_withheld_number() {
+    let bench = bench().await;
+    let site = format!("{SITE}{AT_WORK}{MORE}").replace("agent = \"last 4\"\n", "");
+    assert_eq!(
+        bench
+            .ask("POST", "/v1/site", Some(&upload(&site, &[], false)))
+            .await
+            .0,
+        200
+    );
+    let token = bench.token(json!({"role": "agent", "agent": "c1"})).await;
+    let from = Caller {
+        number: NUMBER.to_owned(),
+        display: NUMBER.to_owned(),
+        extension: None,
+        trunk: Some("out".into()),
+        e164: NUMBER.parse().ok(),
+        hidden: true,
+    };
+    let Reply::Call { call, .. } = arrives(&bench, from, "4008").await else {
+        panic!("not admitted")
+    };
+    let mut events = bench.events_as(&token, "0").await;
+    let legs = [
+        bench.leg(call, |role| *role == LegRole::Caller),
+        bench.leg(call, |role| matches!(role, LegRole::Agent(_))),
+    ];
+    let mut redacted = 0;
+    for step in [legs.map(answered), legs.map(ended)] {
+        bench.observe(call, step.into()).await;
+        for operation in OPERATIONS
+            .iter()
+            .filter(|one| one.method == "GET" && one.path != "/v1/events")
+        {
+            let path = path_to(operation.path, [call; 2]);
+            let (.., text) = bench.ask_as(Some(&token), "GET", &path, None).await;
+            assert!(!text.contains(HIDDEN[0]), "{path}: {text}");
+            redacted += usize::from(text.contains("\"anonymous\""));
+        }
+    }
+    assert!(redacted >= 2 && bench.get("/v1/cdrs").await.to_string().contains(NUMBER));
+    loop {
+        let event = events.event().await;
+        assert!(!event.to_string().contains(HIDDEN[0]), "{event}");
+        if event["type"] == "call.ended" {
+            break;
+        }
+    }
+    bench.context.stop.cancel();
+}

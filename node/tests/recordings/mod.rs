@@ -10,9 +10,10 @@ use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::Observation;
 use strowger_core::state::decode_row;
 use strowger_media::Clip;
+use strowger_node::certificate::Certificates;
 use strowger_node::disk::DiskWatch;
 use strowger_node::peer::PeerService;
-use strowger_node::recordings::archive::Archive;
+use strowger_node::recordings::catalog::Catalog;
 use strowger_node::recordings::keep::Recordings;
 use strowger_node::recordings::passage;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -64,13 +65,17 @@ impl Bench {
         let id: RecordingId = text_at(&list, "/0/id").parse().expect("a recording");
 
         let context = &self.context;
-        let archive = Archive::new(&context.cluster, &context.vault);
-        archive.propose_keys([id].into()).await;
-        let key = archive.key(id).expect("it was committed");
+        let catalog = Catalog::new(&context.cluster, &context.vault);
+        catalog.propose_keys([id].into()).await;
+        let key = catalog.key(id).expect("it was committed");
         let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
         let sound = passage::write(&key, id, 1, 0, &[passage::SILENCE; 8_000]);
         recordings.store().add(id, &sound).expect("a folder");
-        let service = PeerService::new(&context.cluster, Arc::clone(&context.blobs), None);
+        let service = PeerService::new(
+            &context.cluster,
+            Arc::clone(&context.blobs),
+            Certificates::default(),
+        );
         service.set_recordings(recordings);
         context.cluster.set_handler(service);
         id
@@ -131,8 +136,8 @@ async fn exported_files_play_as_long_as_they_say() {
     let bench = bench().await;
     let id = bench.recorded().await;
     // Half a second follows after two and a half that are missing. In the files, two of these are silent.
-    let archive = Archive::new(&bench.context.cluster, &bench.context.vault);
-    let key = archive.key(id).expect("it was committed");
+    let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
+    let key = catalog.key(id).expect("it was committed");
     let later = passage::write(&key, id, 1, 24_000, &[passage::SILENCE; 8_000]);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let added = Recordings::new(disk, false).store().add(id, &later);
@@ -215,7 +220,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let bench = bench().await;
     let id = bench.recorded().await;
     let context = &bench.context;
-    let archive = Archive::new(&context.cluster, &context.vault);
+    let catalog = Catalog::new(&context.cluster, &context.vault);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let stored = Recordings::new(disk, false).store().passage(id, 0);
     let stored = stored.expect("it is on the disk");
@@ -238,7 +243,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
         Table::ALL.into_iter().filter(with_key).collect::<Vec<_>>()
     };
     assert_eq!(places(), [Table::Recording]);
-    let sound = archive
+    let sound = catalog
         .key(id)
         .and_then(|key| passage::open(&key, id, &stored));
     assert_eq!(sound, Some(vec![passage::SILENCE; 8_000]));
@@ -246,7 +251,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let path = format!("/v1/recordings/{id}");
     let (status, _, text) = bench.ask("DELETE", &path, None).await;
     assert_eq!(status, 200, "{text}");
-    assert!(archive.key(id).is_none());
+    assert!(catalog.key(id).is_none());
     assert!(places().is_empty());
     bench.context.stop.cancel();
 }

@@ -29,17 +29,17 @@ struct Got {
     event: Value,
 }
 
-/// A receiver that refuses the first message. Returns its port.
-async fn receiver() -> (u16, mpsc::UnboundedReceiver<Got>) {
+/// A receiver that answers with these statuses first, and then accepts. Returns its port.
+async fn receiver(first: &'static [&str]) -> (u16, mpsc::UnboundedReceiver<Got>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("bound").port();
     let (sender, got) = mpsc::unbounded_channel();
     tokio::spawn(async move {
-        let mut status = "503 Service Unavailable";
+        let mut count = 0;
         while let Ok((stream, _)) = listener.accept().await {
-            if let Some(one) = take(stream, status).await {
+            if let Some(one) = take(stream, first.get(count).unwrap_or(&"204 No Content")).await {
                 let _ = sender.send(one);
-                status = "204 No Content";
+                count += 1;
             }
         }
     });
@@ -110,7 +110,7 @@ async fn until_noted(bench: &Bench, cursor: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn events_reach_a_program_once_also_after_a_failure() {
-    let (port, mut got) = receiver().await;
+    let (port, mut got) = receiver(&["503 Service Unavailable"]).await;
     let hook = format!(
         "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}/calls\"\ninside = true\n\
          events = [\"call.ended\"]\nsecret_file = \"shop.secret\"\nclient = \"acme\"\n"
@@ -138,5 +138,42 @@ async fn events_reach_a_program_once_also_after_a_failure() {
     tokio::spawn(webhooks::keep(Arc::clone(&bench.context)));
     let next = next(&mut got).await;
     assert_eq!(text_at(&next.event, "/entity"), call.to_string());
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_event_is_listed_and_resent_with_its_id() {
+    let (port, mut got) = receiver(&["400 Bad Request", "422 Unprocessable Content"]).await;
+    let hook = format!(
+        "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}\"\ninside = true\n\
+         events = [\"call.ended\"]\nsecret_file = \"shop.secret\"\n"
+    );
+    let bench = Bench::for_two(&hook, &[("shop.secret", SECRET.as_bytes())]).await;
+    tokio::spawn(webhooks::keep(Arc::clone(&bench.context)));
+    let call = async || bench.caller_leaves(bench.call_to("4008").await).await;
+    let mut sent = Vec::new();
+    for _ in 0..3 {
+        call().await;
+        sent.push(next(&mut got).await);
+    }
+    let listed = bench.get("/v1/dead-letters").await;
+    assert_eq!(
+        ["/0/reason", "/1/reason"].map(|at| text_at(&listed, at)),
+        ["HTTP 400", "HTTP 422"]
+    );
+    let first = format!("/v1/dead-letters/{}", text_at(&listed, "/0/id"));
+    assert_eq!(bench.ask("DELETE", &first, None).await.1["count"], 1);
+    assert_eq!(
+        bench
+            .ask("POST", "/v1/dead-letters/shop/resend", None)
+            .await
+            .1["count"],
+        1
+    );
+    let again = next(&mut got).await;
+    assert_eq!((&again.id, &again.event), (&sent[1].id, &sent[1].event));
+    call().await;
+    assert_ne!(next(&mut got).await.id, again.id);
+    assert_eq!(bench.get("/v1/dead-letters").await, json!([]));
     bench.context.stop.cancel();
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use strowger_cluster::offline::{self, Recovery};
 use strowger_core::ids::NodeId;
+use strowger_core::state::command::Action;
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::engine::store::is_readable;
@@ -54,11 +55,28 @@ pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
         let others = nodes.filter(|node| node.id.0 != recovery.node);
         others.map(|node| (node.id, node.incarnation)).collect()
     };
+    let tenant = state
+        .read()
+        .sites
+        .keys()
+        .next()
+        .cloned()
+        .unwrap_or_else(|| "".into());
     let done = offline::recover(&config.data, |_| {
         let down = lives
             .into_iter()
             .map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
-        down.collect()
+        // Otherwise their copies of recordings would still count.
+        let forgotten = recovery.lost.iter().map(|node| {
+            encode_command(&Command::Act {
+                id: String::new(),
+                tenant: tenant.clone(),
+                action: Action::Forget {
+                    node: NodeId(*node),
+                },
+            })
+        });
+        down.chain(forgotten).collect()
     });
     let done = done.map_err(|error| failed(&error))?;
     let owner = Owner::of_daemon(&config, None)?;

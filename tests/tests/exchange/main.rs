@@ -5,8 +5,10 @@
 
 mod access;
 mod agent_page;
+mod alarm_delivery;
 mod alarms;
 mod apart;
+mod archive;
 mod backup;
 mod bad_input;
 mod beside;

@@ -105,6 +105,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         cluster.wait_at_home();
         cluster.accept(victim);
         talks.end();
+        drop(talks);
         talk(&[service(victim)], 3).end();
         // A second verdict can come from a new leader.
         assert!((1..=2).contains(&(cluster.said(down) - before[0])));

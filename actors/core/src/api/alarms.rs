@@ -26,4 +26,7 @@ pub struct Alarm {
     /// The same in the same order, as people call them.
     #[serde(default)]
     pub names: Vec<String>,
+    /// The token that acknowledged it; `null` if none has.
+    #[serde(default)]
+    pub acknowledged_by: Option<String>,
 }

@@ -81,6 +81,9 @@ pub struct Node {
     /// End of its certificate for HTTPS, which it renews by itself; `null` when it does not answer,
     /// or serves only its own machine.
     pub certificate_ends_at: Option<String>,
+    /// Expiry of its certificate for SIP over TLS.
+    #[serde(default)]
+    pub sip_certificate_ends_at: Option<String>,
     /// Hash of its state at `applied`, hexadecimal.
     pub state_hash: Option<String>,
     /// Service addresses it holds.

@@ -44,6 +44,9 @@ pub struct Recording {
     /// The places where sound is missing; empty in lists.
     #[serde(default)]
     pub gaps: Vec<RecordingGap>,
+    /// Its path in the archive; `null` until it is archived.
+    #[serde(default)]
+    pub archived_as: Option<String>,
 }
 
 /// A mark and a sentence on a recording.

@@ -3,6 +3,8 @@
 
 pub mod address;
 pub mod agent;
+pub mod alarm;
+pub mod archive;
 pub mod assignment;
 pub mod ban;
 pub mod callback;
@@ -11,6 +13,7 @@ pub mod case_sum;
 pub mod condition;
 pub mod contact;
 pub mod counted;
+pub mod dead_letter;
 pub mod dispatch;
 pub mod estimator;
 pub mod explanation;

@@ -9,6 +9,7 @@ use super::{Owed, Task, Version, Versioned};
 use crate::access::AuditRow;
 use crate::call::{LegRole, LegRow};
 use crate::cdr::{CdrRow, record_of};
+use crate::centre::dead_letter::{DeadLetterRow, Delivery};
 use crate::centre::unreached::is_same_number;
 use crate::crm::customer::read_customer;
 use crate::encoding::{decode_row, encode_row, retold};
@@ -75,7 +76,10 @@ pub fn holds(table: Table) -> Holds {
         | Table::CaseSum
         | Table::Explanation
         | Table::Faq
-        | Table::Erased => Holds::Nothing,
+        | Table::Erased
+        | Table::Alarm
+        | Table::Acknowledgement
+        | Table::Tombstone => Holds::Nothing,
         Table::Site | Table::Forwarding | Table::Removed => Holds::Settings,
         Table::OptOut => Holds::Wishes,
         Table::Call
@@ -90,7 +94,8 @@ pub fn holds(table: Table) -> Holds {
         | Table::Callback
         | Table::Message
         | Table::Campaign
-        | Table::Erasure => Holds::Memory,
+        | Table::Erasure
+        | Table::DeadLetter => Holds::Memory,
         Table::CustomerByNumber
         | Table::CustomerByName
         | Table::RecordByCustomer
@@ -466,6 +471,20 @@ impl<'a> Traces<'a> {
             return Trace::Goes;
         }
         in_words(value, |text| self.without(text)).into()
+    }
+
+    /// A dead letter without the person; `None` if it has no trace of them.
+    pub(crate) fn in_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
+        let mut erased = row.clone();
+        if let Some(reason) = self.without_name(&row.reason, self.without(&row.reason)) {
+            erased.reason = reason;
+        }
+        if let Delivery::Event { event, .. } = &mut erased.delivery
+            && let Trace::Becomes(value) = self.in_event(&encode_row(event))
+        {
+            *event = decode_row(&value)?;
+        }
+        (erased != *row).then_some(erased)
     }
 
     fn in_event(&self, value: &[u8]) -> Trace {

@@ -15,8 +15,11 @@ use serde::{Deserialize, Serialize};
 use crate::access::{Author, TokenSpec};
 use crate::call::{AckProof, Caller, Cause};
 use crate::cdr::CdrRow;
+use crate::centre::alarm::AcknowledgementRow;
+use crate::centre::archive::ArchiveObject;
 use crate::centre::ban::{NewBan, Suspect};
 use crate::centre::condition::Condition;
+use crate::centre::dead_letter::DeadLetterChange;
 use crate::centre::host::{Bar, Host};
 use crate::centre::phone::PhoneName;
 use crate::centre::progress::ProgressRow;
@@ -337,6 +340,28 @@ pub enum Command {
     },
     /// The CDR of an emergency call or callback that a node connected without quorum. Idempotent.
     LocalCallEnded(Box<CdrRow>),
+    /// The dead-letter list changes.
+    DeadLetters(DeadLetterChange),
+    /// Cluster-wide alarms were raised, and then these were cleared.
+    Alarms {
+        /// The reporting node.
+        node: NodeId,
+        /// New alarms, and those whose severity has changed.
+        raised: Vec<Condition>,
+        /// Codes and causes.
+        cleared: Vec<(String, String)>,
+    },
+    /// An operator acknowledges alarms.
+    Acknowledge(AcknowledgementRow),
+    /// A recording is about to be uploaded, or its upload was verified.
+    RecordingArchived {
+        /// The recording.
+        recording: RecordingId,
+        /// Its object.
+        object: ArchiveObject,
+    },
+    /// The archive objects with these names were deleted.
+    ArchivePurged(Vec<String>),
 }
 
 /// A command with its author. It is refused if the author's token is not valid any more by the time

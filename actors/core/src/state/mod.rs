@@ -25,10 +25,13 @@ use crate::access::TokenRow;
 use crate::call::CallRow;
 use crate::centre::address::{AddressRow, NodeRow};
 use crate::centre::agent::AgentRow;
+use crate::centre::alarm::AcknowledgementRow;
 use crate::centre::ban::BanRow;
 use crate::centre::callback::{CallbackIndex, CallbackRow};
 use crate::centre::campaign::CampaignRow;
 use crate::centre::case_sum::CaseSumRow;
+use crate::centre::condition::Condition;
+use crate::centre::dead_letter::DeadLetterRow;
 use crate::centre::dispatch::Dispatch;
 use crate::centre::figure::FigureRow;
 use crate::centre::forwarding::ForwardingRow;
@@ -195,6 +198,12 @@ pub struct State {
     pub erasures: RowTable<ErasureRow>,
     /// Rows of removed site objects, retained for a rollback.
     pub removed: RowTable<RemovedRow>,
+    /// Messages that a webhook or CRM has rejected, oldest first.
+    pub dead_letters: RowTable<DeadLetterRow>,
+    /// Cluster-wide alarms for which `alarm.raised` was emitted, by code and cause.
+    pub alarms: RowTable<Condition>,
+    /// Acknowledgements of alarms, by code.
+    pub acknowledgements: RowTable<AcknowledgementRow>,
     /// Deadlines in order.
     deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
@@ -235,7 +244,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    fn tables(&mut self) -> [&mut dyn Stored; 29] {
+    fn tables(&mut self) -> [&mut dyn Stored; 32] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -267,6 +276,9 @@ impl State {
             case_sums,
             erasures,
             removed,
+            dead_letters,
+            alarms,
+            acknowledgements,
             // Stored in other ways.
             meta: _,
             compare: _,
@@ -319,6 +331,9 @@ impl State {
             case_sums,
             erasures,
             removed,
+            dead_letters,
+            alarms,
+            acknowledgements,
         ]
     }
 

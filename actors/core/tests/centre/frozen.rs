@@ -8,12 +8,16 @@ use strowger_core::call::CallRow;
 use strowger_core::cdr::CdrRow;
 use strowger_core::centre::address::{AddressRow, NodeRow};
 use strowger_core::centre::agent::AgentRow;
+use strowger_core::centre::alarm::AcknowledgementRow;
+use strowger_core::centre::archive::TombstoneRow;
 use strowger_core::centre::ban::BanRow;
 use strowger_core::centre::callback::CallbackRow;
 use strowger_core::centre::campaign::CampaignRow;
 use strowger_core::centre::case_sum::CaseSumRow;
+use strowger_core::centre::condition::Condition;
 use strowger_core::centre::contact::ContactRow;
 use strowger_core::centre::counted::OutcomeTally;
+use strowger_core::centre::dead_letter::DeadLetterRow;
 use strowger_core::centre::explanation::Explanation;
 use strowger_core::centre::faq::FaqRow;
 use strowger_core::centre::figure::{FigureRow, Tally};
@@ -107,6 +111,10 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::IntervalOutcome => rows!(OutcomeTally),
         Table::Explanation => rows!(Explanation),
         Table::Removed => rows!(RemovedRow),
+        Table::DeadLetter => rows!(DeadLetterRow),
+        Table::Alarm => rows!(Condition),
+        Table::Acknowledgement => rows!(AcknowledgementRow),
+        Table::Tombstone => rows!(TombstoneRow),
         Table::Standing => rows!(SortingRow, StandingCounts),
         // Keys, empty values, rows of a type that another table has, and bytes of other crates.
         Table::Erased
@@ -171,6 +179,9 @@ fn tables_keep_their_numbers() {
         (58, "case_sum"),
         (59, "erasure"),
         (62, "progress"),
+        (55, "acknowledgement"),
+        (54, "alarm"),
+        (53, "dead_letter"),
         (52, "removed"),
         (64, "cdr"),
         (65, "cdr_by_call"),
@@ -201,6 +212,7 @@ fn tables_keep_their_numbers() {
         (100, "audit"),
         (110, "recording"),
         (112, "erased"),
+        (113, "tombstone"),
     ];
     for one in kept {
         assert!(numbers.contains(&one), "{one:?} is in keys on disk");

@@ -115,6 +115,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "steps",
         &[
+            "rules/dead_letters",
             "rules/erasures",
             "rules/merge",
             "rules/offer",

@@ -2,6 +2,7 @@
 //! have its sound.
 
 use strowger_core::call::Disposition;
+use strowger_core::centre::archive::ArchiveObject;
 use strowger_core::ids::{
     AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId,
 };
@@ -566,4 +567,48 @@ fn a_new_copy_is_made_for_a_removed_node_only() {
     let row = kept(&world).pop().expect("it is kept");
     let holders = world.state(|state| state.holders_of(&row));
     assert!(holders.into_iter().eq([NodeId(1), NodeId(3)]));
+}
+
+#[test]
+fn no_archive_object_is_orphaned_by_races_or_retention() {
+    let mut site = site_with(RecordRule::Always);
+    site.recordings.days = 1;
+    let mut world = staffed(site);
+    let recording = recorded(&mut world);
+    let upload = |world: &mut World, name: &str, is_verified| {
+        let object = ArchiveObject {
+            name: name.to_owned(),
+            blake3: String::new(),
+            bytes: 1,
+            samples: 100,
+            gaps: Vec::new(),
+            is_verified,
+        };
+        world.propose(Command::RecordingArchived { recording, object }) == Reply::Done
+    };
+    let tombstones = |world: &World| -> Vec<u8> {
+        world
+            .copy
+            .rows
+            .scan(Table::Tombstone, &[], None, 9)
+            .into_iter()
+            .flat_map(|(name, _)| name)
+            .collect()
+    };
+    let steps = [
+        ("a", false, true),
+        ("b", false, true),
+        ("a", true, false),
+        ("b", true, true),
+        ("b", true, true),
+        ("c", false, false),
+    ];
+    for (name, is_verified, is_accepted) in steps {
+        assert_eq!(upload(&mut world, name, is_verified), is_accepted, "{name}");
+    }
+    assert_eq!(tombstones(&world), b"ac");
+    world.propose(Command::ArchivePurged(vec!["a".to_owned(), "c".to_owned()]));
+    world.advance(2 * DAY_MS);
+    world.propose(Command::Tick);
+    assert_eq!(tombstones(&world), b"b");
 }

@@ -4,6 +4,7 @@
 //! `STROWGER__SECTION__KEY` override it. Paths are relative to the file. It is not replicated:
 //! settings common to all nodes are in the site.
 
+mod archive;
 mod environment;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use crate::document::{At, Codes, Section, Source};
 use crate::fault::{Fault, code};
+use crate::recordings::archive::Archive;
 use crate::voice::USUAL_PROGRAM;
 use crate::{limits, mail_server};
 
@@ -73,6 +75,8 @@ pub struct NodeConfig {
     pub mail: Option<Mail>,
     /// The operator's certificate for SIP over TLS; `None` = one of the cluster's CA.
     pub tls: Option<Tls>,
+    /// The archive of recordings, if there is one.
+    pub archive: Option<Archive>,
 }
 
 /// Addresses and ports.
@@ -277,6 +281,9 @@ fn read(
     let mut log = root.section("log")?.unwrap_or_else(|| empty("[log]"));
     let mut mail = root.section("mail")?.unwrap_or_else(|| empty("[mail]"));
     let mut tls = root.section("tls")?.unwrap_or_else(|| empty("[tls]"));
+    let mut archive = root
+        .section("archive")?
+        .unwrap_or_else(|| empty("[archive]"));
     let config = NodeConfig {
         file: file.to_owned(),
         id,
@@ -290,12 +297,14 @@ fn read(
         log: read_log(&mut log, folder)?,
         mail: read_mail(&mut mail, folder)?,
         tls: read_tls(&mut tls, folder)?,
+        archive: archive::read(&mut archive, folder)?,
     };
     listen.finish()?;
     limits.finish()?;
     log.finish()?;
     mail.finish()?;
     tls.finish()?;
+    archive.finish()?;
     Ok(config)
 }
 

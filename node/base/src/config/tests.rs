@@ -235,3 +235,33 @@ fn a_missing_file_is_named() {
     assert_eq!(fault.code, "SW0101");
     assert!(fault.to_string().contains("/nowhere/node.toml"));
 }
+
+#[test]
+fn incomplete_archive_sections_are_refused() {
+    let s3 = "access_key = 'a'\nsecret_key_file = '/dev/null'\n";
+    for (keys, error) in [
+        ("after_days = 7".to_owned(), "exactly one destination"),
+        (
+            "directory = 'a'\nbucket = 'b'".to_owned(),
+            "exactly one destination",
+        ),
+        ("directroy = 'a'\nafter_days = 7".to_owned(), "directroy"),
+        (
+            "endpoint = 'https://s3.example'".to_owned(),
+            "S3 keys are missing",
+        ),
+        (
+            format!("{s3}endpoint = 's3.example'\nbucket = 'b'"),
+            "not an HTTP",
+        ),
+        (
+            format!("{s3}endpoint = 'https://s3.example'\nbucket = 'b/c'"),
+            "bucket name",
+        ),
+    ] {
+        let fault = parse(&format!("{FULL}[archive]\n{keys}"), &[])
+            .expect_err(error)
+            .to_string();
+        assert!(fault.contains(error), "{fault}");
+    }
+}

@@ -1,135 +1,197 @@
-//! The recordings as their rows have them: whether one is kept, its key, and the nodes with its sound.
-//!
-//! Without a row nothing can be heard: the key of the sound is in the row, and nowhere else.
+//! The archive of recordings: a directory or an S3 bucket of Ogg Opus files, shared by all nodes.
 
-use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use strowger_actors::command_client::CommandClient;
-use strowger_cluster::Cluster;
-use strowger_core::ids::{NodeId, RecordingId};
-use strowger_core::ports::{NodeNumber, RowsRead, Table};
-use strowger_core::recording::{RecordingRow, SealedKey, SoundCopy};
-use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
+use rustls_pki_types::CertificateDer;
+use rusty_s3::{Bucket, Credentials, S3Action};
+use strowger_core::centre::archive::ArchiveObject;
+use ureq::http::{Method, Request};
 
-use crate::limits;
-use crate::secrets::{SoundKey, Vault};
+use crate::{durable, look_up};
 
-/// The key of a recording, as a node finds it when sound is to be sealed.
-pub enum KeyState {
-    /// It is there.
-    Known(SoundKey),
-    /// The recording has none yet, or its row cannot be read at the moment.
-    Awaited,
-    /// The recording was deleted, or its caller did not want it.
-    Gone,
-}
+/// Limit of one transfer, and lifetime of its signature.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(900);
+/// Limit for connecting, and for the response to begin.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Limit of a response body that is not an object.
+const ERROR_BYTES: u64 = 64 * 1_024;
 
-/// The rows of recordings, and the vault that opens their keys. Cheap to clone.
-#[derive(Clone)]
+/// An archive, as the node file configures it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
-    /// The nodes, and the rows.
-    pub cluster: Cluster,
-    vault: Arc<Vault>,
-    commands: CommandClient,
+    /// The destination.
+    pub backend: Backend,
+    /// Days after the end of a call at which its recording moves.
+    pub after_days: u64,
 }
 
-/// True while a recording has its row.
-pub fn is_kept(rows: &dyn RowsRead, id: RecordingId) -> bool {
-    rows.get(Table::Recording, &id.0.to_be_bytes()).is_some()
+/// The type of store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Backend {
+    /// An existing directory.
+    Directory(PathBuf),
+    /// An existing bucket.
+    S3(Box<S3>),
 }
 
-/// True if the row of a recording has the key of its sound: without that nothing can be heard.
-pub(super) fn has_key(rows: &dyn RowsRead, id: RecordingId) -> bool {
-    let row = rows.get(Table::Recording, &id.0.to_be_bytes());
-    let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
-    row.is_some_and(|row| !row.key.is_empty())
+/// An S3-compatible store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct S3 {
+    pub(crate) bucket: Bucket,
+    pub(crate) credentials: Credentials,
+    /// Empty for the public CAs.
+    pub(crate) roots: Vec<CertificateDer<'static>>,
 }
 
-/// The number of snapshots that were installed here, if the rows are complete: while one is being
-/// installed, or the store fails, rows may be missing.
-pub fn complete_rows(cluster: &Cluster) -> Option<u64> {
-    let figures = cluster.figures();
-    let is_whole = figures.snapshots_begun == figures.snapshots_installed;
-    (is_whole && cluster.fenced_off().is_none()).then_some(figures.snapshots_installed)
+impl S3 {
+    /// Returns the response body. Errors omit the URL, which has the signature.
+    fn request<'a>(
+        &self,
+        method: Method,
+        action: &impl S3Action<'a>,
+        body: &[u8],
+        limit: u64,
+    ) -> io::Result<Vec<u8>> {
+        let failed = |why: ureq::Error| io::Error::other(look_up::http::words(&why));
+        let request = Request::builder()
+            .method(method)
+            .uri(action.sign(TRANSFER_TIMEOUT).as_str());
+        let agent = look_up::http::agent(&self.roots);
+        let request = agent
+            .configure_request(request.body(body).map_err(io::Error::other)?)
+            .timeout_connect(Some(RESPONSE_TIMEOUT))
+            .timeout_recv_response(Some(RESPONSE_TIMEOUT))
+            .timeout_global(Some(TRANSFER_TIMEOUT));
+        let mut response = agent.run(request.build()).map_err(failed)?;
+        let body = response
+            .body_mut()
+            .with_config()
+            .limit(limit + ERROR_BYTES)
+            .read_to_vec()
+            .map_err(failed)?;
+        if response.status().is_success() {
+            return Ok(body);
+        }
+        let text = String::from_utf8_lossy(&body);
+        let code = text.split_once("<Code>").map_or("", |(_, rest)| rest);
+        let code: String = code
+            .chars()
+            .take_while(char::is_ascii_alphanumeric)
+            .collect();
+        let kind = if code == "NoSuchKey" {
+            io::ErrorKind::NotFound
+        } else {
+            io::ErrorKind::Other
+        };
+        Err(io::Error::new(
+            kind,
+            format!("HTTP {} {code}", response.status().as_u16()),
+        ))
+    }
+}
+
+/// The path of an object. The root is never created, so that a share that is not mounted is an error.
+fn path(root: &Path, name: &str) -> io::Result<PathBuf> {
+    if !root.is_dir() {
+        return Err(io::Error::other(format!(
+            "the directory {} does not exist",
+            root.display()
+        )));
+    }
+    Ok(root.join(name))
 }
 
 impl Archive {
-    /// The recordings of a cluster.
-    pub fn new(cluster: &Cluster, vault: &Arc<Vault>) -> Self {
-        Self {
-            cluster: cluster.clone(),
-            vault: Arc::clone(vault),
-            commands: CommandClient::new(Arc::new(cluster.clone())),
-        }
+    async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        name: &str,
+        work: impl FnOnce(&Backend, &str) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let (archive, name) = (Arc::clone(self), name.to_owned());
+        tokio::task::spawn_blocking(move || work(&archive.backend, &name)).await?
     }
 
-    /// The row of a recording; `None` if that was deleted.
-    pub fn row(&self, id: RecordingId) -> Option<RecordingRow> {
-        let rows = self.cluster.rows();
-        decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
+    /// Stores an object durably.
+    ///
+    /// # Errors
+    /// The store is unavailable, or refuses it.
+    pub async fn put(self: &Arc<Self>, name: &str, content: Vec<u8>) -> io::Result<()> {
+        self.blocking(name, move |backend, name| match backend {
+            Backend::Directory(root) => {
+                durable::write(&path(root, name)?, &content)?;
+                std::fs::File::open(root)?.sync_all()
+            }
+            Backend::S3(s3) => s3
+                .request(
+                    Method::PUT,
+                    &s3.bucket.put_object(Some(&s3.credentials), name),
+                    &content,
+                    0,
+                )
+                .map(drop),
+        })
+        .await
     }
 
-    /// The key that opens the sound of a recording; `None` if that was deleted, or has no sound.
-    pub fn key(&self, id: RecordingId) -> Option<SoundKey> {
-        self.vault.sound_key(id, &self.row(id)?.key)
-    }
-
-    /// The key with which sound of a recording is to be sealed.
-    pub fn key_to_write(&self, id: RecordingId) -> KeyState {
-        match self.row(id) {
-            Some(row) if row.key.is_empty() => KeyState::Awaited,
-            Some(row) => match self.vault.sound_key(id, &row.key) {
-                Some(key) => KeyState::Known(key),
-                None => KeyState::Gone,
-            },
-            None if complete_rows(&self.cluster).is_none() => KeyState::Awaited,
-            None => KeyState::Gone,
-        }
-    }
-
-    /// Proposes new keys for those of these recordings that have none. If two nodes do so, the first
-    /// proposal counts: sound is sealed only with a key that was committed.
-    pub async fn propose_keys(&self, recordings: BTreeSet<RecordingId>) {
-        let is_without = |id: &RecordingId| self.row(*id).is_some_and(|row| row.key.is_empty());
-        let without = recordings.into_iter().filter(is_without);
-        let keys = without.map(|recording| SealedKey {
-            recording,
-            key: self.vault.new_sound_key(recording),
-        });
-        let keys: Vec<SealedKey> = keys.collect();
-        if !keys.is_empty() {
-            self.propose(&Command::RecordingKeys { keys }).await;
-        }
-    }
-
-    /// Notes in the rows which recordings a node has, or has no more.
-    pub async fn note_copies(&self, node: NodeNumber, copies: Vec<SoundCopy>) {
-        let node = NodeId(node);
-        if !copies.is_empty() {
-            let command = Command::RecordingCopies { node, copies };
-            self.propose(&command).await;
-        }
-    }
-
-    /// Notes that the copy of a recording that a node has is damaged. That node then repairs it.
-    pub async fn note_damage(&self, id: RecordingId, node: NodeNumber) {
-        let row = self.row(id);
-        if row.is_some_and(|row| row.copies.contains(&NodeId(node))) {
-            let copy = SoundCopy {
-                recording: id,
-                samples: None,
+    /// Reads an object and verifies its checksum.
+    ///
+    /// # Errors
+    /// The store is unavailable, or the object is missing or corrupt.
+    pub async fn get(self: &Arc<Self>, object: &ArchiveObject) -> io::Result<Vec<u8>> {
+        let (bytes, checksum) = (object.bytes, object.blake3.clone());
+        self.blocking(&object.name, move |backend, name| {
+            let content = match backend {
+                Backend::Directory(root) => std::fs::read(path(root, name)?)?,
+                Backend::S3(s3) => s3.request(
+                    Method::GET,
+                    &s3.bucket.get_object(Some(&s3.credentials), name),
+                    &[],
+                    bytes,
+                )?,
             };
-            self.note_copies(node, vec![copy]).await;
-        }
+            if blake3::hash(&content).to_hex().as_str() != checksum {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("{name} fails its checksum"),
+                ));
+            }
+            Ok(content)
+        })
+        .await
     }
 
-    /// Proposes a command that is proposed again later if it was not committed.
-    async fn propose(&self, command: &Command) {
-        let deadline = limits::RECORDED_DEADLINE;
-        if let Err(why) = self.commands.propose(command, deadline).await {
-            tracing::debug!(%why, "the others do not know of the sound of recordings yet");
-        }
+    /// Deletes an object, if it exists.
+    ///
+    /// # Errors
+    /// The store is unavailable, or refuses it.
+    pub async fn delete(self: &Arc<Self>, name: &str) -> io::Result<()> {
+        let unless_missing = |why: io::Error| {
+            if why.kind() == io::ErrorKind::NotFound {
+                Ok(())
+            } else {
+                Err(why)
+            }
+        };
+        self.blocking(name, move |backend, name| match backend {
+            Backend::Directory(root) => {
+                let path = path(root, name)?;
+                // An interrupted write leaves this file.
+                std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
+                std::fs::remove_file(path).or_else(unless_missing)
+            }
+            Backend::S3(s3) => s3
+                .request(
+                    Method::DELETE,
+                    &s3.bucket.delete_object(Some(&s3.credentials), name),
+                    &[],
+                    0,
+                )
+                .map(drop)
+                .or_else(unless_missing),
+        })
+        .await
     }
 }

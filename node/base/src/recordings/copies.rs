@@ -24,7 +24,7 @@ use strowger_core::state::{SharedState, Wake, decode_row};
 use strowger_core::time::TimeMs;
 
 use super::agenda::{Agenda, Found, Look, Nodes};
-use super::archive::{self, Archive};
+use super::catalog::{self, Catalog};
 use super::keep::Recordings;
 use super::layout::{Layout, Part};
 use crate::alarms::{Conditions, Severity};
@@ -55,6 +55,9 @@ enum Duty {
 /// The duty of the node `own` if its file has so many bytes (`None` without a file), and `next` is to make a
 /// copy.
 fn duty(row: &RecordingRow, bytes: Option<u64>, (own, next): (NodeId, Option<NodeId>)) -> Duty {
+    if row.archived().is_some() {
+        return Duty::Rest;
+    }
     if row.copies.contains(&own) {
         // Each sample has a byte for each of the two channels.
         let is_short = bytes.unwrap_or(0) < row.samples.saturating_mul(2);
@@ -123,7 +126,7 @@ struct Seen {
 struct Copier {
     node: NodeNumber,
     cluster: Cluster,
-    archive: Archive,
+    catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
     conditions: Conditions,
@@ -135,16 +138,16 @@ struct Copier {
 
 /// Looks after the copies of all recordings, for ever. The wake-ups say which rows have changed.
 pub fn begin(
-    archive: Archive,
+    catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
     conditions: Conditions,
     wakes: WakeReader,
 ) {
     let own = Arc::new(Copier {
-        node: archive.cluster.node(),
-        cluster: archive.cluster.clone(),
-        archive,
+        node: catalog.cluster.node(),
+        cluster: catalog.cluster.clone(),
+        catalog,
         recordings,
         state,
         conditions,
@@ -202,7 +205,7 @@ impl Copier {
         if is_walk {
             agenda.go_on(seen.after, took, Instant::now());
         }
-        self.archive.note_copies(self.node, seen.missing).await;
+        self.catalog.note_copies(self.node, seen.missing).await;
         self.absent.lock().extend(seen.absent);
         for row in &seen.unstored {
             self.recordings
@@ -226,7 +229,7 @@ impl Copier {
             };
             // Others may have made the copy while this one waited for its turn. That may be so for many.
             tokio::task::yield_now().await;
-            let row = self.archive.row(id);
+            let row = self.catalog.row(id);
             let copier = row.and_then(|row| self.state.read().next_copier(&row));
             if copier == Some(NodeId(self.node)) {
                 self.compare(Care::Absent, vec![id]).await;
@@ -242,7 +245,7 @@ impl Copier {
                 seen.found.extend(done);
                 let (mut rows, mut gone) = (Vec::new(), Vec::new());
                 for id in ids {
-                    match self.archive.row(id) {
+                    match self.catalog.row(id) {
                         Some(row) => rows.push(row),
                         None => gone.push(id),
                     }
@@ -346,7 +349,7 @@ impl Copier {
                 None => {}
             }
         }
-        self.archive.note_copies(self.node, copies).await;
+        self.catalog.note_copies(self.node, copies).await;
         elsewhere
     }
 
@@ -366,13 +369,13 @@ impl Copier {
     /// Gets the sound of a recording that this node lacks. `None` if that is noted already, or not possible
     /// now: a node that has more may be off.
     async fn complete(&self, care: Care, id: RecordingId) -> Option<Compared> {
-        let row = self.archive.row(id)?;
-        if row.copies.contains(&NodeId(self.node)) {
+        let row = self.catalog.row(id)?;
+        if row.copies.contains(&NodeId(self.node)) || row.archived().is_some() {
             return None;
         }
         let layout = Layout::find(&self.cluster, id).await;
         for node in short_of(&row, &layout) {
-            self.archive.note_damage(id, node).await;
+            self.catalog.note_damage(id, node).await;
         }
         if layout.parts.is_empty() {
             return None;
@@ -396,7 +399,7 @@ impl Copier {
             }
         }
         let synced = self.on_disk(move |own| own.store().sync(id)).await?;
-        let row = self.archive.row(id)?;
+        let row = self.catalog.row(id)?;
         let holders = self.state.read().holders_of(&row);
         let is_noted = synced.is_ok() && samples > 0 && is_news(&row, &holders, samples);
         is_noted.then_some(Compared::Whole(samples))
@@ -407,13 +410,13 @@ impl Copier {
     /// disk takes nothing, or a node that has the passage does not answer.
     async fn fetch(&self, id: RecordingId, part: &Part, number: Option<u64>) -> Option<bool> {
         tokio::time::sleep(limits::RECORDING_COPY_PAUSE).await;
-        if !self.recordings.has_room() || !archive::is_kept(&*self.cluster.rows(), id) {
+        if !self.recordings.has_room() || !catalog::is_kept(&*self.cluster.rows(), id) {
             return None;
         }
         let fetched = part.fetch(&self.cluster, id).await;
         for node in fetched.damaged {
             if node != self.node {
-                self.archive.note_damage(id, node).await;
+                self.catalog.note_damage(id, node).await;
             }
         }
         let Some(passage) = fetched.passage else {
@@ -477,6 +480,7 @@ mod tests {
             copies: copies.iter().copied().map(NodeId).collect(),
             samples: 100,
             is_message: false,
+            archive: None,
             answers: None,
             client: None,
         }

@@ -24,7 +24,7 @@ use strowger_core::state::Wake;
 use strowger_media::{Engine, Passage, PassageReceiver, Recorder, RecordingKey};
 use tokio::sync::mpsc;
 
-use super::archive::{self, Archive, KeyState};
+use super::catalog::{self, Catalog, KeyState};
 use super::layout::RATE;
 use super::passage;
 use super::store::Store;
@@ -202,15 +202,15 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
 pub fn begin(
     engine: &Engine,
     recordings: Arc<Recordings>,
-    archive: Archive,
+    catalog: Catalog,
     conditions: Conditions,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
     let (recorder, passages) = Recorder::start(engine)?;
     let own = Arc::new(Keeper {
         recordings,
-        cluster: archive.cluster.clone(),
-        archive,
+        cluster: catalog.cluster.clone(),
+        catalog,
         conditions,
         rowless: Mutex::default(),
         search: Mutex::default(),
@@ -230,7 +230,7 @@ struct Keeper {
     /// The other nodes.
     cluster: Cluster,
     /// The rows, with the keys.
-    archive: Archive,
+    catalog: Catalog,
     conditions: Conditions,
     rowless: Mutex<Rowless>,
     search: Mutex<Search>,
@@ -315,7 +315,7 @@ impl Keeper {
     /// of a recording that was deleted or refused is dropped.
     fn record(&self, recorded: Passage, copies: &mpsc::Sender<Recorded>) -> Option<Passage> {
         let (recording, epoch) = read_key(recorded.key);
-        let key = match self.archive.key_to_write(recording) {
+        let key = match self.catalog.key_to_write(recording) {
             KeyState::Known(key) => key,
             KeyState::Awaited => return Some(recorded),
             KeyState::Gone => return None,
@@ -344,7 +344,7 @@ impl Keeper {
         while coming.recv_many(&mut waiting, most).await > 0 {
             while !waiting.is_empty() {
                 let recordings = waiting.iter().map(|one| read_key(one.key).0);
-                self.archive.propose_keys(recordings.collect()).await;
+                self.catalog.propose_keys(recordings.collect()).await;
                 let (own, copies) = (Arc::clone(&self), copies.clone());
                 let passages = std::mem::take(&mut waiting).into_iter();
                 let record = move || -> Vec<Passage> {
@@ -450,7 +450,7 @@ impl Keeper {
         let is_gone = |id: &RecordingId| {
             // The copy of a new recording may come before its row.
             let is_known = id.index() <= applied;
-            is_known && !archive::is_kept(&*rows, *id)
+            is_known && !catalog::is_kept(&*rows, *id)
         };
         // A recording without a file here is looked at twice too: another node may still send a passage.
         let mut rowless = self.rowless.lock().recordings.clone();
@@ -465,7 +465,7 @@ impl Keeper {
         rowless.extend(folders.iter().flat_map(|folder| Store::in_folder(folder)));
         rowless.retain(is_gone);
         // Asked only now, so that nothing could happen unnoticed while the rows were read.
-        let installed = archive::complete_rows(&self.cluster);
+        let installed = catalog::complete_rows(&self.cluster);
         let gone = self.rowless.lock().look(rowless, installed);
         let is_here = |id: &RecordingId| store.bytes(*id).is_some();
         let files: Vec<RecordingId> = gone.iter().copied().filter(is_here).collect();

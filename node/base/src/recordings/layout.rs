@@ -6,13 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
+use std::sync::Arc;
 
 use strowger_cluster::{Cluster, Liveness};
+use strowger_core::centre::archive::ArchiveObject;
 use strowger_core::ids::RecordingId;
 use strowger_core::ports::NodeNumber;
-use strowger_media::Passage;
+use strowger_media::{OpusReader, Passage};
 
-use super::archive::{self, Archive};
+use super::catalog::{self, Catalog};
 use super::passage::{self, Place};
 use crate::limits;
 use crate::peer::{Passages, PeerRequest, Piece, ask};
@@ -23,6 +25,9 @@ pub const RATE: u64 = 8_000;
 const TOLERATED: u64 = RATE / 5;
 /// The silence that stands for a gap, at most.
 const SILENCE: u64 = 2 * RATE;
+
+/// Samples of an archived recording that are decoded at once.
+const DECODED: u64 = 2 * RATE;
 
 /// The reason why sound is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +90,8 @@ pub struct Layout {
     pub gaps: Vec<Gap>,
     /// Samples of the whole.
     pub samples: u64,
+    /// The source of the parts of an archived recording.
+    pub archived: Option<Arc<OpusReader>>,
 }
 
 impl Layout {
@@ -125,6 +132,46 @@ impl Layout {
         layout
     }
 
+    /// The length and gaps of an archived recording, without its audio.
+    pub fn of_object(object: &ArchiveObject) -> Self {
+        let starts = (0..object.samples.div_ceil(DECODED)).map(|index| index * DECODED);
+        let parts = starts.map(|begins| Part {
+            begins,
+            samples: DECODED.min(object.samples - begins),
+            copies: Vec::new(),
+        });
+        let gaps = object.gaps.iter().map(|gap| Gap {
+            begins: gap.begins,
+            samples: gap.samples,
+            why: if gap.is_failover {
+                Missing::Takeover
+            } else {
+                Missing::Pause
+            },
+        });
+        Self {
+            parts: parts.collect(),
+            gaps: gaps.collect(),
+            samples: object.samples,
+            archived: None,
+        }
+    }
+
+    /// The audio of a part, interleaved. `None` if no intact copy is reachable, or the recording was deleted.
+    pub async fn audio(&self, part: &Part, catalog: &Catalog, id: RecordingId) -> Option<Vec<u8>> {
+        let Some(reader) = self.archived.clone() else {
+            return part.audio(catalog, id).await;
+        };
+        catalog.row(id)?;
+        let (first, count) = (
+            usize::try_from(part.begins).ok()?,
+            usize::try_from(part.samples).ok()?,
+        );
+        tokio::task::spawn_blocking(move || reader.decode(first, count))
+            .await
+            .ok()?
+    }
+
     fn leave_out(&mut self, samples: u64, is_other_owner: bool) {
         if samples <= TOLERATED {
             return;
@@ -162,7 +209,7 @@ impl Layout {
     /// Without a row that has the key nothing is found: if a recording was removed or refused, its sealed
     /// sound is deleted only minutes later.
     pub async fn find(cluster: &Cluster, id: RecordingId) -> Self {
-        if !archive::has_key(&*cluster.rows(), id) {
+        if !catalog::has_key(&*cluster.rows(), id) {
             return Self::default();
         }
         let own = cluster.node();
@@ -215,7 +262,7 @@ impl Layout {
     /// The sound of a stretch, with both channels in one.
     pub async fn mixed(
         &self,
-        archive: &Archive,
+        catalog: &Catalog,
         id: RecordingId,
         stretch: &Range<u64>,
     ) -> Vec<i16> {
@@ -223,7 +270,7 @@ impl Layout {
         let first = stretch.start;
         let mut mixed = vec![0; count(stretch.end.saturating_sub(first))];
         for part in self.parts_of(stretch) {
-            let sound = part.sound(archive, id).await;
+            let sound = self.audio(part, catalog, id).await.unwrap_or_default();
             let samples = sound.iter().map(|byte| Passage::sample(*byte));
             let one = samples.clone().step_by(2);
             let both = one.zip(samples.skip(1).step_by(2));
@@ -282,23 +329,20 @@ impl Part {
         fetched
     }
 
-    /// Its sound, a byte for each channel in turn. Silence if no node has it undamaged, or the recording was
-    /// deleted meanwhile.
-    pub async fn sound(&self, archive: &Archive, id: RecordingId) -> Vec<u8> {
-        let fetched = self.fetch(&archive.cluster, id).await;
-        if let Some(passage) = fetched.passage {
-            for node in fetched.damaged {
-                // It can be repaired: the passage is here.
-                let archive = archive.clone();
-                tokio::spawn(async move { archive.note_damage(id, node).await });
-            }
-            let key = archive.key(id);
-            if let Some(sound) = key.and_then(|key| passage::open(&key, id, &passage)) {
-                return sound;
-            }
+    async fn audio(&self, catalog: &Catalog, id: RecordingId) -> Option<Vec<u8>> {
+        let fetched = self.fetch(&catalog.cluster, id).await;
+        let passage = fetched.passage?;
+        for node in fetched.damaged {
+            // It can be repaired: the passage is here.
+            let catalog = catalog.clone();
+            tokio::spawn(async move { catalog.note_damage(id, node).await });
         }
-        let bytes = usize::try_from(self.samples.saturating_mul(2)).unwrap_or(0);
-        vec![passage::SILENCE; bytes]
+        passage::open(&catalog.key(id)?, id, &passage)
+    }
+
+    /// Silence of its length, which playback substitutes for unreadable audio.
+    pub fn silence(&self) -> Vec<u8> {
+        vec![passage::SILENCE; usize::try_from(self.samples.saturating_mul(2)).unwrap_or(0)]
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`archive`] | the rows of recordings: their keys, and which nodes have the sound |
+//! | [`catalog`] | the rows of recordings: their keys, and which nodes have the sound |
 //! | [`passage`] | how a passage of sound is sealed and written, with its checksums |
 //! | [`store`] | the files of this node |
 //! | [`keep`] | writes what is recorded here, and gives a copy to another node |
@@ -11,6 +11,7 @@
 //! | [`layout`] | one recording, put together from the files of all nodes |
 //! | [`wav`] | its sound as a file that every player knows |
 //! | [`opus`] | the same in a small file |
+//! | [`archive`] | the directory or S3 bucket to which old recordings move |
 //!
 //! The node that owns a call writes its sound, and sends each passage to one other node at once. When
 //! another node takes the call over, it goes on in a file of its own. The row of a recording is in the
@@ -18,10 +19,11 @@
 //!
 //! The sound is kept as G.711 in two channels, which costs hardly any processor time while calls go on. Of
 //! phones that send G.722 or Opus, only the sound above 4 kHz is lost. An hour takes 58 MB on each of the two
-//! nodes. It never touches a disk or the network between nodes unsealed.
+//! nodes. It is encrypted on their disks and between them; the archive has plain Ogg Opus files.
 
 pub mod agenda;
 pub mod archive;
+pub mod catalog;
 pub mod copies;
 pub mod keep;
 pub mod layout;

@@ -9,8 +9,8 @@ use strowger_core::ids::RecordingId;
 use strowger_media::{OpusFile, Passage};
 use tokio::sync::mpsc;
 
-use super::archive::Archive;
-use super::layout::{Gap, Layout, RATE};
+use super::catalog::Catalog;
+use super::layout::{Gap, Layout, Part, RATE};
 
 /// Where the bytes of a file go. An error breaks the answer off, so that nobody takes it for the whole
 /// file.
@@ -31,19 +31,41 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
 }
 
 /// Sends the whole file to a reader, as fast as it takes it.
-pub async fn send(archive: Archive, id: RecordingId, layout: Layout, reader: Reader) {
-    if let Err(why) = encode(&archive, id, &layout, &reader).await {
+pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Reader) {
+    if let Err(why) = encode(&catalog, id, &layout, &reader, |part| Ok(part.silence())).await {
         tracing::error!(%id, %why, "a recording cannot be encoded");
         // The reader may have gone as well.
         let _ = reader.send(Err(why)).await;
     }
 }
 
+/// The whole file, for the archive.
+///
+/// # Errors
+/// Some audio cannot be read. Unlike playback, this never substitutes silence.
+pub async fn complete(catalog: &Catalog, id: RecordingId, layout: &Layout) -> io::Result<Vec<u8>> {
+    // Room for every chunk, so that the encoder never waits.
+    let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
+    let unreadable = |_: &Part| {
+        Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "some of its audio is unreadable",
+        ))
+    };
+    encode(catalog, id, layout, &reader, unreadable).await?;
+    let mut file = Vec::new();
+    while let Ok(chunk) = chunks.try_recv() {
+        file.extend_from_slice(&chunk?);
+    }
+    Ok(file)
+}
+
 async fn encode(
-    archive: &Archive,
+    catalog: &Catalog,
     id: RecordingId,
     layout: &Layout,
     reader: &Reader,
+    unreadable: fn(&Part) -> io::Result<Vec<u8>>,
 ) -> io::Result<()> {
     let mut file = OpusFile::begin(&chapters(&layout.gaps))?;
     // Samples of the whole before the next ones.
@@ -51,7 +73,10 @@ async fn encode(
     for part in &layout.parts {
         let silent = usize::try_from(part.begins.saturating_sub(next) * 2).unwrap_or(0);
         next = part.begins + part.samples;
-        let sound = part.sound(archive, id).await;
+        let sound = layout
+            .audio(part, catalog, id)
+            .await
+            .map_or_else(|| unreadable(part), Ok)?;
         let mut samples = vec![0; silent];
         samples.extend(sound.iter().map(|byte| Passage::sample(*byte)));
         // This takes milliseconds, too long for a thread that serves others as well.

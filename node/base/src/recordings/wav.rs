@@ -10,7 +10,7 @@ use strowger_core::ids::RecordingId;
 use strowger_media::{Clip, Passage};
 use tokio::sync::mpsc;
 
-use super::archive::Archive;
+use super::catalog::Catalog;
 use super::layout::{Gap, Layout, RATE};
 use super::passage;
 
@@ -24,7 +24,7 @@ pub type Reader = mpsc::Sender<Result<Bytes, Infallible>>;
 
 /// A recording that can be read.
 pub struct Wav {
-    archive: Archive,
+    catalog: Catalog,
     id: RecordingId,
     /// Its order.
     pub layout: Layout,
@@ -109,14 +109,17 @@ impl Cut {
 }
 
 impl Wav {
-    /// Finds a recording. `None` if no node that is there has any of its sound.
-    pub async fn find(archive: Archive, id: RecordingId) -> Option<Self> {
-        let layout = Layout::find(&archive.cluster, id).await;
-        (!layout.parts.is_empty()).then_some(Self {
-            archive,
+    /// Finds a recording. `None` if no reachable node has any of its audio.
+    ///
+    /// # Errors
+    /// As [`Catalog::open`].
+    pub async fn find(catalog: Catalog, id: RecordingId) -> std::io::Result<Option<Self>> {
+        let layout = catalog.open(id).await?;
+        Ok((!layout.parts.is_empty()).then_some(Self {
+            catalog,
             id,
             layout,
-        })
+        }))
     }
 
     /// Bytes of the whole file.
@@ -127,7 +130,7 @@ impl Wav {
     /// The whole file with one channel: somebody has spoken alone, and not for long.
     pub async fn mono(self) -> Vec<u8> {
         let all = 0..self.layout.samples;
-        let sound = self.layout.mixed(&self.archive, self.id, &all).await;
+        let sound = self.layout.mixed(&self.catalog, self.id, &all).await;
         Clip::from_pcm(sound).to_wav()
     }
 
@@ -156,7 +159,11 @@ impl Wav {
                 return;
             }
             let skipped = usize::try_from(next.saturating_sub(part.begins) * 2).unwrap_or(0);
-            let sound = part.sound(&self.archive, self.id).await;
+            let sound = self
+                .layout
+                .audio(part, &self.catalog, self.id)
+                .await
+                .unwrap_or_else(|| part.silence());
             if !cut
                 .give(pcm(sound.get(skipped..).unwrap_or_default()))
                 .await

@@ -1,5 +1,5 @@
 //! The sound of messages and greetings in mailboxes, as a backup has it: small, and often the only copy of what somebody
-//! wanted. Recordings of calls are large, and stay out; their folder can be copied.
+//! wanted. Call recordings are included on request, in the same form.
 //!
 //! It stays sealed with the key in its row. The file of a message is like that of a node: a passage begins at each
 //! multiple of [`passage::BYTES`].
@@ -12,6 +12,7 @@ use strowger_cluster::copy::CopiedRows;
 use strowger_core::ids::RecordingId;
 use strowger_core::mailbox::MessageRow;
 use strowger_core::ports::Table;
+use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
 
 use super::manifest::Manifest;
@@ -26,8 +27,8 @@ pub(super) type Samples = BTreeMap<RecordingId, u64>;
 pub(super) struct Spoken {
     /// Messages and greetings that are complete.
     pub(super) messages: Vec<RecordingId>,
-    /// Rows of recordings, those of messages included.
-    recordings: u64,
+    /// Finished call recordings that have audio and are not archived.
+    pub(super) recordings: Vec<RecordingId>,
 }
 
 impl Spoken {
@@ -37,15 +38,12 @@ impl Spoken {
         let rows = rows.filter_map(decode_row::<MessageRow>);
         let ended = rows.filter(|row| row.ended_at.is_some());
         self.messages.extend(ended.map(|row| row.id));
-        let recordings = some.values(Table::Recording).count();
-        let recordings = u64::try_from(recordings).unwrap_or(u64::MAX);
-        self.recordings = self.recordings.saturating_add(recordings);
-    }
-
-    /// How many recordings of calls there are.
-    pub(super) fn calls(&self) -> u64 {
-        let messages = u64::try_from(self.messages.len()).unwrap_or(u64::MAX);
-        self.recordings.saturating_sub(messages)
+        let recordings = some
+            .values(Table::Recording)
+            .filter_map(decode_row::<RecordingRow>);
+        let local = recordings.filter(|row| !row.is_message && row.archived().is_none());
+        let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
+        self.recordings.extend(finished.map(|row| row.id));
     }
 }
 

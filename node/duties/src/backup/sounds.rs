@@ -12,7 +12,7 @@ use super::messages::{self, Samples};
 use crate::config::NodeConfig;
 use crate::secrets::{SealKey, Vault};
 
-/// The sound of messages, which a backup has, and of recordings of calls, which it leaves out.
+/// The audio that a backup has, and the audio that it lacks.
 pub(super) struct Sounds {
     /// The node that has the messages now.
     node: NodeId,
@@ -43,7 +43,7 @@ impl Sounds {
         })
     }
 
-    /// The row of a recording as the new cluster has it: its key is sealed anew, and only messages have their sound.
+    /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.
     /// Without the old cluster's key nobody can hear it any more.
     pub(super) fn recording(
         &mut self,
@@ -56,7 +56,7 @@ impl Sounds {
         };
         let key = old.and_then(|old| vault.reseal_sound_key(old, row.id, &row.key));
         let samples = self.messages.get(&row.id).copied();
-        if !row.is_message && row.samples > 0 {
+        if !row.is_message && row.samples > 0 && samples.is_none() && row.archived().is_none() {
             self.recordings += 1;
         }
         encode_row(&RecordingRow {
@@ -84,7 +84,7 @@ impl Sounds {
     pub(super) fn tell(&self, data: &Path) {
         if self.recordings > 0 {
             eprintln!(
-                "{} recordings of calls have no sound: it is not in a backup. If you have copies of the folder \
+                "{} recordings of calls have no sound: it is not in this backup. If you have copies of the folder \
                  `recordings` of the old machines, put one into {} before this node starts",
                 self.recordings,
                 data.join("recordings").display()
@@ -174,6 +174,7 @@ mod tests {
             copies: BTreeSet::from([NodeId(1)]),
             samples: 9,
             is_message: false,
+            archive: None,
             answers: None,
             client: None,
         };

@@ -40,6 +40,9 @@ pub struct BackupOptions {
     /// File for the key that opens the secrets in the backup; keep it elsewhere
     #[arg(long, value_name = "FILE")]
     key_to: Option<PathBuf>,
+    /// Include the audio of call recordings that are not archived
+    #[arg(long)]
+    recordings: bool,
 }
 
 /// Takes a backup from a running node. The folder gets its name after everything in it is on
@@ -103,7 +106,13 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
     made.and_then(|()| folder.recursive(false).create(&draft))
         .map_err(|error| refused(error.to_string()))?;
     let written = async {
-        let (manifest, left_out) = receive(config, &identity, &token, &draft).await?;
+        let (manifest, left_out) =
+            receive(config, &identity, &token, &draft, options.recordings).await?;
+        if options.recordings && left_out.roomless > 0 {
+            return Err(refused(
+                "there is not enough disk space for the recordings".to_owned(),
+            ));
+        }
         let named = || -> std::io::Result<()> {
             manifest.write(&draft)?;
             File::open(&draft)?.sync_all()?;
@@ -139,7 +148,7 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
         manifest.files.len(),
         to.display()
     );
-    left_out.tell(&config.data);
+    left_out.tell();
     Ok(())
 }
 
@@ -156,18 +165,16 @@ struct LeftOut {
 
 impl LeftOut {
     /// Says so on standard error.
-    fn tell(self, data: &Path) {
+    fn tell(self) {
         if self.recordings > 0 {
             eprintln!(
-                "the sound of {} recordings of calls is not in it: if you need that as well, copy the folder {} of \
-                 every machine",
-                self.recordings,
-                data.join("recordings").display()
+                "the audio of {} call recordings is not included: add --recordings to include it",
+                self.recordings
             );
         }
         if self.silent > 0 {
             eprintln!(
-                "the sound of {} messages in mailboxes is not in it, or not whole: no machine that answers has it",
+                "the audio of {} voicemail messages or recordings is missing or incomplete: no reachable node has it",
                 self.silent
             );
         }
@@ -243,11 +250,17 @@ async fn receive(
     identity: &strowger_cluster::identity::Identity,
     token: &str,
     folder: &Path,
+    with_recordings: bool,
 ) -> Result<(Manifest, LeftOut), Fault> {
     let mut stream = connect(config, identity).await?;
     // With HTTP/1.0 the body ends with the connection (RFC 9112 §6.3), so there are no chunks to
     // decode.
-    let asked = format!("GET /v1/backup HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
+    let query = if with_recordings {
+        "?recordings=true"
+    } else {
+        ""
+    };
+    let asked = format!("GET /v1/backup{query} HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
     let sent = stream.write_all(asked.as_bytes()).await;
     sent.map_err(|error| unreachable(config, error))?;
     let mut stream = BufReader::with_capacity(1 << 20, stream);

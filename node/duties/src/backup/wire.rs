@@ -16,7 +16,7 @@ use crate::NodeContext;
 use crate::fault::{Fault, code};
 use crate::limits;
 use crate::recordings::layout::Layout;
-use crate::recordings::{archive, passage};
+use crate::recordings::{catalog, passage};
 
 /// The kind of a frame's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,7 +83,7 @@ pub(super) struct End {
 /// # Errors
 /// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
 /// or has applied nothing.
-pub async fn stream(context: &Arc<NodeContext>) -> Result<Body, Fault> {
+pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, Fault> {
     let place = Arc::clone(&context.backups).try_acquire_owned();
     let place = place.map_err(|_| {
         let next = "wait for its end";
@@ -108,7 +108,7 @@ pub async fn stream(context: &Arc<NodeContext>) -> Result<Body, Fault> {
             hasher: blake3::Hasher::new(),
         };
         let sent = tokio::select! {
-            sent = send(&context, copy, blobs, &mut sender) => sent,
+            sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
             () = context.stop.cancelled() => Err("the node ends".to_owned()),
         };
         if let Err(why) = sent {
@@ -154,6 +154,7 @@ async fn send(
     context: &NodeContext,
     mut copy: strowger_cluster::copy::RowsCopy,
     mut blobs: std::collections::BTreeSet<BlobId>,
+    with_recordings: bool,
     sender: &mut Sender,
 ) -> Result<(), String> {
     let head = Head {
@@ -189,13 +190,16 @@ async fn send(
             sender.frame(Kind::Piece, piece).await?;
         }
     }
+    if with_recordings {
+        spoken.messages.append(&mut spoken.recordings);
+    }
     let silent = send_messages(context, &spoken.messages, sender).await?;
     let end = End {
         rows,
         state_hash: hex::encode(meta.hash),
         feature_level: meta.feature_level,
         blake3: sender.hasher.finalize().to_hex().to_string(),
-        recordings: spoken.calls(),
+        recordings: spoken.recordings.len() as u64,
         silent,
     };
     sender.json(Kind::End, &end).await
@@ -211,7 +215,7 @@ async fn send_messages(
     let cluster = &context.cluster;
     let mut silent = 0;
     for id in all {
-        if !archive::is_kept(&*cluster.rows(), *id) {
+        if !catalog::is_kept(&*cluster.rows(), *id) {
             // It was deleted meanwhile. Somebody who was erased is to be in no new backup.
             continue;
         }

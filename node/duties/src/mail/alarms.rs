@@ -40,6 +40,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
         };
         let active = context.alarms(&Sight::Everything).into_iter();
         let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
+        active.retain(|key, alarm| alarm.acknowledged_by.is_none() || reported.contains_key(key));
         if context.cluster.leader() != Some(context.cluster.node()) && !context.is_cut_off() {
             // A follower only reports the end of what it has reported itself.
             active.retain(|key, _| reported.contains_key(key));

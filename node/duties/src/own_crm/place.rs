@@ -105,11 +105,7 @@ impl Writer {
         let refused = said.get("refused").and_then(Value::as_str);
         let answer = match (said.get("written"), refused) {
             (Some(Value::Bool(true)), _) if is_meant => Answer::Taken,
-            (_, Some(why)) if is_meant => {
-                let why = why.replace(char::is_control, " ");
-                tracing::warn!(crm = self.name.as_str(), why, "a call is refused");
-                Answer::Unwanted
-            }
+            (_, Some(why)) if is_meant => Answer::Rejected(why.replace(char::is_control, " ")),
             _ => return Err(STRANGE.to_owned()),
         };
         self.lines = Some(lines);

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::cdr::CdrRow;
+use strowger_core::centre::dead_letter::Delivery;
 use strowger_core::crm::{Owed, keys};
 use strowger_core::ids::{CrmName, TenantId};
 use strowger_core::limits::{DAY_MS, OWED_WRITTEN};
@@ -31,7 +32,7 @@ use crate::alarms::Severity;
 use crate::fault::code;
 use crate::links::path_until;
 use crate::webhooks::{Answer, Message};
-use crate::{limits, records};
+use crate::{dead_letters, limits, records};
 
 /// A system of the site in force to which calls are written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -254,11 +255,14 @@ impl Writer {
         };
         let message = self.message(&record);
         let place = self.place.as_mut().map_err(|why| why.clone())?;
-        if place.write(message).await? == Answer::Unwanted {
-            let (crm, call) = (self.target.name.as_str(), record.call);
-            tracing::warn!(crm, %call, "a call was refused and is left out");
-        }
-        Ok(())
+        let Answer::Rejected(reason) = place.write(message).await? else {
+            return Ok(());
+        };
+        let delivery = Delivery::Call {
+            crm: self.target.name.clone(),
+            call: record.call,
+        };
+        dead_letters::add(&self.context, &self.target.tenant, delivery, &reason).await
     }
 
     fn message(&self, record: &CdrRow) -> Message {

@@ -34,7 +34,6 @@ use zip::write::{SimpleFileOptions, StreamWriter};
 
 use super::page::Page;
 use crate::NodeContext;
-use crate::recordings::archive::Archive;
 use crate::recordings::wav::Wav;
 use crate::{limits, view};
 
@@ -361,9 +360,9 @@ impl<'a> Dossier<'a> {
     fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
         let mut told = Vec::new();
         for id in self.recordings().into_iter().chain(self.messages.clone()) {
-            let archive = Archive::new(&self.context.cluster, &self.context.vault);
-            let Some(row) = archive.row(id) else { continue };
-            let sound = self.handle.block_on(Wav::find(archive, id));
+            let catalog = self.context.recordings();
+            let Some(row) = catalog.row(id) else { continue };
+            let sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;
             let missing = name.is_none().then_some("its sound cannot be read now");

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use strowger_cluster::Cluster;
 use strowger_core::crm::ErasureRow;
 use strowger_core::ids::{NodeId, TenantId};
+use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
@@ -19,7 +20,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::NodeContext;
 use crate::marks::Erased;
-use crate::recordings::archive;
+use crate::recordings::catalog;
 use crate::recordings::store::Store;
 use crate::reports::erasing;
 use crate::{limits, logging};
@@ -132,15 +133,17 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     Ok(true)
 }
 
-/// True if there is no sound on the disk whose recording was deleted. It is looked for all the time
+/// True if there is no audio on the disk or in the archive whose recording was deleted. It is looked for all the time
 /// (`recordings::keep`), so there is only to wait.
 fn is_silent(cluster: &Cluster, store: &Store) -> bool {
     let (rows, applied) = (cluster.rows(), cluster.figures().applied);
     let folders = store.folders().into_iter();
     let mut all = folders.flat_map(|folder| Store::in_folder(&folder));
     // The copy of a new recording may come before its row.
-    let is_left = all.any(|id| id.index() <= applied && !archive::is_kept(&*rows, id));
-    archive::complete_rows(cluster).is_some() && !is_left
+    let is_left = all.any(|id| id.index() <= applied && !catalog::is_kept(&*rows, id));
+    catalog::complete_rows(cluster).is_some()
+        && !is_left
+        && rows.scan(Table::Tombstone, &[], None, 1).is_empty()
 }
 
 #[cfg(test)]

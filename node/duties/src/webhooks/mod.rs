@@ -9,14 +9,14 @@ mod post;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strowger_core::centre::dead_letter::{DeadLetterChange, Delivery};
 use strowger_core::centre::progress::{Duty, ProgressRow};
-use strowger_core::ids::{NodeId, TenantId, WebhookName};
+use strowger_core::ids::{CallId, NodeId, TenantId, WebhookName};
 use strowger_core::ports::Table;
 use strowger_core::site::WebhookSpec;
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_core::state::event::{EventRow, event_key, event_position};
-use strowger_core::time::TimeMs;
 use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -28,7 +28,7 @@ use crate::look_up::authorities;
 pub use crate::outside::{is_inside, signing_key};
 use crate::privacy::Mask;
 use crate::sight::{Sight, Watch};
-use crate::{limits, records, view};
+use crate::{dead_letters, limits, records, view};
 
 /// A webhook of the site in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,10 +153,15 @@ impl Sender {
         let client = self.hook.spec.client.as_ref();
         let mut watch = client.map(|_| Watch::new(Sight::Everything, String::new(), true));
         let mut applied = self.context.cluster.applied();
+        let mut resent_at = Instant::now();
         loop {
             // Mark first, then read: nothing that is applied meanwhile is missed.
             applied.mark_unchanged();
             while self.portion(&post, &mut place, &mut watch).await {}
+            if resent_at.elapsed() >= limits::WEBHOOK_NOTE {
+                self.resend(&post, &mut place).await;
+                resent_at = Instant::now();
+            }
             self.context
                 .conditions
                 .clear(code::WEBHOOK_DOWN, self.hook.name.as_str());
@@ -193,10 +198,12 @@ impl Sender {
         let full = page.len() == limits::EVENTS_PER_READ;
         for (key, value) in page {
             let event = decode_row::<EventRow>(&value);
-            let at = event.as_ref().map_or(TimeMs(0), |event| event.at);
-            let message = event.and_then(|event| self.message(&key, event, watch.as_mut()));
-            if let Some(message) = message {
-                self.deliver(post, message, at, place).await;
+            if let Some(event) = event.filter(|event| self.is_wanted(event, watch.as_mut())) {
+                let is_slow = self.context.now() >= event.at.plus(limits::WEBHOOK_SLOW_MS);
+                self.deliver(post, &key, event, place).await;
+                if is_slow {
+                    self.tell("it is more than an hour behind");
+                }
                 place.has_sent = true;
             }
             place.at = key;
@@ -207,36 +214,71 @@ impl Sender {
         full
     }
 
-    /// The message with an event; `None` if it is not wanted at this address.
-    fn message(&self, key: &[u8], event: EventRow, watch: Option<&mut Watch>) -> Option<Message> {
-        let is_wanted = self.hook.spec.wants(&event.kind);
-        if !is_wanted && watch.is_none() {
-            return None;
-        }
-        let is_end = event.kind == "call.ended";
-        let call = match is_end {
-            true => event.entity.parse().ok(),
-            false => watch.as_ref().and_then(|watch| watch.call_of(&event)),
-        };
-        let rows = self.context.cluster.rows();
-        let record = call.and_then(|call| records::of_call(&*rows, call));
-        if let Some(watch) = watch {
-            let is_seen = match &record {
-                Some((_, row)) => watch.sees_by(row, &event),
-                None => watch.sees(&self.context.state.read(), &event),
+    /// True if this webhook subscribes to the event, and its client may see it.
+    fn is_wanted(&self, event: &EventRow, watch: Option<&mut Watch>) -> bool {
+        // The watch follows every event, subscribed or not.
+        let is_visible = watch.is_none_or(|watch| {
+            let call = ended_call(event).or_else(|| watch.call_of(event));
+            match call.and_then(|call| records::of_call(&*self.context.cluster.rows(), call)) {
+                Some((_, row)) => watch.sees_by(&row, event),
+                None => watch.sees(&self.context.state.read(), event),
+            }
+        });
+        is_visible && self.hook.spec.wants(&event.kind)
+    }
+
+    /// Sends the dead letters that an operator has queued.
+    async fn resend(&self, post: &Arc<Post>, place: &mut Place) {
+        loop {
+            let next = {
+                let state = self.context.state.read();
+                let mut queued = state
+                    .dead_letters
+                    .values()
+                    .filter(|row| row.is_resending && state.can_resend(row));
+                let receiver = ("webhook", self.hook.name.as_str());
+                let own = queued.find(|row| {
+                    row.tenant == self.hook.tenant && row.delivery.receiver() == receiver
+                });
+                own.map(|row| (row.id, row.delivery.clone()))
             };
-            if !is_seen {
-                return None;
+            let Some((
+                id,
+                Delivery::Event {
+                    position, event, ..
+                },
+            )) = next
+            else {
+                return;
+            };
+            let key = event_key(position.0, position.1);
+            match self.deliver(post, &key, event, place).await {
+                Some(Answer::Taken) => {
+                    let command = Command::DeadLetters(DeadLetterChange::Remove(vec![id]));
+                    if self
+                        .context
+                        .commands
+                        .propose(&command, limits::COMMIT_DEADLINE)
+                        .await
+                        .is_err()
+                    {
+                        return;
+                    }
+                }
+                Some(Answer::Rejected(_)) => {}
+                None => return,
             }
         }
-        if !is_wanted {
-            return None;
-        }
+    }
+
+    fn message(&self, key: &[u8], event: EventRow) -> Option<Message> {
+        let record = ended_call(&event)
+            .and_then(|call| records::of_call(&*self.context.cluster.rows(), call));
         let (index, part) = event_position(key)?;
         // A cluster that was founded from a backup counts its events anew.
         let id = format!("{index}-{part}-{}", event.at.0);
         let mut event = view::event(key, event)?;
-        if let Some((key, row)) = record.filter(|_| is_end) {
+        if let Some((key, row)) = record {
             let record = serde_json::to_value(view::cdr(&key, &row)).ok()?;
             event.fields.insert("record".to_owned(), record);
         }
@@ -246,24 +288,39 @@ impl Sender {
         Some(Message { id, body })
     }
 
-    /// Sends a message until it is taken, with longer and longer pauses.
-    async fn deliver(&self, post: &Arc<Post>, message: Message, at: TimeMs, place: &mut Place) {
+    /// Sends an event with exponential backoff, until it is accepted or on the dead-letter list.
+    async fn deliver(
+        &self,
+        post: &Arc<Post>,
+        key: &[u8],
+        event: EventRow,
+        place: &mut Place,
+    ) -> Option<Answer> {
+        let (at, message) = (event.at, self.message(key, event.clone())?);
+        let delivery = Delivery::Event {
+            webhook: self.hook.name.clone(),
+            client: self.hook.spec.client.clone(),
+            position: event_position(key)?,
+            event,
+        };
         let name = self.hook.name.as_str();
         let mut pause = limits::WEBHOOK_REST;
         loop {
             let (post, own) = (Arc::clone(post), message.clone());
             let sent = tokio::task::spawn_blocking(move || post.send(&own)).await;
             let why = match sent.unwrap_or_else(|why| Err(why.to_string())) {
-                Ok(answer) => {
-                    if answer == Answer::Unwanted {
-                        let id = &message.id;
-                        tracing::warn!(webhook = name, id, "an event was refused and is left out");
-                    }
-                    if self.context.now() >= at.plus(limits::WEBHOOK_SLOW_MS) {
-                        self.tell("it is more than an hour behind");
-                    }
-                    return;
-                }
+                Ok(Answer::Taken) => return Some(Answer::Taken),
+                Ok(Answer::Rejected(reason)) => match dead_letters::add(
+                    &self.context,
+                    &self.hook.tenant,
+                    delivery.clone(),
+                    &reason,
+                )
+                .await
+                {
+                    Ok(()) => return Some(Answer::Rejected(reason)),
+                    Err(why) => why,
+                },
                 Err(why) => why,
             };
             tracing::debug!(webhook = name, why, "an event is sent again");
@@ -310,6 +367,10 @@ impl Sender {
         let conditions = &self.context.conditions;
         conditions.raise(code::WEBHOOK_DOWN, name, Severity::Warning, what, next);
     }
+}
+
+fn ended_call(event: &EventRow) -> Option<CallId> {
+    (event.kind == "call.ended").then(|| event.entity.parse().ok())?
 }
 
 /// A pause of about this length, so that receivers do not hear from all exchanges at once.

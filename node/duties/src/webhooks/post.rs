@@ -28,12 +28,12 @@ pub struct Message {
 }
 
 /// The answer of a receiver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// It has the event.
     Taken,
-    /// It will never take this event; the next one may please it.
-    Unwanted,
+    /// It rejects this message for this reason, and may accept the next.
+    Rejected(String),
 }
 
 /// An address and the secret with which its messages are signed.
@@ -92,7 +92,7 @@ impl Post {
         let _ = body.limit(limits::WEBHOOK_ANSWER_BYTES).read_to_vec();
         match status {
             200..=299 => Ok(Answer::Taken),
-            400 | 413 | 422 => Ok(Answer::Unwanted),
+            400 | 413 | 422 => Ok(Answer::Rejected(format!("HTTP {status}"))),
             300..=399 => Err(format!(
                 "it leads elsewhere, which is not followed (HTTP {status})"
             )),

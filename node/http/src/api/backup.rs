@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::extract::Query;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -12,13 +13,25 @@ use super::answer::Refused;
 use super::changes::note;
 use crate::fault::code;
 
+/// Optional contents of a backup.
+#[derive(serde::Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct Contents {
+    /// Include the audio of call recordings that are not archived.
+    #[serde(default)]
+    recordings: bool,
+}
+
 /// Gives a backup of this node's rows and sound files, in frames; `strowgerd backup` reads
 /// and keeps it. Secrets in it stay sealed.
-#[utoipa::path(get, path = "/v1/backup",
+#[utoipa::path(get, path = "/v1/backup", params(Contents),
     responses((status = 200, content_type = "application/octet-stream"),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
-pub async fn take(State(context): State<Arc<NodeContext>>) -> Result<Response, Refused> {
-    let body = crate::backup::stream(&context).await?;
+pub async fn take(
+    State(context): State<Arc<NodeContext>>,
+    Query(contents): Query<Contents>,
+) -> Result<Response, Refused> {
+    let body = crate::backup::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.
     match note(&context).await {
         // The token was revoked, and this node had not heard of it yet.

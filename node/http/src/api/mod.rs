@@ -18,6 +18,7 @@ mod contacts;
 mod copies;
 mod crm;
 mod customers;
+mod dead_letters;
 mod dial;
 mod events;
 mod faq;
@@ -84,7 +85,7 @@ pub async fn serve(
     context: &Arc<NodeContext>,
     address: SocketAddr,
 ) -> Result<tokio::task::JoinHandle<()>, ListenError> {
-    let certificate = context.certificate.clone();
+    let certificate = context.certificates.https.clone();
     let listening = listen::Listening::bind(address, certificate).await?;
     let serving = listening.serve(router(Arc::clone(context)), context.stop.clone());
     if !address.ip().is_loopback() {
@@ -103,7 +104,7 @@ pub async fn serve(
     tokio::spawn(majority::watch(Arc::clone(context)));
     tokio::spawn(board::watch(Arc::clone(context)));
     tokio::spawn(tokens::keep_file(Arc::clone(context)));
-    if let Some(certificate) = context.certificate.clone() {
+    if let Some(certificate) = context.certificates.https.clone() {
         let keeping = certificate.keep(context.conditions.clone());
         let stop = context.stop.clone();
         tokio::spawn(async move { stop.run_until_cancelled(keeping).await });
@@ -271,6 +272,13 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/route", get(reads::route))
         .route("/v1/limits", get(spending::list))
         .route("/v1/limits/{of}", get(spending::show))
+        .route("/v1/alarms/{code}/acknowledge", post(alarms::acknowledge))
+        .route("/v1/dead-letters", get(dead_letters::list))
+        .route(
+            "/v1/dead-letters/{selector}/resend",
+            post(dead_letters::resend),
+        )
+        .route("/v1/dead-letters/{selector}", delete(dead_letters::discard))
         .route("/v1/bans", get(spending::bans).post(spending::ban))
         .route("/v1/bans/{source}", delete(spending::lift))
         .route("/v1/flow", get(reads::flow))

@@ -4,10 +4,10 @@ use axum::Json;
 use utoipa::OpenApi;
 
 use super::{
-    alarms, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers, faq,
-    health, imports, ladder, leads, look_ups, mailboxes, merging, page_phone, pages, phones, reads,
-    recordings, records, reports, rights, say, segments, site_check, sites, spending, statements,
-    tasks, tokens, unwritten, why, workplace,
+    alarms, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
+    dead_letters, faq, health, imports, ladder, leads, look_ups, mailboxes, merging, page_phone,
+    pages, phones, reads, recordings, records, reports, rights, say, segments, site_check, sites,
+    spending, statements, tasks, tokens, unwritten, why, workplace,
 };
 
 #[derive(OpenApi)]
@@ -52,6 +52,10 @@ use super::{
         reads::flow,
         spending::list,
         spending::show,
+        alarms::acknowledge,
+        dead_letters::list,
+        dead_letters::resend,
+        dead_letters::discard,
         spending::bans,
         spending::ban,
         spending::lift,

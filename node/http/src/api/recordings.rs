@@ -32,7 +32,6 @@ use super::sites::defect;
 use crate::fault::{Fault, code};
 use crate::figures::Of;
 use crate::limits;
-use crate::recordings::archive::Archive;
 use crate::recordings::layout::{Layout, RATE};
 use crate::recordings::opus;
 use crate::recordings::wav::Wav;
@@ -146,7 +145,10 @@ pub async fn show(
     Path(id): Path<String>,
 ) -> Result<Json<api::Recording>, Refused> {
     let row = find(&context, &id)?;
-    let layout = Layout::find(&context.cluster, row.id).await;
+    let layout = match row.archived() {
+        Some(object) => Layout::of_object(object),
+        None => Layout::find(&context.cluster, row.id).await,
+    };
     let lasts = |samples: u64| samples * 1_000 / RATE;
     let gaps = layout.gaps.iter().map(|gap| api::RecordingGap {
         at_ms: lasts(gap.begins),
@@ -258,13 +260,24 @@ fn silent(id: RecordingId) -> Refused {
     Refused(Fault::new(code::NOT_FOUND, what, next))
 }
 
+fn unavailable(id: RecordingId, why: &std::io::Error) -> Refused {
+    let what = format!("{id} cannot be read from the archive: {why}");
+    Refused(Fault::new(
+        code::ARCHIVE,
+        what,
+        "check the store, and [archive] in the node file",
+    ))
+}
+
 /// Finds the sound of a recording, and notes who hears it.
 async fn found(
     context: &NodeContext,
     (id, listener): (RecordingId, String),
 ) -> Result<Wav, Refused> {
-    let archive = Archive::new(&context.cluster, &context.vault);
-    let found = Wav::find(archive, id).await;
+    let catalog = context.recordings();
+    let found = Wav::find(catalog, id)
+        .await
+        .map_err(|why| unavailable(id, &why))?;
     let found = found.ok_or_else(|| silent(id))?;
     let now = context.now();
     if !context.heard.is_noted(&listener, now) {
@@ -289,8 +302,8 @@ async fn hear_opus(
     let id = heard.0;
     let layout = found(context, heard).await?.layout;
     let (reader, parts) = mpsc::channel(4);
-    let archive = Archive::new(&context.cluster, &context.vault);
-    tokio::spawn(opus::send(archive, id, layout, reader));
+    let catalog = context.recordings();
+    tokio::spawn(opus::send(catalog, id, layout, reader));
     let headers = [
         (header::CONTENT_TYPE, "audio/ogg"),
         (header::CACHE_CONTROL, "no-store"),
@@ -385,7 +398,11 @@ pub(super) async fn play_at(
 ) -> Result<Json<serde_json::Value>, Refused> {
     // Somebody else may sit at that phone.
     about(&format!("{id} at {extension}"));
-    let layout = Layout::find(&context.cluster, id).await;
+    let layout = context
+        .recordings()
+        .open(id)
+        .await
+        .map_err(|why| unavailable(id, &why))?;
     if layout.parts.is_empty() {
         return Err(silent(id));
     }

@@ -147,6 +147,9 @@ pub fn nodes(
                 calls: count(state.calls_of(id).count()),
                 witness: row.is_some_and(|row| row.witness),
                 version: answer.map(|status| status.version.clone()),
+                sip_certificate_ends_at: answer
+                    .and_then(|status| status.sip_certificate_ends)
+                    .map(TimeMs::rfc3339),
                 certificate_ends_at: answer
                     .and_then(|status| status.certificate_ends)
                     .map(TimeMs::rfc3339),

@@ -32,6 +32,7 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
         review: row.review.as_ref().map(review),
         copies: None,
         lost: false,
+        archived_as: row.archived().map(|object| object.name.clone()),
         length_ms: None,
         gaps: Vec::new(),
     }

@@ -17,7 +17,7 @@ use super::super::sound::{self, key_of};
 use super::{NodeLegs, report};
 use crate::alarms::wall;
 use crate::limits;
-use crate::recordings::archive::Archive;
+use crate::recordings::catalog::Catalog;
 use crate::recordings::keep::{self, has_voice};
 use crate::recordings::layout::{Layout, RATE};
 
@@ -80,8 +80,8 @@ impl NodeLegs {
         let now = shared.state.read().meta.now;
         tokio::spawn(async move {
             let recording = spoken.recording;
-            let archive = Archive::new(&shared.cluster, &shared.vault);
-            let row = archive.row(recording);
+            let catalog = Catalog::new(&shared.cluster, &shared.vault);
+            let row = catalog.row(recording);
             let ended_at = row.as_ref().and_then(|row| row.ended_at);
             let end = samples(spoken.since, ended_at.unwrap_or(now));
             let copied = has_copies(&shared, recording, end);
@@ -91,7 +91,7 @@ impl NodeLegs {
             let kept = SoundKept {
                 recording,
                 is_safe: copied.is_ok(),
-                is_silent: is_answer && is_silent(&archive, recording).await,
+                is_silent: is_answer && is_silent(&catalog, recording).await,
             };
             report(&shared, leg, LegEvent::SoundKept(kept));
         });
@@ -99,12 +99,12 @@ impl NodeLegs {
 }
 
 /// True if nobody is heard in a recording, or there is no sound of it on any node.
-async fn is_silent(archive: &Archive, id: RecordingId) -> bool {
-    let layout = Layout::find(&archive.cluster, id).await;
+async fn is_silent(catalog: &Catalog, id: RecordingId) -> bool {
+    let layout = Layout::find(&catalog.cluster, id).await;
     let mut at = 0;
     while at < layout.samples {
         let stretch = layout.stretch(at);
-        if has_voice(&layout.mixed(archive, id, &stretch).await) {
+        if has_voice(&layout.mixed(catalog, id, &stretch).await) {
             return false;
         }
         at = stretch.end;

@@ -14,8 +14,7 @@ use tokio::sync::oneshot;
 
 use super::super::sound::{self, key_of};
 use super::{Entry, NodeLegs, report};
-use crate::recordings::archive::Archive;
-use crate::recordings::layout::{Layout, RATE};
+use crate::recordings::layout::RATE;
 
 impl NodeLegs {
     /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
@@ -31,11 +30,11 @@ impl NodeLegs {
         (id, from_ms): (RecordingId, u64),
     ) {
         let shared = &self.shared;
-        let archive = Archive::new(&shared.cluster, &shared.vault);
-        let layout = Layout::find(&archive.cluster, id).await;
+        let catalog = shared.catalog.clone();
+        let layout = catalog.open(id).await.unwrap_or_default();
         if layout.parts.is_empty() {
             if shared.legs.played(leg, token).is_some() {
-                let row = archive.row(id);
+                let row = catalog.row(id);
                 let missing = SoundMissing {
                     sound: id,
                     is_lost: row.is_some_and(|row| shared.state.read().has_lost_sound(&row)),
@@ -48,7 +47,7 @@ impl NodeLegs {
         let mut stretch = layout.stretch(first);
         let mut before: Option<oneshot::Receiver<PlayToken>> = None;
         loop {
-            let sound = layout.mixed(&archive, id, &stretch).await;
+            let sound = layout.mixed(&catalog, id, &stretch).await;
             if let Some(before) = before.take() {
                 let Ok(next) = before.await else {
                     // The leg hears something else by now.

@@ -246,6 +246,7 @@ mod tests {
     fn row(id: &str, state: &str, role: &str) -> Node {
         Node {
             witness: false,
+            sip_certificate_ends_at: None,
             id: id.to_owned(),
             address: String::new(),
             state: state.to_owned(),

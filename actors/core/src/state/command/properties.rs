@@ -36,6 +36,11 @@ impl Command {
     pub fn level(&self) -> u32 {
         match self {
             Self::SiteRollback { .. }
+            | Self::RecordingArchived { .. }
+            | Self::ArchivePurged(_)
+            | Self::Alarms { .. }
+            | Self::Acknowledge(_)
+            | Self::DeadLetters(_)
             | Self::LocalCallEnded(_)
             | Self::NodeUp { witness: true, .. } => 2,
             Self::SiteApply(apply) if apply.site.level_2_key().is_some() => 2,

@@ -465,6 +465,17 @@ impl State {
             Command::BanAdd(new) => self.add_ban(new),
             Command::BanLift { source } => self.lift_ban(source),
             Command::Statement(row) => self.keep_statement(rows, &row),
+            Command::RecordingArchived { recording, object } => {
+                self.archive_recording(rows, recording, object)
+            }
+            Command::ArchivePurged(names) => self.archive_purged(rows, &names),
+            Command::Alarms {
+                node,
+                raised,
+                cleared,
+            } => self.change_alarms(node, raised, &cleared),
+            Command::Acknowledge(row) => self.acknowledge_alarms(row),
+            Command::DeadLetters(change) => self.change_dead_letters(rows, change),
             Command::LocalCallEnded(cdr) => self.local_call_ended(rows, *cdr),
         }
     }
@@ -494,6 +505,7 @@ impl State {
                     self.drop_old_messages();
                     self.drop_old_unreached();
                     self.expire_removed();
+                    self.expire_dead_letters();
                 }
                 Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
                 Deadline::Place(tenant, queue, number) => {

@@ -7,10 +7,13 @@ use crate::access::TokenRow;
 use crate::call::CallRow;
 use crate::centre::address::{AddressRow, NodeRow};
 use crate::centre::agent::AgentRow;
+use crate::centre::alarm::AcknowledgementRow;
 use crate::centre::ban::{BanKey, BanRow};
 use crate::centre::callback::CallbackRow;
 use crate::centre::campaign::CampaignRow;
 use crate::centre::case_sum::CaseSumRow;
+use crate::centre::condition::Condition;
+use crate::centre::dead_letter::DeadLetterRow;
 use crate::centre::figure::{FigureRow, Subject, figure_key};
 use crate::centre::forwarding::ForwardingRow;
 use crate::centre::orphaned_leg::OrphanedLegRow;
@@ -79,6 +82,9 @@ rows! {
     ProgressRow: Progress, Of<Duty>, |row| ProgressRow::key(row);
     CaseSumRow: CaseSum, Of<KindName>, |row| (row.tenant.clone(), row.kind.clone());
     ErasureRow: Erasure, ErasureId, |row| row.id;
+    AcknowledgementRow: Acknowledgement, String, |row| row.code.clone();
+    Condition: Alarm, (String, String), |row| (row.code.clone(), row.key.clone());
+    DeadLetterRow: DeadLetter, u64, |row| row.id;
     RemovedRow: Removed, u64, |row| row.id;
 }
 
@@ -109,6 +115,8 @@ macro_rules! keys {
 }
 
 keys! {
+    String: |key| key.as_bytes().to_vec();
+    (String, String): |key| [key.0.as_bytes(), key.1.as_bytes()].join(&0);
     u64: |id| id.to_be_bytes().to_vec();
     NodeId: |id| id.0.to_be_bytes().to_vec();
     CallId: |id| id.0.to_be_bytes().to_vec();

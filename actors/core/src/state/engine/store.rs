@@ -14,12 +14,16 @@ use crate::call::CallRow;
 use crate::cdr::CdrRow;
 use crate::centre::address::{AddressRow, NodeRow};
 use crate::centre::agent::AgentRow;
+use crate::centre::alarm::AcknowledgementRow;
+use crate::centre::archive::TombstoneRow;
 use crate::centre::ban::BanRow;
 use crate::centre::callback::CallbackRow;
 use crate::centre::campaign::CampaignRow;
 use crate::centre::case_sum::CaseSumRow;
+use crate::centre::condition::Condition;
 use crate::centre::contact::ContactRow;
 use crate::centre::counted::{Counted, OutcomeTally};
+use crate::centre::dead_letter::DeadLetterRow;
 use crate::centre::explanation::Explanation;
 use crate::centre::faq::FaqRow;
 use crate::centre::figure::{FigureRow, Tally};
@@ -129,6 +133,10 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Meta if key == META_KEY => reads::<MetaRow>(value),
         Table::Meta => reads::<crate::state::engine::compare::CompareRow>(value),
         Table::Removed => reads::<RemovedRow>(value),
+        Table::DeadLetter => reads::<DeadLetterRow>(value),
+        Table::Alarm => reads::<Condition>(value),
+        Table::Acknowledgement => reads::<AcknowledgementRow>(value),
+        Table::Tombstone => reads::<TombstoneRow>(value),
         Table::Node => reads::<NodeRow>(value),
         Table::Address => reads::<AddressRow>(value),
         Table::Site => reads::<SiteRow>(value),
@@ -299,12 +307,25 @@ impl Writer<'_> {
     }
 
     pub(in crate::state) fn delete(&mut self, table: Table, key: &[u8]) {
+        if table == Table::Recording
+            && let Some(object) = self
+                .read::<RecordingRow>(table, key)
+                .and_then(|row| row.archive)
+        {
+            self.tombstone(object.name);
+        }
         self.note(0, table, key);
         if self.erases {
             self.rows.wipe_later(table, key);
         }
         self.wake(table, key, None);
         self.rows.delete(table, key);
+    }
+
+    /// Queues an archive object for deletion.
+    pub(in crate::state) fn tombstone(&mut self, name: String) {
+        let row = TombstoneRow { name };
+        self.put(Table::Tombstone, row.name.as_bytes(), &row);
     }
 
     /// Wakes the nodes if the row of a recording gets another value, or goes: they have its sound.

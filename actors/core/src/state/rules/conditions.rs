@@ -1,5 +1,6 @@
-//! Conditions that nodes report about themselves, such as a full disk.
+//! Alarm events: for conditions that nodes report about themselves, and for cluster-wide alarms.
 
+use crate::centre::alarm::AcknowledgementRow;
 use crate::centre::condition::Condition;
 use crate::ids::NodeId;
 use crate::limits;
@@ -40,12 +41,51 @@ impl State {
             node.conditions.clone_from(&after);
         }
         let is_in = |list: &[Condition], one: &Condition| list.iter().any(|it| it.is_same(one));
-        for one in after.iter().filter(|one| !is_in(&before, one)) {
+        let reports_severity = self.has_level(2);
+        let is_known = |one: &Condition| {
+            before
+                .iter()
+                .any(|it| it.is_same(one) && (it.severity == one.severity || !reports_severity))
+        };
+        for one in after.iter().filter(|one| !is_known(one)) {
             self.condition_event("alarm.raised", id, one);
         }
         for one in before.iter().filter(|one| !is_in(&after, one)) {
             self.condition_event("alarm.cleared", id, one);
         }
+        Reply::Done
+    }
+
+    /// Emits each transition once, however often it is reported.
+    pub(in crate::state) fn change_alarms(
+        &mut self,
+        node: NodeId,
+        raised: Vec<Condition>,
+        cleared: &[(String, String)],
+    ) -> Reply {
+        for alarm in raised.into_iter().map(Condition::bounded) {
+            let known = self.alarms.get(&(alarm.code.clone(), alarm.key.clone()));
+            if known.is_none_or(|known| known.severity != alarm.severity) {
+                self.condition_event("alarm.raised", node, &alarm);
+                self.alarms.insert(alarm);
+            }
+        }
+        for key in cleared {
+            if let Some(alarm) = self.alarms.remove(key) {
+                self.condition_event("alarm.cleared", node, &alarm);
+            }
+        }
+        Reply::Done
+    }
+
+    pub(in crate::state) fn acknowledge_alarms(&mut self, mut row: AcknowledgementRow) -> Reply {
+        row.by = self.batch.author.clone().unwrap_or_default();
+        let fields = [
+            ("code", row.code.as_str().into()),
+            ("by", row.by.as_str().into()),
+        ];
+        self.event("alarm.acknowledged", &row.code, fields);
+        self.acknowledgements.insert(row);
         Reply::Done
     }
 
@@ -55,6 +95,14 @@ impl State {
             ("severity", one.severity.as_str().to_owned().into()),
             ("what", one.what.clone().into()),
         ];
-        self.event(kind, id, fields);
+        if !self.has_level(2) {
+            return self.event(kind, id, fields);
+        }
+        let [code, severity, what] = fields;
+        let (cause, since) = (
+            ("cause", one.key.as_str().into()),
+            ("since_at", one.since.rfc3339().into()),
+        );
+        self.event(kind, id, [code, severity, what, cause, since]);
     }
 }

@@ -26,6 +26,7 @@ pub mod count;
 pub(in crate::state) mod counted;
 pub(in crate::state) mod crm;
 pub mod customers;
+pub(in crate::state) mod dead_letters;
 pub(in crate::state) mod destinations;
 pub(in crate::state) mod dial;
 pub mod display;

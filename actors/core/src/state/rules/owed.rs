@@ -105,12 +105,22 @@ impl State {
         let Some(name) = crm.map(|(name, _)| name.clone()) else {
             return;
         };
+        self.queue_crm_write(rows, &name, &cdr);
+    }
+
+    /// Appends a call to the queue of a CRM.
+    pub(in crate::state) fn queue_crm_write(
+        &mut self,
+        rows: &mut dyn Rows,
+        crm: &CrmName,
+        cdr: &CdrRow,
+    ) {
         let row = Owed {
-            call,
+            call: cdr.call,
             party: cdr.party(),
             since: self.meta.now,
         };
-        let key = keys::owed(&cdr.tenant, &name, self.mint());
+        let key = keys::owed(&cdr.tenant, crm, self.mint());
         self.writer(rows).put(Table::Owed, &key, &row);
     }
 

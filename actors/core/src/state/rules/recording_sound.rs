@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::centre::address::NodeRow;
+use crate::centre::archive::ArchiveObject;
 use crate::centre::host::Disk;
 use crate::ids::{NodeId, RecordingId};
 use crate::limits;
@@ -46,7 +47,7 @@ impl State {
     /// or the exchange was restored without it.
     pub fn has_lost_sound(&self, recording: &RecordingRow) -> bool {
         let had_sound = recording.ended_at.is_some() && recording.samples > 0;
-        had_sound && self.holders_of(recording).is_empty()
+        had_sound && recording.archived().is_none() && self.holders_of(recording).is_empty()
     }
 
     /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
@@ -59,7 +60,7 @@ impl State {
     pub fn lacks_copies(&self, recording: &RecordingRow) -> bool {
         let storing = self.nodes.values().filter(|node| !node.witness);
         let wanted = limits::RECORDING_COPIES.min(storing.count());
-        self.holders_of(recording).len() < wanted
+        recording.archived().is_none() && self.holders_of(recording).len() < wanted
     }
 
     /// The node that is to make another copy of the sound of a recording, if one is missing. While no node
@@ -96,6 +97,47 @@ impl State {
                 writer.put(Table::Recording, &at, &RecordingRow { key, ..row });
             }
         }
+        Reply::Done
+    }
+
+    /// The latest announced upload wins, until one is verified. Every other object gets a tombstone.
+    pub(in crate::state) fn archive_recording(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: RecordingId,
+        object: ArchiveObject,
+    ) -> Reply {
+        let (key, name) = (id.0.to_be_bytes(), object.name.clone());
+        let mut writer = self.writer(rows);
+        let is_announced =
+            |row: &RecordingRow| row.archive.as_ref().is_some_and(|known| known.name == name);
+        match writer.read::<RecordingRow>(Table::Recording, &key) {
+            Some(row) if row.archived().is_some() && is_announced(&row) => {}
+            Some(mut row)
+                if row.archived().is_none() && (!object.is_verified || is_announced(&row)) =>
+            {
+                if let Some(replaced) = row.archive.replace(object).filter(|old| old.name != name) {
+                    writer.tombstone(replaced.name);
+                }
+                writer.put(Table::Recording, &key, &row);
+            }
+            Some(_) | None => {
+                writer.tombstone(name);
+                return Reply::Refused(Refusal::Stale);
+            }
+        }
+        Reply::Done
+    }
+
+    pub(in crate::state) fn archive_purged(
+        &mut self,
+        rows: &mut dyn Rows,
+        names: &[String],
+    ) -> Reply {
+        let mut writer = self.writer(rows);
+        names
+            .iter()
+            .for_each(|name| writer.delete(Table::Tombstone, name.as_bytes()));
         Reply::Done
     }
 

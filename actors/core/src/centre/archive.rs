@@ -1,0 +1,40 @@
+//! Recordings in the archive.
+//!
+//! An object is committed before it is uploaded, so no crash leaves one that retention and erasure cannot find.
+
+use serde::{Deserialize, Serialize};
+
+/// The archive object of a recording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArchiveObject {
+    /// Its path in the archive; unique to one upload.
+    pub name: String,
+    /// BLAKE3 of its content, in hexadecimal.
+    pub blake3: String,
+    /// Its size.
+    pub bytes: u64,
+    /// Samples per channel.
+    pub samples: u64,
+    /// Places where audio is missing.
+    pub gaps: Vec<ArchivedGap>,
+    /// True once it was uploaded and read back.
+    pub is_verified: bool,
+}
+
+/// Missing audio, in samples.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArchivedGap {
+    /// Its position in the object.
+    pub begins: u64,
+    /// Its original length.
+    pub samples: u64,
+    /// True for a failover, false for a pause.
+    pub is_failover: bool,
+}
+
+/// An object that is still to be deleted from the archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TombstoneRow {
+    /// Its path.
+    pub name: String,
+}
