@@ -128,17 +128,20 @@ async fn bench() -> Bench {
         Arc::clone(&blobs),
         Certificates::default(),
     ));
+    let level = strowger_core::state::FEATURE_LEVEL;
     let up = Command::NodeUp {
         node: NodeId(1),
         incarnation: cluster.incarnation(),
         address: config.listen.address,
         version: "test".to_owned(),
-        level: strowger_core::state::FEATURE_LEVEL,
+        level,
         witness: false,
     };
-    cluster
-        .propose(encode_command(&up), Duration::from_secs(10))
-        .await;
+    for command in [up, Command::Raise { level }] {
+        cluster
+            .propose(encode_command(&command), Duration::from_secs(10))
+            .await;
+    }
     let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
     let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
     let voices = Voices::new(&program, sounds, cluster.clone());

@@ -92,8 +92,12 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         reach::phones_stay(&overview.alarms).needs_quorum(&overview.alarms),
         reach::talks_have_sound(&overview.alarms, &calls).needs_quorum(&overview.alarms),
         reach::callers_get_in(&overview.alarms),
-        recordings_are_doubled(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms),
-        sounds::recordings_have_sound(&cluster).needs_quorum(&overview.alarms),
+        recordings_are_doubled(cluster.nodes, &overview.alarms)
+            .needs_quorum(&overview.alarms)
+            .needs_all(&nodes),
+        sounds::recordings_have_sound(&cluster)
+            .needs_quorum(&overview.alarms)
+            .needs_all(&nodes),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
     if let Some(trunks) = visible::<Trunk>(session, "/v1/trunks")? {

@@ -81,7 +81,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
         ("/card/records/0/day", "2026-01-22"),
         ("/card/records/0/fields/0/value", "Washing machine 7"),
         ("/card/records/0/fields/0/link", "WM-7"),
-        ("/card/records/0/fields/1/value", "2028-01-22"),
+        ("/card/records/0/fields/2/value", "2028-01-22"),
         ("/card/standing/missing/0/choices/1", "south"),
     ] {
         assert_eq!(text_at(&shown, place), wanted, "{place}: {shown}");

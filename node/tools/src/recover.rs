@@ -9,7 +9,6 @@ use std::path::Path;
 
 use strowger_cluster::offline::{self, Recovery};
 use strowger_core::ids::NodeId;
-use strowger_core::state::command::Action;
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::engine::store::is_readable;
@@ -55,28 +54,11 @@ pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
         let others = nodes.filter(|node| node.id.0 != recovery.node);
         others.map(|node| (node.id, node.incarnation)).collect()
     };
-    let tenant = state
-        .read()
-        .sites
-        .keys()
-        .next()
-        .cloned()
-        .unwrap_or_else(|| "".into());
     let done = offline::recover(&config.data, |_| {
         let down = lives
             .into_iter()
             .map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
-        // Otherwise their copies of recordings would still count.
-        let forgotten = recovery.lost.iter().map(|node| {
-            encode_command(&Command::Act {
-                id: String::new(),
-                tenant: tenant.clone(),
-                action: Action::Forget {
-                    node: NodeId(*node),
-                },
-            })
-        });
-        down.chain(forgotten).collect()
+        down.collect()
     });
     let done = done.map_err(|error| failed(&error))?;
     let owner = Owner::of_daemon(&config, None)?;
@@ -106,7 +88,8 @@ fn consequences(recovery: &Recovery) -> String {
            acknowledged in the last moments and had not reached {node}. Should one of them still \
            be readable, look at it with `strowgerd doctor --data` first: recover the node whose \
            log reaches furthest.\n\
-         - {lost} are removed. They must not be started on their old data where they cannot reach \
+         - {lost} are removed from the voters; run `strowger node remove` for each afterwards, so \
+           that their recordings count as lost. They must not be started on their old data where they cannot reach \
            {node}: two of them together would be a second exchange with the same numbers. Where \
            they reach it they are refused (SW0404). Remove their data folders and node files, and join \
            them anew.\n\

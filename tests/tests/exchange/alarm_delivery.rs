@@ -33,9 +33,7 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     });
     let mailbox = mailbox.expect("the mail server runs");
     let await_event = |cluster: &Cluster, kind: &str, code: &str| {
-        let mut events = eventually(SOON, "the event stream", || {
-            cluster.api(1).events("0.0").ok()
-        });
+        let mut events = eventually(SOON, "the event stream", || cluster.api(1).events("0").ok());
         eventually(SOON, kind, || {
             std::iter::from_fn(|| events.poll().ok()?)
                 .find(|event| event["type"] == kind && event["code"] == code)

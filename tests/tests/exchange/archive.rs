@@ -123,7 +123,7 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
         let (code, _, error) = cluster.command(words);
         assert_eq!(code, 0, "{error}");
     };
-    let play = serde_json::json!({"extension": "1002"});
+    let play = serde_json::json!({"at": "1002"});
     cluster
         .api(1)
         .post(&format!("/v1/recordings/{id}/play"), &play)

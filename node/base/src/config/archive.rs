@@ -23,7 +23,9 @@ fn invalid(place: &str, what: &str, next: &str) -> Fault {
 }
 
 pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Archive>, Fault> {
-    let after_days = section.number("after_days", 0..=36_500)?;
+    let after_days = section
+        .number("after_days", 0..=36_500)?
+        .map_or(AFTER_DAYS, |days| days.value);
     let mut text = |key| Ok::<_, Fault>(section.text(key)?.filter(|text| !text.value.is_empty()));
     let (directory, endpoint) = (text("directory")?, text("endpoint")?);
     let mut s3 = S3_KEYS.map(|_| None);
@@ -34,7 +36,7 @@ pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Optio
     section.only([])?;
     let has_s3_keys = s3.iter().any(Option::is_some);
     let backend = match (directory, endpoint) {
-        (None, None) if !has_s3_keys && after_days.is_none() => return Ok(None),
+        (None, None) if !has_s3_keys && after_days == AFTER_DAYS => return Ok(None),
         (Some(directory), None) if !has_s3_keys => Backend::Directory(folder.join(directory.value)),
         (None, Some(endpoint)) => Backend::S3(Box::new(read_s3(&endpoint, s3, folder)?)),
         _ => {
@@ -48,7 +50,7 @@ pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Optio
     };
     Ok(Some(Archive {
         backend,
-        after_days: after_days.map_or(AFTER_DAYS, |days| days.value),
+        after_days,
     }))
 }
 

@@ -204,6 +204,13 @@ fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
         if call.is_some_and(|call| !sight.sees(&state, Thing::Call(call))) {
             (agent.call, agent.with) = (None, None);
         }
+        if let Some(row) = agent
+            .call
+            .as_ref()
+            .and_then(|call| state.calls.get(&call.parse().ok()?))
+        {
+            agent.with = sight.withheld_in_call(row).redact(agent.with.take());
+        }
     }
     list
 }
