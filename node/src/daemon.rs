@@ -30,7 +30,6 @@ use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 
-use crate::alarms::Conditions;
 use crate::api::page_phone::WebPorts;
 use crate::api::{self, Gauges, NodeContext};
 use crate::blobs::Blobs;
@@ -42,6 +41,7 @@ use crate::look_up::LookUps;
 use crate::peer::PeerService;
 use crate::runtime::{self, SideRuntime};
 use crate::secrets::Vault;
+use crate::supervisor::Supervisor;
 use crate::telephony::quality::{self, ScoreCounts};
 use crate::telephony::sound::{BlobSource, Sounds};
 use crate::telephony::wake::WakeHub;
@@ -312,9 +312,15 @@ impl Node {
         let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
         let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
         peers.set_voices(Arc::clone(&voices));
-        let conditions = Conditions::default();
-        let check = voice::check::keep(Arc::clone(&voices), state.clone(), conditions.clone());
-        tokio::spawn(check);
+        let supervisor = Supervisor::default();
+        let checked = (
+            Arc::clone(&voices),
+            state.clone(),
+            supervisor.conditions().clone(),
+        );
+        supervisor.spawn("tts-check", &checked, |(voices, state, conditions)| {
+            voice::check::keep(voices, state, conditions)
+        });
         let cards_wanted = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
         let telephony = Telephony::start(Parts {
@@ -323,7 +329,7 @@ impl Node {
             cluster: cluster.clone(),
             state: state.clone(),
             wakes,
-            conditions: conditions.clone(),
+            supervisor: supervisor.clone(),
             vault: Arc::clone(&vault),
             sounds,
             voices,
@@ -359,7 +365,7 @@ impl Node {
             peers.set_signalling(endpoint.clone());
         }
         let taker = telephony.clone();
-        peers.set_messages(Box::new(move |body| taker.take_in(body)));
+        peers.set_messages(&supervisor, Arc::new(move |body| taker.take_in(body)));
         let gauges = Arc::new(Calls(telephony.clone()));
         let context = NodeContext::new(
             cluster.clone(),
@@ -367,7 +373,7 @@ impl Node {
             vault,
             Arc::clone(&blobs),
             gauges,
-            conditions,
+            supervisor,
             certificates,
         );
         if let Some(archive) = archive {
@@ -379,9 +385,15 @@ impl Node {
             commands: context.commands.clone(),
             look_ups: Arc::clone(&telephony.shared().look_ups),
         };
-        tokio::spawn(own_crm::cards::keep(cards, cards_wanted));
+        context
+            .supervisor
+            .spawn("crm-lookup", &cards, move |cards| {
+                own_crm::cards::keep(cards, cards_wanted.clone())
+            });
         descriptors::tell(&context.conditions);
-        tokio::spawn(own.keep(context.conditions.clone()));
+        context.spawn("sip-certificate", move |context| {
+            Arc::clone(&own).keep(context.conditions.clone())
+        });
         context.phone_files.set_ports(provisioning::Ports {
             files: config.listen.provisioning,
             sip: config.listen.sip_udp,
@@ -392,8 +404,10 @@ impl Node {
             wss: config.listen.wss,
         });
         context.phone_files.set_authority(&authority);
-        tokio::spawn(blobs.repair(cluster.clone(), state, context.stop.clone()));
-        tokio::spawn(sign_of_life::keep(Arc::clone(&context)));
+        context.spawn("prompt-repair", move |context| {
+            Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
+        });
+        context.spawn("heartbeat", sign_of_life::keep);
         let side = SideRuntime::new("office")?;
         let api = begin_office(&context, config, side.handle()).await?;
         Ok(Self {
@@ -560,33 +574,39 @@ async fn begin_office(
         .await
         .map_err(|error| Fault::of(code::START, &error, "look into the log"))?
         .map_err(|error| Fault::of(code::BIND, &error, "free the port, or correct [listen] api"))?;
-    let own = || Arc::clone(context);
-    runtime.spawn(provisioning::serve(own(), config.listen.address));
-    let there = (&**context, runtime);
-    carry_out(there, mail::keep(own(), config.mail.clone()));
-    carry_out(there, mail::alarms::run(own(), config.mail.clone()));
-    carry_out(there, copying::keep(own()));
-    carry_out(there, sorting::keep(own()));
-    carry_out(there, campaigns::keep(own()));
-    carry_out(there, reports::keep(own(), config.mail.clone()));
-    carry_out(there, rights::search::keep(own()));
-    carry_out(there, rights::wiping::keep(own()));
-    carry_out(there, webhooks::keep(own()));
-    carry_out(
-        there,
-        strowger_duties::archiver::run(own(), config.data.clone()),
-    );
-    carry_out(there, own_crm::writing::keep(own()));
+    let _office = runtime.enter();
+    start_jobs(context, config);
     Ok(api)
 }
 
-/// Carries out a duty of the office until the node ends.
-fn carry_out(
-    (context, runtime): (&NodeContext, &Handle),
-    duty: impl Future<Output = ()> + Send + 'static,
-) {
-    let stop = context.stop.clone();
-    runtime.spawn(async move { stop.run_until_cancelled(duty).await });
+/// Starts the background jobs on the current runtime.
+fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
+    let (address, data) = (config.listen.address, config.data.clone());
+    context.spawn("provisioning", move |context| {
+        provisioning::serve(context, address)
+    });
+    context.spawn("archiver", move |context| {
+        strowger_duties::archiver::run(context, data.clone())
+    });
+    let smtp = config.mail.clone();
+    context.spawn("voicemail-mail", move |context| {
+        mail::keep(context, smtp.clone())
+    });
+    let smtp = config.mail.clone();
+    context.spawn("alarm-mail", move |context| {
+        mail::alarms::run(context, smtp.clone())
+    });
+    let smtp = config.mail.clone();
+    context.spawn("reports", move |context| {
+        reports::keep(context, smtp.clone())
+    });
+    context.spawn("crm-sync", copying::keep);
+    context.spawn("segmentation", sorting::keep);
+    context.spawn("campaigns", campaigns::keep);
+    context.spawn("erasure-search", rights::search::keep);
+    context.spawn("erasure-wipe", rights::wiping::keep);
+    context.spawn("webhooks", webhooks::keep);
+    context.spawn("crm-writes", own_crm::writing::keep);
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.

@@ -20,6 +20,7 @@ mod records;
 mod rights;
 mod say;
 mod segments;
+mod supervision;
 mod webhooks;
 
 use std::collections::BTreeMap;
@@ -38,7 +39,6 @@ use strowger_core::ports::Proposer;
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_node::alarms::Conditions;
 use strowger_node::api::{self, Gauges, NodeContext};
 use strowger_node::blobs::Blobs;
 use strowger_node::certificate::Certificates;
@@ -46,6 +46,7 @@ use strowger_node::config::NodeConfig;
 use strowger_node::founding;
 use strowger_node::look_up::LookUps;
 use strowger_node::peer::PeerService;
+use strowger_node::supervisor::Supervisor;
 use strowger_node::telephony::sound::{BlobSource, Sounds};
 use strowger_node::telephony::wake::WakeHub;
 use strowger_node::voice::Voices;
@@ -146,12 +147,12 @@ async fn bench() -> Bench {
     let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
     let voices = Voices::new(&program, sounds, cluster.clone());
     let has_room = Arc::new(AtomicBool::new(true));
-    let (vault, conditions) = (Arc::new(vault), Conditions::default());
+    let (vault, supervisor) = (Arc::new(vault), Supervisor::default());
     let look_ups = LookUps::new(
         cluster.clone(),
         state.clone(),
         Arc::clone(&vault),
-        conditions.clone(),
+        supervisor.conditions().clone(),
     );
     let context = NodeContext::new(
         cluster,
@@ -159,7 +160,7 @@ async fn bench() -> Bench {
         vault,
         blobs,
         Arc::new(Still(voices, Arc::clone(&has_room), look_ups)),
-        conditions,
+        supervisor,
         Certificates::default(),
     );
     let address = SocketAddr::new(config.listen.address, api);

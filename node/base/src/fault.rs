@@ -78,6 +78,8 @@ pub mod code {
     pub const MIGRATION: &str = "SW0129";
     /// The certificate for HTTPS was not renewed.
     pub const CERTIFICATE: &str = "SW0127";
+    /// A supervised task has panicked.
+    pub const TASK_CRASHED: &str = "SW0130";
     /// The store failed because the disk refused: the process ends to be started again.
     pub const DISK_FAILED: &str = "SW0443";
 

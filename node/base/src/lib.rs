@@ -67,6 +67,7 @@ pub mod scores;
 pub mod secrets;
 pub mod sounds;
 pub mod speech;
+pub mod supervisor;
 pub mod voice;
 pub mod workplace;
 

@@ -24,6 +24,7 @@ use crate::certificate::{Certificate, Certificates};
 use crate::limits;
 use crate::recordings::keep::Recordings;
 use crate::recordings::passage::Place;
+use crate::supervisor::Supervisor;
 use crate::voice::{Spoken, Voices};
 
 /// First byte of a request of this module.
@@ -176,18 +177,23 @@ impl PeerService {
 
     /// Sets the receiver of one-way messages, which takes them in order. Only the first call counts.
     /// Earlier messages are dropped, like datagrams.
-    pub fn set_messages(&self, take: Box<Messages>) {
-        let (queue, mut waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
+    pub fn set_messages(&self, supervisor: &Supervisor, take: Arc<Messages>) {
+        let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
         if self.messages.set(queue).is_err() {
             return;
         }
-        self.daemon.spawn(async move {
-            while let Some((from, body)) = waiting.recv().await {
-                if !take(&body) {
-                    tracing::debug!(from, "a message of another node was not understood");
+        supervisor.spawn_consumer(
+            "peer-messages",
+            &take,
+            waiting,
+            |take, mut waiting| async move {
+                while let Some((from, body)) = waiting.recv().await {
+                    if !take(&body) {
+                        tracing::debug!(from, "a message of another node was not understood");
+                    }
                 }
-            }
-        });
+            },
+        );
     }
 
     /// Sets the recordings of this node. Only the first call counts. Before it, none are here.

@@ -48,6 +48,7 @@ use async_trait::async_trait;
 use strowger_actors::command_client::CommandClient;
 use strowger_base::recordings::archive::Archive;
 use strowger_base::recordings::catalog::Catalog;
+use strowger_base::supervisor::Supervisor;
 use strowger_base::{
     alarms, blobs, bucket, certificate, clocks, descriptors, document, fault, fields, figures,
     limits, look_up, numbering, page_login, privacy, scores, secrets, voice,
@@ -254,6 +255,8 @@ pub struct NodeContext {
     pub questions: questions::Questions,
     /// The archive of recordings, if the node file has one.
     pub archive: OnceLock<Arc<Archive>>,
+    /// Supervises the long-lived tasks of this node.
+    pub supervisor: Supervisor,
 }
 
 /// The tenant of all commands. So far there is only one.
@@ -262,6 +265,19 @@ pub fn tenant(state: &State) -> Option<TenantId> {
 }
 
 impl NodeContext {
+    /// Spawns a supervised task on the current runtime, until the node stops.
+    pub fn spawn<F>(self: &Arc<Self>, name: &str, start: impl Fn(Arc<Self>) -> F + Send + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let context = Arc::clone(self);
+        let task = self
+            .supervisor
+            .clone()
+            .run(name.to_owned(), move || start(Arc::clone(&context)));
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(task));
+    }
+
     /// The recordings of the cluster, including archived ones.
     pub fn recordings(&self) -> Catalog {
         Catalog::new(&self.cluster, &self.vault).with_archive(self.archive.get().cloned())
@@ -274,7 +290,7 @@ impl NodeContext {
         vault: Arc<Vault>,
         blobs: Arc<Blobs>,
         gauges: Arc<dyn Gauges>,
-        conditions: Conditions,
+        supervisor: Supervisor,
         certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -284,7 +300,8 @@ impl NodeContext {
             vault,
             blobs,
             gauges,
-            conditions,
+            conditions: supervisor.conditions().clone(),
+            supervisor,
             certificates,
             archive: OnceLock::new(),
             ending: AtomicBool::new(false),

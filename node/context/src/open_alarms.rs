@@ -270,7 +270,9 @@ impl NodeContext {
 /// Writes a line into the log when an alarm begins and when it is over.
 pub async fn watch(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
-    tokio::spawn(alarm_events::publish(Arc::clone(&context), findings));
+    context.spawn("alarm-events", move |context| {
+        alarm_events::publish(context, findings.clone())
+    });
     let mut every = beat::every(limits::CHECK_INTERVAL);
     loop {
         tokio::select! {

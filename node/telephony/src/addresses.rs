@@ -50,16 +50,15 @@ const SETTLED: Duration = Duration::from_secs(10);
 /// serves it.
 const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 
+/// Watches for other machines that claim a service address.
+pub(crate) async fn judge(shared: Arc<Shared>) {
+    shared.interfaces.judge(|| shared.cluster.may_act()).await;
+}
+
 /// Keeps the bound addresses equal to those this node holds, for ever.
 pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut changed, mut site) = (wakes.cluster(), wakes.site());
     let interfaces = shared.interfaces.clone();
-    let judging = Arc::clone(&shared);
-    tokio::spawn(async move {
-        let sure = || judging.cluster.may_act();
-        judging.interfaces.judge(sure).await;
-    });
-    tokio::spawn(reconsider(Arc::clone(&shared)));
     let (mut renewed, mut asked) = (Instant::now(), Instant::now());
     let mut notes = Notes::default();
     loop {
@@ -420,7 +419,7 @@ fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
 }
 
 /// Reports which addresses this node can have again, for ever.
-async fn reconsider(shared: Arc<Shared>) {
+pub(crate) async fn reconsider(shared: Arc<Shared>) {
     // For addresses at which a foreign machine answered: the present holder and epoch, and since
     // when.
     let mut holders: BTreeMap<IpAddr, (Option<NodeId>, u32, Instant)> = BTreeMap::new();

@@ -80,8 +80,8 @@ impl Membership for Member {
     }
 }
 
-/// Carries out the duties, for ever.
-pub async fn keep(shared: Arc<Shared>, wakes: WakeHub, witness: bool) {
+/// Starts the tasks of the duties.
+pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     let cluster_duties = ClusterDuties {
         witness,
         node: shared.node,
@@ -91,10 +91,24 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub, witness: bool) {
         commands: shared.commands.clone(),
         cluster: Arc::new(Member(shared.cluster.clone())),
     };
-    tokio::spawn(cluster_duties.clone().tick(wakes));
-    tokio::spawn(cluster_duties.clone().compare());
-    tokio::spawn(lease(Arc::clone(&shared)));
-    tokio::spawn(hours(Arc::clone(&shared)));
+    let wakes = wakes.clone();
+    shared
+        .supervisor
+        .spawn("timers", &cluster_duties, move |duties| {
+            duties.tick(wakes.clone())
+        });
+    shared
+        .supervisor
+        .spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
+    shared.spawn("lease", lease);
+    shared.spawn("business-hours", hours);
+    shared.spawn("membership", move |shared| {
+        membership(shared, cluster_duties.clone())
+    });
+}
+
+/// Announces this node, declares others down, and raises the feature level.
+async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
     let mut events = shared.cluster.events();
     let mut applied = shared.cluster.applied();
     let mut noted = None;

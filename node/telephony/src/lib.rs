@@ -121,6 +121,7 @@ pub mod stale;
 pub mod strangers;
 pub mod subscriptions;
 pub mod survivability;
+mod tasks;
 pub mod terms;
 pub mod transports;
 pub mod unacknowledged;
@@ -141,6 +142,7 @@ use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
 pub use strowger_actors::wake;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
+use strowger_base::supervisor::Supervisor;
 use strowger_base::{
     alarms, backup_note, directory, disk, fault, limits, look_up, networks, notify, numbering,
     opening, outside, party, phone_login, privacy, recordings, scores, secrets, sounds, voice,
@@ -187,8 +189,8 @@ pub struct Parts {
     pub state: SharedState,
     /// Wake-ups of the state.
     pub wakes: WakeHub,
-    /// The conditions of this node that operators are to know.
-    pub conditions: Conditions,
+    /// Supervises the tasks, and has the conditions of this node.
+    pub supervisor: Supervisor,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
@@ -318,6 +320,7 @@ pub struct Shared {
     survivor: std::sync::OnceLock<Survivor>,
     /// The recordings of the cluster.
     pub catalog: Catalog,
+    supervisor: Supervisor,
 }
 
 impl Shared {
@@ -397,18 +400,27 @@ impl Telephony {
         let catalog =
             Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
-        let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
-        let wakes = parts.wakes.deletions();
-        let recorder = keep::begin(&engine, own, catalog.clone(), conditions, wakes)?;
-        let (own, conditions) = (Arc::clone(&recordings), parts.conditions.clone());
-        let wakes = parts.wakes.copies();
-        copies::begin(catalog.clone(), own, parts.state.clone(), conditions, wakes);
+        let (supervisor, wakes) = (&parts.supervisor, &parts.wakes);
+        let recorder = keep::begin(
+            &engine,
+            recordings.clone(),
+            catalog.clone(),
+            supervisor,
+            wakes.deletions(),
+        )?;
+        copies::begin(
+            catalog.clone(),
+            recordings.clone(),
+            parts.state.clone(),
+            supervisor,
+            wakes.copies(),
+        );
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
         let look_ups = LookUps::new(
             parts.cluster.clone(),
             parts.state.clone(),
             Arc::clone(&parts.vault),
-            parts.conditions.clone(),
+            supervisor.conditions().clone(),
         );
         let (names, interfaces) = (Arc::default(), Arc::default());
         let build = |state: SharedState, log: SharedProposer, is_local: bool| {
@@ -419,7 +431,8 @@ impl Telephony {
                 commands: CommandClient::new(log),
                 cluster: parts.cluster.clone(),
                 state,
-                conditions: parts.conditions.clone(),
+                conditions: supervisor.conditions().clone(),
+                supervisor: supervisor.clone(),
                 vault: parts.vault.clone(),
                 catalog: catalog.clone(),
                 sounds: parts.sounds.clone(),
@@ -466,7 +479,12 @@ impl Telephony {
                 is_local,
                 survivor: std::sync::OnceLock::new(),
             });
-            tokio::spawn(legs::run(Arc::clone(&shared), reported));
+            supervisor.spawn_consumer(
+                &shared.task_name("leg-events"),
+                &shared,
+                reported,
+                legs::run,
+            );
             shared
         };
         let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
@@ -477,37 +495,9 @@ impl Telephony {
         let _ = shared.survivor.set(Survivor::start(&shared, local, log));
         start_calls(&shared, endpoint, parts.wakes.clone()).await?;
         sound::pump(Arc::clone(&shared), media_events);
-        tokio::spawn(sound::keep(Arc::clone(&shared)));
-        tokio::spawn(addresses::keep(Arc::clone(&shared), parts.wakes.clone()));
-        tokio::spawn(host::keep(Arc::clone(&shared)));
-        tokio::spawn(cluster_duties::keep(
-            Arc::clone(&shared),
-            parts.wakes.clone(),
-            parts.witness,
-        ));
-        tokio::spawn(orphaned_legs::keep(
-            Arc::clone(&shared),
-            parts.wakes.clone(),
-        ));
-        tokio::spawn(orphaned_legs::report(Arc::clone(&shared), answers));
-        let names = names::keep(Arc::clone(&shared), parts.wakes.clone(), parts.name_servers);
-        tokio::spawn(names);
-        tokio::spawn(registrant::keep(Arc::clone(&shared), parts.wakes.clone()));
-        tokio::spawn(qualify::keep(Arc::clone(&shared)));
-        tokio::spawn(silence::keep(Arc::clone(&shared)));
-        tokio::spawn(legs::watch_callers(Arc::clone(&shared)));
-        tokio::spawn(legs::watch_detours(Arc::clone(&shared)));
-        tokio::spawn(legs::foresee(Arc::clone(&shared)));
-        tokio::spawn(legs::watch_keys(Arc::clone(&shared)));
-        tokio::spawn(quality::keep(Arc::clone(&shared)));
-        tokio::spawn(probes::keep(Arc::clone(&shared)));
-        tokio::spawn(no_route::keep(Arc::clone(&shared)));
-        tokio::spawn(soundless::keep(Arc::clone(&shared)));
-        tokio::spawn(refusals::keep(Arc::clone(&shared)));
-        tokio::spawn(known::keep(Arc::clone(&shared)));
-        tokio::spawn(lamps::keep(Arc::clone(&shared), parts.wakes.clone()));
-        tokio::spawn(logins::report(Arc::clone(&shared)));
-        tokio::spawn(bans::keep(Arc::clone(&shared), parts.wakes.clone()));
+        supervisor.spawn_consumer("leg-release", &shared, answers, orphaned_legs::report);
+        cluster_duties::start(&shared, wakes, parts.witness);
+        tasks::start(&shared, wakes, parts.name_servers);
         Ok(Self { shared })
     }
 
@@ -579,8 +569,23 @@ async fn start_calls(
         limiter: shared.limiter.clone(),
     };
     let _ = shared.call_registry.set(call_registry);
-    tokio::spawn(legs::pass_on_stored(Arc::clone(shared)));
-    tokio::spawn(dispatcher.clone().dispatch(wakes));
-    tokio::spawn(dispatcher.sweep());
+    shared.spawn("stored-calls", legs::pass_on_stored);
+    let supervisor = &shared.supervisor;
+    supervisor.spawn(
+        &shared.task_name("call-wakeups"),
+        &dispatcher,
+        move |dispatcher| {
+            // A crash may have dropped a batch of wake-ups.
+            dispatcher
+                .call_registry
+                .wake(&strowger_core::state::Wake::All);
+            dispatcher.dispatch(wakes.clone())
+        },
+    );
+    supervisor.spawn(
+        &shared.task_name("call-sweep"),
+        &dispatcher,
+        WakeDispatcher::sweep,
+    );
     Ok(())
 }

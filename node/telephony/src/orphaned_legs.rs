@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strowger_base::supervisor::Inbox;
 use strowger_core::centre::orphaned_leg::OrphanedLegRow;
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Command;
@@ -244,7 +245,7 @@ pub fn over(shared: &Shared, leg: LegId) {
 }
 
 /// Reports final answers, several at a time, for ever.
-pub async fn report(shared: Arc<Shared>, mut released: mpsc::Receiver<LegId>) {
+pub async fn report(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
     while let Some(first) = released.recv().await {
         tokio::time::sleep(GATHER).await;
         let mut legs = vec![first];

@@ -21,7 +21,7 @@ use strowger_sip::message::{Request, Response, Scheme, Uri};
 use strowger_sip::registrant::{self, Registrant, RegistrationState};
 use strowger_sip::transport::{Flow, Protocol, PublicAddress};
 use tokio::sync::Notify;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, info, warn};
 
 use super::legs::flows_to;
@@ -71,7 +71,7 @@ struct Kept {
     /// It is being ended. No other one of this trunk begins before that is done: it may name the
     /// same contact at the same registrar.
     leaves: bool,
-    task: JoinHandle<()>,
+    task: AbortOnDropHandle<()>,
     /// The number of its last request.
     number: Arc<AtomicU32>,
 }
@@ -121,7 +121,6 @@ fn settle(shared: &Arc<Shared>, kept: &mut BTreeMap<Of<TrunkName>, Kept>) -> boo
             old.leaves = true;
             return true;
         }
-        old.task.abort();
         false
     });
     for (trunk, wish) in wanted {
@@ -146,7 +145,10 @@ fn settle(shared: &Arc<Shared>, kept: &mut BTreeMap<Of<TrunkName>, Kept>) -> boo
             server: Mutex::new(server),
             number: Arc::clone(&number),
         };
-        let task = tokio::spawn(line.register(wish.clone(), Arc::clone(&leave)));
+        let (line, account, stop) = (Arc::new(line), wish.clone(), Arc::clone(&leave));
+        let start = move || Arc::clone(&line).register(account.clone(), Arc::clone(&stop));
+        let name = shared.task_name(&format!("registration:{}", trunk.1));
+        let task = AbortOnDropHandle::new(tokio::spawn(shared.supervisor.clone().run(name, start)));
         let new = Kept {
             wanted: wish,
             leave,
@@ -213,7 +215,7 @@ struct Line {
 
 impl Line {
     /// Registers until the task is aborted, or until the contact is removed after `leave`.
-    async fn register(self, wanted: Wanted, leave: Arc<Notify>) {
+    async fn register(self: Arc<Self>, wanted: Wanted, leave: Arc<Notify>) {
         let Some(registrar) = self.registrar.clone() else {
             return;
         };

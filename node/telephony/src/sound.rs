@@ -9,7 +9,7 @@ use strowger_core::ids::{BlobId, LegId};
 use strowger_core::ivr::speech::{Announcement, Key};
 use strowger_core::reconcile::Audio;
 use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat};
-use tracing::{debug, warn};
+use tracing::debug;
 
 pub use crate::sounds::{BlobSource, Sounds};
 
@@ -54,6 +54,7 @@ pub async fn keep(shared: Arc<Shared>) {
 /// Passes the events of the RTP engine to the calls they concern, on a thread of its own.
 pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
     let runtime = tokio::runtime::Handle::current();
+    let supervisor = shared.supervisor.clone();
     let run = move || {
         // A key that goes on by signalling may need a new connection.
         let _signalling = runtime.enter();
@@ -62,12 +63,7 @@ pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
             take(carrier, &event);
         }
     };
-    if let Err(why) = std::thread::Builder::new()
-        .name("media-events".into())
-        .spawn(run)
-    {
-        warn!(%why, "media events cannot be read");
-    }
+    supervisor.spawn_thread("media-events", run);
 }
 
 fn take(shared: &Shared, event: &Event) {

@@ -30,6 +30,7 @@ use super::layout::{Layout, Part};
 use crate::alarms::{Conditions, Severity};
 use crate::fault::code;
 use crate::limits;
+use crate::supervisor::{Inbox, Supervisor};
 
 /// The recordings that are compared. Each kind has a task of its own, so that the many new copies after the
 /// loss of a node do not hold up the recordings of today.
@@ -141,7 +142,7 @@ pub fn begin(
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    conditions: Conditions,
+    supervisor: &Supervisor,
     wakes: WakeReader,
 ) {
     let own = Arc::new(Copier {
@@ -150,17 +151,17 @@ pub fn begin(
         catalog,
         recordings,
         state,
-        conditions,
+        conditions: supervisor.conditions().clone(),
         busy: Mutex::default(),
         absent: Mutex::default(),
     });
-    tokio::spawn(Arc::clone(&own).keep(wakes));
-    tokio::spawn(own.copy());
+    supervisor.spawn_consumer("recording-checks", &own, wakes, Copier::keep);
+    supervisor.spawn("recording-repair", &own, Copier::copy);
 }
 
 impl Copier {
     /// Looks at recordings while there is a reason to.
-    async fn keep(self: Arc<Self>, wakes: WakeReader) {
+    async fn keep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         let mut told = Instant::now();
         let mut agenda = Agenda::new(told);
         // The node does not answer for its own recordings yet.

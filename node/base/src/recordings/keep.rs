@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -33,6 +32,7 @@ use crate::disk::DiskWatch;
 use crate::fault::code;
 use crate::limits;
 use crate::peer::{Held, PeerRequest, Recorded, ask};
+use crate::supervisor::{Inbox, Supervisor};
 
 /// Mean of the samples below which nobody speaks: the noise of a line has some dozens, a low voice hundreds.
 const QUIET: u64 = 100;
@@ -203,7 +203,7 @@ pub fn begin(
     engine: &Engine,
     recordings: Arc<Recordings>,
     catalog: Catalog,
-    conditions: Conditions,
+    supervisor: &Supervisor,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
     let (recorder, passages) = Recorder::start(engine)?;
@@ -211,17 +211,23 @@ pub fn begin(
         recordings,
         cluster: catalog.cluster.clone(),
         catalog,
-        conditions,
+        conditions: supervisor.conditions().clone(),
         rowless: Mutex::default(),
         search: Mutex::default(),
     });
     let (copies, waiting) = mpsc::channel(limits::RECORDED_WAITING);
     let (keyless, coming) = mpsc::channel(limits::RECORDED_WAITING);
-    tokio::spawn(Arc::clone(&own).copy(waiting));
-    tokio::spawn(Arc::clone(&own).give_keys(coming, copies.clone()));
-    tokio::spawn(Arc::clone(&own).sweep(wakes));
-    let write = move || own.write(&passages, &keyless, &copies);
-    Builder::new().name("recordings".into()).spawn(write)?;
+    supervisor.spawn_consumer("recording-replication", &own, waiting, Keeper::copy);
+    supervisor.spawn_consumer(
+        "recording-keys",
+        &(Arc::clone(&own), copies.clone()),
+        coming,
+        |(own, copies), coming| own.give_keys(coming, copies),
+    );
+    supervisor.spawn_consumer("recording-deletion", &own, wakes, Keeper::sweep);
+    supervisor.spawn_thread("recordings", move || {
+        own.write(&passages, &keyless, &copies)
+    });
     Ok(recorder)
 }
 
@@ -336,7 +342,7 @@ impl Keeper {
     /// Sees that new recordings get their keys, and then records the passages that have waited for these.
     async fn give_keys(
         self: Arc<Self>,
-        mut coming: mpsc::Receiver<Passage>,
+        mut coming: Inbox<mpsc::Receiver<Passage>>,
         copies: mpsc::Sender<Recorded>,
     ) {
         let mut waiting: Vec<Passage> = Vec::new();
@@ -387,7 +393,7 @@ impl Keeper {
     }
 
     /// Sends passages to another node, as they come.
-    async fn copy(self: Arc<Self>, mut waiting: mpsc::Receiver<Recorded>) {
+    async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<Recorded>>) {
         let mut passages = Vec::new();
         let mut last = None;
         let most = limits::RECORDED_AT_ONCE;
@@ -423,7 +429,7 @@ impl Keeper {
 
     /// Deletes sound whose row is gone: its days are over, somebody removed it, or the caller did not
     /// want it.
-    async fn sweep(self: Arc<Self>, wakes: WakeReader) {
+    async fn sweep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         loop {
             tokio::time::sleep(limits::RECORDINGS_SWEPT).await;
             if self.recordings.has_room() {

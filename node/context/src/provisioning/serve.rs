@@ -20,7 +20,7 @@ use strowger_core::ids::NodeId;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, sleep_until, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::answer::{answer, is_inside};
 use crate::NodeContext;
@@ -31,17 +31,11 @@ use crate::{descriptors, limits};
 pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
     let port = context.phone_files.ports().files;
     let places = Arc::new(Places::new(descriptors::shares().phone_files));
-    let mut open: BTreeMap<IpAddr, CancellationToken> = BTreeMap::new();
+    let mut open: BTreeMap<IpAddr, AbortOnDropHandle<()>> = BTreeMap::new();
     let mut trouble: BTreeMap<IpAddr, String> = BTreeMap::new();
     while !context.stop.is_cancelled() {
         let wanted = wanted(&context, own);
-        open.retain(|address, listening| {
-            let stays = wanted.contains(address);
-            if !stays {
-                listening.cancel();
-            }
-            stays
-        });
+        open.retain(|address, listening| wanted.contains(address) && !listening.is_finished());
         trouble.retain(|address, _| wanted.contains(address));
         for address in wanted {
             if open.contains_key(&address) {
@@ -49,11 +43,8 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
             }
             match TcpListener::bind(SocketAddr::new(address, port)).await {
                 Ok(listener) => {
-                    let stop = context.stop.child_token();
                     let accepting = accept(listener, Arc::clone(&context), Arc::clone(&places));
-                    let until = stop.clone();
-                    tokio::spawn(async move { until.run_until_cancelled(accepting).await });
-                    open.insert(address, stop);
+                    open.insert(address, AbortOnDropHandle::new(tokio::spawn(accepting)));
                     trouble.remove(&address);
                 }
                 // A service address that comes to this node is there a moment later.

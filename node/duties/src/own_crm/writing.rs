@@ -57,14 +57,18 @@ pub async fn keep(context: Arc<NodeContext>) {
             sweep(&context, &targets).await;
             swept = Some(Instant::now());
         }
-        // A writer that has ended by a defect begins anew.
         turns.retain(|(target, turn)| targets.contains(target) && !turn.is_finished());
         for target in targets {
             if turns.iter().any(|(own, _)| *own == target) {
                 continue;
             }
-            let writer = Writer::new(Arc::clone(&context), target.clone());
-            let turn = AbortOnDropHandle::new(tokio::spawn(writer.run()));
+            let (node, own) = (Arc::clone(&context), target.clone());
+            let start = move || Writer::new(Arc::clone(&node), own.clone()).run();
+            let writer = context
+                .supervisor
+                .clone()
+                .run(format!("crm:{}", target.name), start);
+            let turn = AbortOnDropHandle::new(tokio::spawn(writer));
             turns.push((target, turn));
         }
     }

@@ -48,17 +48,24 @@ pub async fn keep(context: Arc<NodeContext>) {
     loop {
         every.tick().await;
         let hooks = hooks(&context);
-        // A sender that has ended by a defect begins anew.
         turns.retain(|(hook, turn)| hooks.contains(hook) && !turn.is_finished());
         for hook in hooks {
             if turns.iter().any(|(own, _)| *own == hook) {
                 continue;
             }
-            let sender = Sender {
-                context: Arc::clone(&context),
-                hook: hook.clone(),
+            let (node, own) = (Arc::clone(&context), hook.clone());
+            let start = move || {
+                Sender {
+                    context: Arc::clone(&node),
+                    hook: own.clone(),
+                }
+                .run()
             };
-            let turn = AbortOnDropHandle::new(tokio::spawn(sender.run()));
+            let sender = context
+                .supervisor
+                .clone()
+                .run(format!("webhook:{}", hook.name), start);
+            let turn = AbortOnDropHandle::new(tokio::spawn(sender));
             turns.push((hook, turn));
         }
     }

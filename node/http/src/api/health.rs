@@ -22,13 +22,19 @@ type Shared = State<Arc<NodeContext>>;
 /// The process answers, and signalling and calls go on beside this interface.
 #[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
 pub async fn live(State(context): Shared) -> impl IntoResponse {
-    match context.sign_of_life.missing() {
-        None => (StatusCode::OK, axum::Json(json!({ "live": true }))),
-        Some(why) => {
-            let answer = json!({ "live": false, "why": [why] });
-            (StatusCode::SERVICE_UNAVAILABLE, axum::Json(answer))
-        }
+    let crashing = context
+        .supervisor
+        .down()
+        .into_iter()
+        .map(|task| format!("task {task} keeps crashing"));
+    let why: Vec<String> = crashing.chain(context.sign_of_life.missing()).collect();
+    if why.is_empty() {
+        return (StatusCode::OK, axum::Json(json!({ "live": true })));
     }
+    (
+        StatusCode::SERVICE_UNAVAILABLE,
+        axum::Json(json!({ "live": false, "why": why })),
+    )
 }
 
 /// The paths of the files that operators' commands need to reach the cluster. Answered on this
@@ -108,6 +114,7 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
         figures: &figures,
         trunks: &trunks,
         alarms: &alarms,
+        task_restarts: &context.supervisor.restarts(),
         nodes: &nodes,
         leads: cluster.leader == Some(own) && !reach.cut_off,
         disk_free: context.blobs.store().free_bytes(),

@@ -97,31 +97,30 @@ pub async fn serve(
             Err(why) => tracing::info!(%why, "the interface is not served on loopback"),
         }
     }
-    tokio::spawn(watch_clocks(Arc::clone(context)));
-    tokio::spawn(watch_state(Arc::clone(context)));
-    tokio::spawn(alarms::watch(Arc::clone(context)));
-    tokio::spawn(alarms::watch_newcomers(Arc::clone(context)));
-    tokio::spawn(majority::watch(Arc::clone(context)));
-    tokio::spawn(board::watch(Arc::clone(context)));
-    tokio::spawn(tokens::keep_file(Arc::clone(context)));
+    context.spawn("clock-offsets", watch_clocks);
+    context.spawn("invariants", watch_state);
+    context.spawn("alarms", alarms::watch);
+    context.spawn("joining-nodes", alarms::watch_newcomers);
+    context.spawn("quorum", majority::watch);
+    context.spawn("rolling-statistics", board::watch);
+    context.spawn("token-file", tokens::keep_file);
     if let Some(certificate) = context.certificates.https.clone() {
-        let keeping = certificate.keep(context.conditions.clone());
-        let stop = context.stop.clone();
-        tokio::spawn(async move { stop.run_until_cancelled(keeping).await });
+        context.spawn("https-certificate", move |context| {
+            Arc::clone(&certificate).keep(context.conditions.clone())
+        });
     }
-    let commands = context.commands.clone();
-    let life = (
-        NodeId(context.cluster.node()),
-        context.cluster.incarnation(),
-    );
-    let telling = strowger_base::alarms::keep(
-        context.conditions.clone(),
-        commands,
-        context.state.clone(),
-        life,
-    );
-    let stop = context.stop.clone();
-    tokio::spawn(async move { stop.run_until_cancelled(telling).await });
+    context.spawn("conditions", |context| {
+        let life = (
+            NodeId(context.cluster.node()),
+            context.cluster.incarnation(),
+        );
+        strowger_base::alarms::keep(
+            context.conditions.clone(),
+            context.commands.clone(),
+            context.state.clone(),
+            life,
+        )
+    });
     Ok(tokio::spawn(serving))
 }
 

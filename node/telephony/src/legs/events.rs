@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
+use strowger_base::supervisor::Inbox;
 use strowger_cluster::beat;
 use strowger_core::call::Cause;
 use strowger_core::ids::LegId;
@@ -19,7 +20,7 @@ use super::{Entry, accept, answered, end_sip, ended, opened, renewed, report};
 use super::{change, declined, fax, heard, outgoing, redirect, refer, resume, secure, strict};
 
 /// Takes in the events of SIP legs, for ever.
-pub async fn run(shared: Arc<Shared>, mut reports: mpsc::UnboundedReceiver<Report>) {
+pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<Report>>) {
     while let Some(report) = reports.recv().await {
         know_sip(&shared, report.leg, report.token);
         take(&shared, report.leg, report.event);

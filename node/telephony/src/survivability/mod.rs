@@ -37,9 +37,14 @@ pub struct Survivor {
 
 impl Survivor {
     pub(crate) fn start(main: &Arc<Shared>, local: Arc<Shared>, log: Arc<LocalLog>) -> Self {
-        tokio::spawn(Arc::clone(&log).tick());
-        tokio::spawn(journal::run(Arc::clone(main), Arc::clone(&log)));
-        tokio::spawn(registrant::keep(Arc::clone(&local), log.wakes.clone()));
+        main.supervisor
+            .spawn("emergency-timers", &log, LocalLog::tick);
+        main.supervisor.spawn(
+            "emergency-journal",
+            &(Arc::clone(main), Arc::clone(&log)),
+            |(main, log)| journal::run(main, log),
+        );
+        local.spawn_woken("trunk-registrations", &log.wakes, registrant::keep);
         Self {
             local,
             log,
