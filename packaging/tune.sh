@@ -21,7 +21,7 @@ cargo() { CARGO_TARGET_DIR=$target packaging/setup.sh run cargo "$@"; }
 # compile OPTION ARGUMENT ...    builds with this option of the compiler
 compile() {
     # Cargo does not see the option, so it would keep crates that were compiled with the other one.
-    cargo clean --quiet --release -p strowger-core -p strowger-sip -p strowger-lease
+    cargo clean --quiet --release -p strowger-types -p strowger-port
     TUNING=$1 RUSTC_WORKSPACE_WRAPPER=$root/packaging/tuned-rustc \
         cargo build --locked --release -p strowger-node -p strowger "${@:2}"
 }

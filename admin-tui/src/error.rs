@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use strowger_core::api::Problem;
+use strowger_api::Problem;
 use thiserror::Error;
 
 /// The exit codes scripts rely on.

@@ -4,7 +4,7 @@
 
 use futures_util::StreamExt;
 use serde_json::Value;
-use strowger_core::api::{ErrorBody, Event};
+use strowger_api::{ErrorBody, Event};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;

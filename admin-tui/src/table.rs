@@ -11,7 +11,7 @@ use std::path::Path;
 use calamine::{DataRef, Reader as _, Xlsx, XlsxError, open_workbook};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Decoder, Encoding, UTF_8};
-use strowger_core::api::UnixLines;
+use strowger_api::UnixLines;
 
 use crate::error;
 use crate::sheet::is_mistaken;

@@ -1,7 +1,7 @@
 //! How a transfer ends. The answer to its command says only that it has begun; events tell the rest.
 
 use serde_json::Value;
-use strowger_core::api::{Action, Event};
+use strowger_api::{Action, Event};
 
 /// A command that passes a party on, or asks a third party first.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use strowger_core::ports::{Outcome, Proposer};
 use strowger_kit::cluster as common;
+use strowger_port::{Outcome, Proposer};
 
 /// User and system time of this process, from /proc (proc(5), fields 14 and 15).
 fn cpu() -> Duration {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use crate::error::StoreError;
 use crate::limits;

@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::beat;
 use crate::core::Core;

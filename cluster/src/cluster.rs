@@ -12,10 +12,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::ports::{
+use strowger_lease::{BootTime, Leases, Pulses};
+use strowger_port::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
-use strowger_lease::{BootTime, Leases, Pulses};
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -419,7 +419,7 @@ impl Cluster {
     }
 
     /// Makes everything that was deleted up to the log entry `upto` leave the disk of this node:
-    /// old versions of rows noted with [`wipe_later`](strowger_core::ports::Rows::wipe_later), all
+    /// old versions of rows noted with [`wipe_later`](strowger_port::Rows::wipe_later), all
     /// of the contact centre's state, and the log. Takes seconds to minutes. Returns false when it
     /// must be tried again later: a node or a backup still reads what is to go. One call at a time.
     ///

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use strowger_core::ports::{NodeNumber, Table};
+use strowger_port::{NodeNumber, Table};
 
 use crate::cluster::Cluster;
 use crate::error::StoreError;

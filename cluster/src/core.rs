@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwapOption;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
 use strowger_lease::{LeaseAnswer, LeaseRequest, Leases, Pulses};
+use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 

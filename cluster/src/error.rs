@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use crate::event::FencedOff;
 

@@ -5,7 +5,7 @@
 
 use std::time::Instant;
 
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::commits::CommitFigures;
 

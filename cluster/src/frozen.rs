@@ -8,10 +8,10 @@ use openraft::raft::{
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::ports::{NodeNumber, Proposal};
-use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
 use strowger_lease::{LeaseAnswer, LeaseRequest};
+use strowger_port::FEATURE_LEVEL;
+use strowger_port::{NodeNumber, Proposal};
 
 use crate::amnesia::{AmnesiaAnswer, AmnesiaReport, Seen};
 use crate::identity::{BootstrapReply, BootstrapRequest, Identity, Token};

@@ -178,7 +178,7 @@ impl Intake {
 mod tests {
     use std::sync::Arc;
 
-    use strowger_core::ports::{Proposal, RequestId};
+    use strowger_port::{Proposal, RequestId};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Agreement and durability, ignorant of telephony.
 //!
 //! A cluster of equal nodes agrees on one log, applies it to a
-//! [`strowger_core::ports::Machine`] and keeps the rows in RocksDB. This crate never
+//! [`strowger_port::Machine`] and keeps the rows in RocksDB. This crate never
 //! learns what a command means.
 //!
 //! | Module | Content |

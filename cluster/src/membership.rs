@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::beat;
 use crate::core::Core;

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use openraft::errors::{ClientWriteError, RaftError};
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{Outcome, Proposal, RequestId};
+use strowger_port::{Outcome, Proposal, RequestId};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
@@ -34,7 +34,7 @@ pub enum Answer {
     /// Applied at this index with this reply.
     Applied(
         u64,
-        #[serde(with = "strowger_core::encoding::bytes")] Vec<u8>,
+        #[serde(with = "strowger_port::encoding::bytes")] Vec<u8>,
     ),
     /// Certainly not appended.
     NotAppended,

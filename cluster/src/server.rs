@@ -6,7 +6,7 @@ use std::time::Duration;
 use quinn::RecvStream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use crate::admission;
 use crate::cluster::Lane;

@@ -3,7 +3,7 @@
 //! The engine never changes a file. A row that was deleted or replaced stays readable in the old
 //! files until the engine happens to merge them, and the log contains the command that wrote it.
 //! Rows that are to leave the disk soon are noted when they are deleted
-//! ([`wipe_later`](strowger_core::ports::Rows::wipe_later)). A wipe purges the log, writes the
+//! ([`wipe_later`](strowger_port::Rows::wipe_later)). A wipe purges the log, writes the
 //! files with these rows anew, and deletes the notes, which contain keys.
 //!
 //! Invariant: the position of a wipe is noted last. A wipe that ended early is begun again.

@@ -17,8 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use self::name::Name;
 
-/// The built-in record kind that holds a customer's contact history.
-pub const CONTACT_KIND: &str = "contact";
+pub use strowger_types::CONTACT_KIND;
 
 /// Why a text is not an id of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -29,68 +29,38 @@
 //! | [`parking`] | places where a party waits until somebody takes it up |
 //! | [`provisioning`] | phones that get their settings from the exchange |
 //! | [`state`] | commands, `apply`, rows |
-//! | [`nearest`], [`misread`] | the name that was meant; why a text is no TOML |
+//! | [`nearest`], [`misread`] | spelling suggestions; explanations of TOML errors |
 //! | [`encoding`] | how records are written, on disk and between nodes |
 //! | [`reconcile`] | what remains to be done so that the world matches a row |
 //! | [`ports`] | what Raft and storage must offer |
-//! | `api` | wire types of the HTTP and WebSocket interface |
 
-#[cfg(feature = "machine")]
 pub mod access;
-#[cfg(feature = "api")]
-pub mod api;
-#[cfg(feature = "machine")]
 pub mod call;
-pub mod call_state;
-#[cfg(feature = "machine")]
 pub mod cdr;
-#[cfg(feature = "machine")]
 pub mod centre;
-pub mod codec;
-pub mod countries;
-#[cfg(feature = "machine")]
 pub mod crm;
-#[cfg(feature = "machine")]
-pub mod encoding;
-#[cfg(feature = "machine")]
 pub mod hours;
 pub mod ids;
 pub mod ivr;
 pub mod limits;
-#[cfg(feature = "machine")]
 pub mod mailbox;
-pub mod misread;
 pub mod nearest;
 pub mod number;
-#[cfg(feature = "machine")]
 pub mod parking;
-#[cfg(feature = "machine")]
-pub mod ports;
-#[cfg(feature = "machine")]
 pub mod provisioning;
-#[cfg(feature = "machine")]
 pub mod quality;
-#[cfg(feature = "machine")]
 pub mod reconcile;
-#[cfg(feature = "machine")]
 pub mod recording;
-#[cfg(feature = "machine")]
 pub mod route;
-#[cfg(feature = "machine")]
 pub mod script;
-#[cfg(feature = "machine")]
 pub mod segment;
-#[cfg(feature = "machine")]
 pub mod site;
-#[cfg(feature = "machine")]
 pub mod skill;
-pub mod srtp;
-#[cfg(feature = "machine")]
 pub mod state;
-#[cfg(feature = "machine")]
 pub mod statement;
-#[cfg(feature = "machine")]
 pub mod summary;
-#[cfg(feature = "machine")]
 pub mod survey;
 pub mod time;
+
+pub use strowger_port::{self as ports, encoding};
+pub use strowger_types::{call_state, codec, countries, misread, srtp};

@@ -12,7 +12,7 @@ pub use self::lead::due_lead;
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use jiff::tz::TimeZone;
 use ratatui::layout::{Position, Rect};
-use strowger_core::api::{Action, Case, CaseWish, Desk, DeskCall, DeskMessage, DeskProduct, Faq};
+use strowger_api::{Action, Case, CaseWish, Desk, DeskCall, DeskMessage, DeskProduct, Faq};
 
 use super::cases::Cases;
 use super::desk::{DeskStage, Followed, outcomes_below};

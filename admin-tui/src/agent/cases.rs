@@ -1,6 +1,6 @@
 //! The agent's own cases while there is no call: the most urgent first, and one of them at hand for the keys.
 
-use strowger_core::api::{Case, Desk};
+use strowger_api::{Case, Desk};
 
 use crate::text;
 

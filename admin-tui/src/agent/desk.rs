@@ -1,6 +1,6 @@
 //! The agent's present work, read from the desk as `/v1/desk` gives it.
 
-use strowger_core::api::{Desk, DeskOutcome, DeskStep};
+use strowger_api::{Desk, DeskOutcome, DeskStep};
 
 /// The agent's present work. The keys depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

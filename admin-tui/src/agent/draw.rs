@@ -12,7 +12,7 @@ use jiff::tz::TimeZone;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
-use strowger_core::api::{Customer, DeskCall, DeskCard, DeskContact};
+use strowger_api::{Customer, DeskCall, DeskCard, DeskContact};
 
 use super::app::{App, Mode};
 use super::desk::{DeskStage, outcomes_below, step_of};

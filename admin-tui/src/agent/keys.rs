@@ -1,7 +1,7 @@
 //! The keys of the agent's screen: the letters, and the stages of the work in which each is there.
 //! Dispatch and screen read the same table.
 
-use strowger_core::api::Desk;
+use strowger_api::Desk;
 
 use super::desk::DeskStage;
 use super::talk::known_case;

@@ -28,7 +28,7 @@ use crossterm::event::{Event, EventStream, MouseButton, MouseEventKind};
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::api::{Action, CasePage, CaseWish, Command, Desk};
+use strowger_api::{Action, CasePage, CaseWish, Command, Desk};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::task::JoinHandle;

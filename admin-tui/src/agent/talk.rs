@@ -3,9 +3,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::api::{
-    Action, Case, CaseWish, Desk, DeskDraft, DeskProduct, MissingField, NextCall,
-};
+use strowger_api::{Action, Case, CaseWish, Desk, DeskDraft, DeskProduct, MissingField, NextCall};
 
 use super::words::{Language, Text};
 use crate::text;

@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::{Value, json};
-use strowger_core::api::{Action, CaseWish, Desk, Faq};
+use strowger_api::{Action, CaseWish, Desk, Faq};
 
 use super::app::{App, Effect, Msg};
 use super::draw::{self, Look};

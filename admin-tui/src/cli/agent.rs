@@ -1,8 +1,8 @@
 //! `strowger agent …`: agents, by id or by name.
 
 use serde_json::Value;
-use strowger_core::api::Action;
-use strowger_core::api::named::{Known, Meant, choices};
+use strowger_api::Action;
+use strowger_api::named::{Known, Meant, choices};
 
 use super::args::AgentVerb;
 use super::{Session, listing};

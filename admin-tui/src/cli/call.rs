@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::Session;
 use super::ladder::{self, LadderArgs};

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_core::api::{CampaignPerson, CampaignTrial};
+use strowger_api::{CampaignPerson, CampaignTrial};
 
 use super::Session;
 use super::customer::with_query;

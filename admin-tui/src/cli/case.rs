@@ -1,7 +1,7 @@
 //! `strowger case …`: complaints, repairs and other things for which customers wait.
 
 use serde_json::{Value, json};
-use strowger_core::api::{CaseCounts, CaseKind, CasePage, CaseWish};
+use strowger_api::{CaseCounts, CaseKind, CasePage, CaseWish};
 
 use super::case_import::{self, CaseTable};
 use super::cdr::moment;

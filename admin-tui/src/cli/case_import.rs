@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde_json::{Map, Value, json};
-use strowger_core::api::{CaseKind, CaseWish};
+use strowger_api::{CaseKind, CaseWish};
 
 use super::{Session, command_id};
 use crate::error::{Exit, Failure};

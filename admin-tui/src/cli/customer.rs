@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use strowger_core::api::named::{Known, Meant, choices};
-use strowger_core::api::{CustomerPatch, CustomerProfile, DeskRecord};
+use strowger_api::named::{Known, Meant, choices};
+use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord};
 
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};

@@ -8,9 +8,7 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::api::{
-    Alarm, CallSound, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk,
-};
+use strowger_api::{Alarm, CallSound, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk};
 
 use super::Session;
 use crate::error::{Exit, Failure};

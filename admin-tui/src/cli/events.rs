@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
-use strowger_core::api::Event;
+use strowger_api::Event;
 
 use super::Session;
 use crate::error::{Exit, Failure};

@@ -3,7 +3,7 @@
 //! so no cluster is needed.
 
 use serde_json::{Value, json};
-use strowger_core::api::Problem;
+use strowger_api::Problem;
 
 use super::print;
 use crate::error::{Exit, Failure};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
-use strowger_core::api::{Kind, KindField};
+use strowger_api::{Kind, KindField};
 
 use super::Session;
 use super::customer::{CUSTOMER, with_query};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use strowger_core::api::{Action, ExtensionImport, ExtensionsImported};
+use strowger_api::{Action, ExtensionImport, ExtensionsImported};
 
 use super::Session;
 use super::args::{ExtensionVerb, ForwardArgs, Switch};

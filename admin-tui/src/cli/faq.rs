@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_core::api::Faq;
+use strowger_api::Faq;
 
 use super::Session;
 use super::customer::with_query;

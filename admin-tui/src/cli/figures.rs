@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_core::api::{MEANINGS, OutcomeCount};
+use strowger_api::{MEANINGS, OutcomeCount};
 
 use super::cdr::{ListArgs, Selection, moment};
 use super::listing::Order;

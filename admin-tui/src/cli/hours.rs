@@ -1,7 +1,7 @@
 //! `strowger hours …`: shows opening hours now or on a given day, and opens or closes by hand.
 
 use serde_json::Value;
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::Session;
 use super::args::HoursVerb;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use serde_json::Value;
-use strowger_core::api::{
+use strowger_api::{
     CustomerColumns, CustomerImport, CustomerLine, CustomerReject, Kind, RecordColumns, RecordLine,
 };
 

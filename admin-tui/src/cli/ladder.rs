@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_core::api::{Ladder, LadderStep};
+use strowger_api::{Ladder, LadderStep};
 
 use super::Session;
 use crate::client::segment;

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_core::api::NewBan;
+use strowger_api::NewBan;
 
 use super::Session;
 use super::listing::{self, AnyList};

@@ -1,7 +1,7 @@
 //! Families of commands that do little more than list and show.
 
 use serde_json::Value;
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::args::{CallbackVerb, FlowVerb, ListVerb, LookUpVerb, RouteVerb, TrunkVerb};
 use super::{Session, listing};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use serde_json::json;
-use strowger_core::api::ForwardMessage;
+use strowger_api::ForwardMessage;
 
 use super::Session;
 use super::listing::{self, AnyList};

@@ -1,7 +1,7 @@
 //! `strowger customer merge`: makes one customer of two who are the same person.
 
 use serde_json::{Value, json};
-use strowger_core::api::{CustomerMerge, LeftOutText, MergeWish};
+use strowger_api::{CustomerMerge, LeftOutText, MergeWish};
 
 use super::sure::{agreed, is_somebody_there, people};
 use super::{Session, command_id};

@@ -56,7 +56,7 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser};
 use jiff::tz::TimeZone;
 use serde_json::Value;
-use strowger_core::api::{Action, Command};
+use strowger_api::{Action, Command};
 
 use crate::client::{Client, segment};
 use crate::endpoint::Access;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_core::api::{Action, Node};
+use strowger_api::{Action, Node};
 
 use super::Session;
 use super::args::NodeVerb;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_core::api::{Action, Problem};
+use strowger_api::{Action, Problem};
 
 use super::Session;
 use crate::error::{Exit, Failure};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_core::api::{PhoneImport, PhoneWish};
+use strowger_api::{PhoneImport, PhoneWish};
 
 use super::Session;
 use super::args::PhoneVerb;

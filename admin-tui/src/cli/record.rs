@@ -2,9 +2,7 @@
 
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_core::api::{
-    Kind, PastChange, PastVersion, Record, RecordPatch, RecordWish, record_doubt,
-};
+use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordWish, record_doubt};
 
 use super::cdr::moment;
 use super::customer::{CUSTOMER, with_query};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_core::api::{HoldWish, ReviewWish};
+use strowger_api::{HoldWish, ReviewWish};
 
 use super::Session;
 use super::customer::with_query;

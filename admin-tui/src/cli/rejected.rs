@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use strowger_core::api::CustomerReject;
+use strowger_api::CustomerReject;
 
 use super::Session;
 use super::case_import::{self, Left, REASON};

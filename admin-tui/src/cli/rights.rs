@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_core::api::{Erasure, ErasureWish};
+use strowger_api::{Erasure, ErasureWish};
 
 use super::customer::with_query;
 use super::listing::tell_of_cut;
@@ -150,7 +150,7 @@ fn disks(one: &Erasure) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::api::{ErasureBackup, ErasureNode};
+    use strowger_api::{ErasureBackup, ErasureNode};
 
     use super::*;
 

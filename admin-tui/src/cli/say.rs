@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use strowger_core::api::SayWish;
+use strowger_api::SayWish;
 
 use super::Session;
 use super::customer::with_query;

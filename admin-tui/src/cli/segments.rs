@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_core::api::{CustomerSegments, CustomerStanding, CustomerSteps, SegmentTry, Sorting};
+use strowger_api::{CustomerSegments, CustomerStanding, CustomerSteps, SegmentTry, Sorting};
 
 use super::Session;
 use super::customer::with_query;
@@ -242,7 +242,7 @@ pub fn standing(standing: &CustomerStanding) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::api::Picked;
+    use strowger_api::Picked;
 
     use super::*;
 

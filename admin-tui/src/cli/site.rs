@@ -11,10 +11,10 @@ use std::path::Path;
 
 use base64::Engine;
 use serde_json::Value;
-use strowger_core::api::{
+use strowger_api::{
     SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload,
 };
-use strowger_core::misread;
+use strowger_types::misread;
 use toml::de::{DeTable, DeValue};
 
 use super::args::SiteVerb;
@@ -404,7 +404,7 @@ fn follows(first: &str, line: &str, step: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::api::Problem;
+    use strowger_api::Problem;
 
     use super::*;
 

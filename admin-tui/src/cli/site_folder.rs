@@ -9,7 +9,7 @@ use std::io::Write;
 use std::path::{Component, Path};
 
 use base64::Engine;
-use strowger_core::api::SiteVersion;
+use strowger_api::SiteVersion;
 
 use super::site::{Named, files_of};
 use super::{Session, site_words};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_core::api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_word_file};
+use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_word_file};
 use toml::de::{DeTable, DeValue};
 
 /// The folders that the text of a site names, each with its line. There are none if the text cannot be read.

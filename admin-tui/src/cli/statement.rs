@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_core::api::{Statement, StatementCharge, StatementFigure};
+use strowger_api::{Statement, StatementCharge, StatementFigure};
 
 use super::cdr::{ListArgs, Selection};
 use super::listing::Order;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_core::api::{
+use strowger_api::{
     Action, CustomerReject, OptOutWish, Task, TaskLine, TaskPage, TaskUpload, TaskWish, TasksTaken,
     usual_column, values_in,
 };
@@ -555,7 +555,7 @@ mod tests {
             ..Task::default()
         };
         assert_eq!(calls(&task).len(), 1, "nobody has called yet");
-        let attempt = |call: &str| strowger_core::api::TaskAttempt {
+        let attempt = |call: &str| strowger_api::TaskAttempt {
             call: call.to_owned(),
             ..Default::default()
         };

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_core::api::{AdminToken, TokenWish};
+use strowger_api::{AdminToken, TokenWish};
 
 use super::Session;
 use super::args::{AuditArgs, TokenVerb};

@@ -9,7 +9,7 @@ mod service;
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use strowger_core::api::{Action, Agent};
+use strowger_api::{Action, Agent};
 
 use super::app::{App, Effect, Mode, Notice};
 use super::ask::{AtPhone, Freedom, Item, Question, Reply, Service, Then};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent};
-use strowger_core::api::Event;
+use strowger_api::Event;
 
 use super::act::Deed;
 use super::ask::Question;

@@ -2,7 +2,7 @@
 //! attached node. If one of them finds that node dead, it switches to the next, and the other
 //! follows. Meanwhile the client learns which nodes there are, so that one is enough to begin with.
 
-use strowger_core::api::{self, Command};
+use strowger_api::{self as api, Command};
 use tokio::sync::mpsc::Sender;
 
 use super::act::{Deed, Order};

@@ -4,10 +4,10 @@
 use std::time::Instant;
 
 use jiff::tz::TimeZone;
-use strowger_core::api::{
-    self, Agent, Board, Call, Callback, Campaign, Case, CaseKind, CasePage, Cdr, Cluster, Customer,
-    CustomerCard, Figures, Hours, Mailbox, Message, Node, PastVersion, Recording, Registration,
-    Report, Task, TaskPage, Trunk, Unreached, UnwrittenCall,
+use strowger_api::{
+    self as api, Agent, Board, Call, Callback, Campaign, Case, CaseKind, CasePage, Cdr, Cluster,
+    Customer, CustomerCard, Figures, Hours, Mailbox, Message, Node, PastVersion, Recording,
+    Registration, Report, Task, TaskPage, Trunk, Unreached, UnwrittenCall,
 };
 
 use super::due::{Books, Freshness};

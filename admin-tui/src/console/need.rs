@@ -143,7 +143,7 @@ mod tests {
     use std::time::Instant;
 
     use serde_json::json;
-    use strowger_core::api::Board;
+    use strowger_api::Board;
 
     use super::*;
     use crate::console::model::Answer;

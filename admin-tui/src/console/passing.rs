@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use strowger_core::api::Event;
+use strowger_api::Event;
 
 use super::act::{Deed, Order};
 use super::app::{App, Effect, Notice};

@@ -12,7 +12,7 @@ use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::api::{Agent, Board, Call, Event, Trunk};
+use strowger_api::{Agent, Board, Call, Event, Trunk};
 
 use super::app::{App, Effect, Msg};
 use super::draw::{self, Theme};

@@ -1,7 +1,7 @@
 //! The dry run of a campaign. The exchange looks at some thousand customers for each request; the parts are added up
 //! here, until all customers were looked at.
 
-use strowger_core::api::CampaignTrial;
+use strowger_api::CampaignTrial;
 
 use crate::client::segment;
 use crate::limits;

@@ -56,7 +56,7 @@ fn rows(numbers: std::ops::RangeInclusive<u32>) -> &'static str {
 
 #[test]
 fn lists_that_are_cut_say_so_in_each_format() {
-    let tasks = vec![strowger_core::api::Task::default(); 100];
+    let tasks = vec![strowger_api::Task::default(); 100];
     let node = TinyNode::start(&[
         ("GET /v1/customers?limit=101", 200, rows(1..=101)),
         ("GET /v1/records/purchase?limit=101", 200, rows(1..=101)),

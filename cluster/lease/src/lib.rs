@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_port::{IncarnationNumber, NodeNumber};
 
 pub use crate::boot_time::BootTime;
 pub use crate::pulse::{Pulse, Pulses, VotersHash};

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
+use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::{BootTime, limits};
 

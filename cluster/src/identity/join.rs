@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quinn::{ConnectionError, Endpoint};
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use super::certificate::name_of;
 use super::{Identity, NewKey, Token, hash_of, subject_of};
@@ -66,7 +66,7 @@ pub struct Welcome {
     /// The members.
     pub members: Vec<(NodeNumber, String)>,
     /// The time by the member that answers, ms since 1970; 0 from a program that does not tell.
-    #[serde(default, skip_serializing_if = "strowger_core::encoding::is_default")]
+    #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
     pub now_ms: u64,
 }
 

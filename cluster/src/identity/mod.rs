@@ -22,7 +22,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use crate::error::IdentityError;
 pub use certificate::Addresses;
@@ -99,7 +99,7 @@ impl Identity {
         };
         match read_encoded(data_dir)? {
             (VERSION, body) => {
-                strowger_core::encoding::decode(&body).map_err(|error| damaged(error.to_string()))
+                strowger_port::encoding::decode(&body).map_err(|error| damaged(error.to_string()))
             }
             (POSTCARD_VERSION, _) => Err(IdentityError::Postcard(data_dir.to_owned())),
             _ => Err(damaged("written by another version".to_owned())),

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use super::ClusterId;
 use crate::error::JoinError;
@@ -72,7 +72,7 @@ impl FromStr for Token {
         if blake3::hash(bytes).as_bytes()[..4] != *sum {
             return Err(malformed("it was not copied whole"));
         }
-        strowger_core::encoding::decode(bytes).map_err(|error| malformed(&error.to_string()))
+        strowger_port::encoding::decode(bytes).map_err(|error| malformed(&error.to_string()))
     }
 }
 

@@ -22,8 +22,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
 use strowger_lease::Pulses;
+use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle};

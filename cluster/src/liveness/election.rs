@@ -15,7 +15,7 @@ use openraft::errors::Fatal;
 use openraft::raft::TransferLeaderRequest;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use crate::core::Core;
 use crate::event::Liveness;

@@ -22,8 +22,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use strowger_core::ports::{IncarnationNumber, NodeNumber};
 pub use strowger_lease::BootTime;
+use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
 
 use crate::event::{ClusterEvent, Liveness};

@@ -16,8 +16,8 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use socket2::SockRef;
-use strowger_core::ports::NodeNumber;
 use strowger_lease::{BootTime, Pulse, Pulses, VotersHash};
+use strowger_port::NodeNumber;
 use tokio::net::TcpStream;
 use tokio::time::MissedTickBehavior;
 

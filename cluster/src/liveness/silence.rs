@@ -11,8 +11,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
 use strowger_lease::VotersHash;
+use strowger_port::NodeNumber;
 
 use super::BootTime;
 use super::election::{self, Position};

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use super::BootTime;
 use crate::core::Core;

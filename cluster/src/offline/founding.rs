@@ -12,7 +12,7 @@ use std::sync::Arc;
 use openraft::entry::RaftEntry;
 use openraft::{EntryPayload, Membership};
 use rocksdb::{Direction, IteratorMode, WriteBatch};
-use strowger_core::ports::{NodeNumber, Proposal, RequestId, RowsRead, Table};
+use strowger_port::{NodeNumber, Proposal, RequestId, RowsRead, Table};
 
 use crate::cluster::{STORE_DIR, lock};
 use crate::copy::Taken;

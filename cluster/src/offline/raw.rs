@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rocksdb::{Direction, IteratorMode};
-use strowger_core::ports::{Row, Table};
+use strowger_port::{Row, Table};
 
 use crate::cluster::{LOCK_FILE, STORE_DIR};
 use crate::error::{OpenError, StoreError};

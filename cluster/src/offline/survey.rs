@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use openraft::entry::RaftEntry;
 use rocksdb::IteratorMode;
-use strowger_core::ports::{IncarnationNumber, Machine, NodeNumber, Table};
+use strowger_port::{IncarnationNumber, Machine, NodeNumber, Table};
 
 use crate::cluster::{STORE_DIR, lock};
 use crate::error::OpenError;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 use tokio::time::Instant;
 
 use super::{Types, weight};

@@ -18,7 +18,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{Machine, Meta, Proposal, Table};
+use strowger_port::{Machine, Meta, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::snapshot::{Chunk, Pin, SnapshotRows, Staged};

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use openraft::{EntryPayload, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::{NodeNumber, Proposal};
+use strowger_port::{NodeNumber, Proposal};
 
 use crate::config::ClusterConfig;
 use crate::limits;

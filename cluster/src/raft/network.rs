@@ -19,7 +19,7 @@ use openraft::raft::{
 use openraft::{EntryPayload, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 
 use super::backlog::{Answers, Spare};
 use super::log::LogStore;
@@ -155,7 +155,7 @@ impl PeerClient {
         let answer = wire::read_answer(&mut receive)
             .await
             .map_err(|error| broken(&error))?;
-        strowger_core::encoding::decode(&answer).map_err(|error| broken(&error))
+        strowger_port::encoding::decode(&answer).map_err(|error| broken(&error))
     }
 }
 

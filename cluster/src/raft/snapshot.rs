@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use rocksdb::{Direction, IteratorMode, ReadOptions};
 use serde::{Deserialize, Serialize};
-use strowger_core::ports::Row;
+use strowger_port::Row;
 use tokio::sync::{mpsc, oneshot};
 
 use super::SnapshotMeta;
@@ -274,7 +274,7 @@ impl Staged {
     /// The system's error, or `InvalidData` when the file is damaged.
     pub fn next(&mut self) -> io::Result<Option<Chunk>> {
         let decode =
-            |bytes: Vec<u8>| strowger_core::encoding::decode(&bytes).map_err(|_| damaged());
+            |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| damaged());
         self.next_encoded()?.map(decode).transpose()
     }
 

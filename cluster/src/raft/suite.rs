@@ -8,7 +8,7 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, RaftTypeConfig, StorageError};
 use parking_lot::Mutex;
-use strowger_core::ports::{Machine, Meta, Proposal, Rows, RowsRead};
+use strowger_port::{Machine, Meta, Proposal, Rows, RowsRead};
 
 use super::log::LogStore;
 use super::machine::{Applier, ApplyOutputs};

@@ -3,7 +3,7 @@
 //! Table 0 of `state` belongs to the cluster itself (applied position, join tokens, removed
 //! nodes); the machine's tables start at 1.
 
-use strowger_core::ports::Table;
+use strowger_port::Table;
 
 use super::Family;
 

@@ -32,7 +32,7 @@ use crate::limits;
 pub use checked::{Sealer, unseal};
 pub use overlay::Overlay;
 pub use rows::StoredRows;
-pub(crate) use strowger_core::encoding::encode;
+pub(crate) use strowger_port::encoding::encode;
 pub use threads::Threads;
 
 /// Column families.
@@ -84,7 +84,7 @@ pub struct Store {
     /// Locked while files are written anew on request, which can take minutes.
     rewriting: Mutex<()>,
     threads: Arc<Threads>,
-    /// See [`strowger_core::ports::RowsRead::secrets_version`].
+    /// See [`strowger_port::RowsRead::secrets_version`].
     secrets_version: AtomicU64,
 }
 
@@ -408,7 +408,7 @@ pub(crate) fn decode<T: serde::de::DeserializeOwned>(
     what: &'static str,
     value: &[u8],
 ) -> Result<T, StoreError> {
-    strowger_core::encoding::decode(value).map_err(|error| StoreError::Format {
+    strowger_port::encoding::decode(value).map_err(|error| StoreError::Format {
         what,
         why: error.to_string(),
     })

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use rocksdb::WriteBatch;
-use strowger_core::ports::{Row, Rows, RowsRead, Table};
+use strowger_port::{Row, Rows, RowsRead, Table};
 
 use super::checked::Sealer;
 use super::rows::StoredRows;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rocksdb::{Direction, IteratorMode, ReadOptions};
-use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_port::{Row, RowsRead, Table};
 
 use super::keys::{self, GroupId};
 use super::{Store, unseal};

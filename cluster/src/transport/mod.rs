@@ -26,7 +26,7 @@ use quinn::{
 use rustls_pki_types::CertificateDer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::ports::NodeNumber;
+use strowger_port::NodeNumber;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -357,7 +357,7 @@ impl Transport {
         let answer = self
             .request(node, kind, &crate::store::encode(question), deadline)
             .await?;
-        strowger_core::encoding::decode(&answer).map_err(|error| CallError::Refused {
+        strowger_port::encoding::decode(&answer).map_err(|error| CallError::Refused {
             node,
             why: error.to_string(),
         })

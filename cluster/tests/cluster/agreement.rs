@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use strowger_cluster::cluster::PeerHandler;
 use strowger_cluster::{CallError, Lane, Liveness, limits};
-use strowger_core::ports::{Outcome, Proposer, RequestId};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{Node, block, cluster_of, founder, leader_of, rows, wait, write};
+use strowger_port::{Outcome, Proposer, RequestId};
 
 #[test]
 fn three_nodes_agree_from_whichever_node_proposes() {

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use strowger_cluster::{Cluster, FencedOff, OpenError};
-use strowger_core::ports::{Outcome, Proposer};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{Counter, block, cluster_of, leader_of, rows, wait, write};
+use strowger_port::{Outcome, Proposer};
 
 fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder");

@@ -4,9 +4,9 @@
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{ClusterEvent, Liveness};
-use strowger_core::ports::{Outcome, Proposer};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{Node, child, cluster_of, wait, write};
+use strowger_port::{Outcome, Proposer};
 
 #[test]
 #[ignore = "runs as a child process"]

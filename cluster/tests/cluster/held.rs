@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use strowger_cluster::{Cluster, limits};
-use strowger_core::ports::Table;
 use strowger_kit::cluster::{block, founder, write};
+use strowger_port::Table;
 
 fn is_stored(cluster: &Cluster, key: &str) -> bool {
     let rows = cluster.rows();

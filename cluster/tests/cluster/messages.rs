@@ -5,8 +5,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use strowger_cluster::{Lane, PeerHandler};
-use strowger_core::ports::NodeNumber;
 use strowger_kit::cluster::{block, cluster_of, wait};
+use strowger_port::NodeNumber;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 

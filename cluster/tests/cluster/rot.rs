@@ -4,9 +4,9 @@ use std::path::Path;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::FencedOff;
-use strowger_core::ports::Table;
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{cluster_of, leader_of, wait, write};
+use strowger_port::Table;
 
 /// Flips one bit in the value of the last key of `family` that contains `part`.
 fn flip(dir: &Path, family: &str, part: &[u8]) {

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::path::Path;
 
-use strowger_core::api::{ErrorBody, Problem};
+use strowger_api::{ErrorBody, Problem};
 
 use crate::config::NodeConfig;
 

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use serde::de::DeserializeOwned;
-use strowger_core::api::{Figures, PauseTime, WaitClass};
+use strowger_api::{Figures, PauseTime, WaitClass};
 use strowger_core::centre::agent::AgentRow;
 use strowger_core::centre::figure::{
     Formula, QUARTER_MS, Subject, Tally, figure_key, interval_key, interval_quarter, permille,

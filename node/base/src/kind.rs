@@ -1,6 +1,6 @@
 //! Kinds of records as the interface shows them.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::{FieldForm, FieldSpec};
 use strowger_core::site::Site;
 

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strowger_api::Action;
 use strowger_core::access::Role;
-use strowger_core::api::Action;
 use strowger_core::limits::TOKENS;
 
 use super::answer::Refused;

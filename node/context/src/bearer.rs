@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde_json::Value;
+use strowger_api as api;
 use strowger_core::access::{ADMIN, Author, Role, TokenRow};
-use strowger_core::api;
 use strowger_core::ids::{AgentId, CallId, TokenId};
 use strowger_core::limits::TOKENS;
 use strowger_core::state::State;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Bytes;
+use strowger_api as api;
 use strowger_core::access::Role;
-use strowger_core::api;
 
 use crate::bearer::Bearer;
 use crate::limits;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::{Customer, Profile, keys};
 use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
 use strowger_core::limits as core_limits;

@@ -1,7 +1,7 @@
 //! Filters name agents, queues, client companies and customers as people do: by an id, by a name, or by the
 //! beginning of one. Here such a word becomes the id, for all lists of the interface.
 
-use strowger_core::api::named::{Known, Meant, choices};
+use strowger_api::named::{Known, Meant, choices};
 use strowger_core::crm::merge::present_id;
 use strowger_core::ids::{AgentId, CustomerId};
 use strowger_core::state::State;

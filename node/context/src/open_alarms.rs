@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use strowger_api as api;
 use strowger_cluster::{FencedOff, beat};
-use strowger_core::api;
 use strowger_core::centre::alarm::AcknowledgementRow;
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use axum::Json;
 use axum::extract::State;
+use strowger_api as api;
 use strowger_core::access::Author;
-use strowger_core::api;
 
 use super::answer::Refused;
 use super::bearer::Bearer;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::{CallId, CustomerId, Extension, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
+use strowger_api as api;
 use strowger_cluster::ClusterFigures;
 use strowger_cluster::commits::BOUNDS_MS;
-use strowger_core::api;
 use strowger_core::centre::case_sum::CaseSumRow;
 use strowger_core::centre::condition::Severity;
 use strowger_core::centre::figure::{WAIT_CLASSES, wait_bound_ms};

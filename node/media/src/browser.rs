@@ -18,7 +18,7 @@ mod tests;
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
-use strowger_core::srtp::SrtpKeys;
+use strowger_types::srtp::SrtpKeys;
 
 use self::dtls::Handshake;
 pub use self::dtls::fingerprint;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crossbeam_channel::Sender;
-use strowger_core::srtp::Rollover;
+use strowger_types::srtp::Rollover;
 
 use crate::browser::BrowserMedia;
 use crate::clip::Clip;

@@ -17,7 +17,7 @@ use std::time::Instant;
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 use parking_lot::Mutex;
-use strowger_core::srtp::{Rollover, SrtpKeys};
+use strowger_types::srtp::{Rollover, SrtpKeys};
 
 use crate::browser::BrowserMedia;
 use crate::clip::{Clip, SAMPLE_RATE};

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use strowger_core::srtp::Rollover;
+use strowger_types::srtp::Rollover;
 
 use self::credit::Credit;
 use self::in_kernel::InKernel;

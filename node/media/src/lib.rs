@@ -86,7 +86,7 @@ pub use g711::Law;
 pub use ogg_opus::{OpusFile, OpusReader};
 pub use recorder::{PASSAGE_BYTES, Passage, PassageReceiver, Recorder, RecordingKey};
 pub use simulated::Simulated;
-pub use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
+pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;
 pub use types::{
     Codec, Digit, EngineConfig, Keys, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Reach,

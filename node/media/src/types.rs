@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-pub use strowger_core::codec::Codec;
+pub use strowger_types::codec::Codec;
 
 /// Names a leg; chosen by the caller, unique among the open legs of an engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::api::{SiteReport, SiteTopic};
+use strowger_api::{SiteReport, SiteTopic};
 use strowger_core::hours::HoursSpec;
 use strowger_core::ids::{
     ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use strowger_core::api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
+use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
 
 use crate::{language, limits};
 

@@ -5,9 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::api::{
-    SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_word_file,
-};
+use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_word_file};
 use strowger_core::ids::{BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName};
 use strowger_core::site::{Account, Site};
 

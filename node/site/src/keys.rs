@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use strowger_core::api::{SITE_FILE_KEYS, SITE_SPOKEN};
+use strowger_api::{SITE_FILE_KEYS, SITE_SPOKEN};
 use strowger_core::centre::figure::Formula;
 use strowger_core::hours::HoursSpec;
 use strowger_core::ids::BlobId;

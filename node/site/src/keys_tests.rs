@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::api::SITE_FILE_KEYS;
+use strowger_api::SITE_FILE_KEYS;
 
 use super::diff::difference;
 use super::read;
@@ -93,7 +93,7 @@ fn commands_know_the_keys_that_name_files() {
         let is_known = SITE_FILE_KEYS.contains(key);
         assert!(
             is_known,
-            "add `{key}` to SITE_FILE_KEYS in actors/core/src/api/sites.rs"
+            "add `{key}` to SITE_FILE_KEYS in node/api/src/sites.rs"
         );
     }
     let page = reference();

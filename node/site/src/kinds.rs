@@ -1,6 +1,6 @@
 //! Fields of customers, and kinds of record with their fields, as a site file declares them.
 
-use strowger_core::api::customer_column;
+use strowger_api::customer_column;
 use strowger_core::crm::formula::is_word;
 use strowger_core::crm::record::built_in;
 use strowger_core::crm::{FieldForm, FieldSpec, KindSpec, customer, record};

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path};
 use std::rc::Rc;
 
-use strowger_core::api::SITE_WORD_SOUND;
+use strowger_api::SITE_WORD_SOUND;
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::own_words::{OwnWord, OwnWords};
 use strowger_core::ivr::speech::Language;

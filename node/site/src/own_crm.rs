@@ -1,7 +1,7 @@
 //! Customers who stay in a company's own system, as a site file says it: where their cards come from, and where
 //! calls are written.
 
-use strowger_core::api::CustomerColumns;
+use strowger_api::CustomerColumns;
 use strowger_core::ids::{CrmName, LookUpName};
 use strowger_core::site::{AnswersFrom, CallsTo, CrmSpec};
 

@@ -1,7 +1,7 @@
 //! Texts of a site that the exchange speaks. Parts that never change are spoken when the site is read;
 //! values come between them during a call.
 
-use strowger_core::api::SITE_SPOKEN;
+use strowger_api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::text::{TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;

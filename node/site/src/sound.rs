@@ -3,7 +3,7 @@
 //! A call needs its sound at once, and a compressed file takes seconds to decode. So nodes store such
 //! a sound as WAV, and only the node that reads a site ever decodes one.
 
-use strowger_core::api::SITE_SPOKEN;
+use strowger_api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
 use strowger_media::Clip;
 

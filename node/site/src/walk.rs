@@ -1,6 +1,6 @@
 //! The way of an imagined caller through a menu or flow, by the code that leads real callers.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::RecordingId;
 use strowger_core::ivr::speech::Key;
 use strowger_core::script::answering::{Answering, Given};

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use strowger_api as api;
 pub use strowger_base::kind::{customer_kind, kind};
 pub use strowger_base::party::party;
-use strowger_core::api;
 use strowger_core::call::{CallRow, Desired, Exit, LegRole, LegRow, Observed, Visit};
 use strowger_core::cdr::CdrRow;
 use strowger_core::centre::agent::{AgentRow, AgentState};

@@ -2,7 +2,7 @@
 //! the other, as a reader does, and then customers are where the page says.
 
 use serde_json::{Value, json};
-use strowger_core::api::{CustomerColumns, Kind, RecordColumns};
+use strowger_api::{CustomerColumns, Kind, RecordColumns};
 use strowger_node::sorting;
 
 use super::{Bench, SITE, bench, text_at, upload};

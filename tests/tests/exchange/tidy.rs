@@ -133,6 +133,7 @@ fn crates_depend_downward_only() {
         .expect("cargo describes the workspace");
     let all = [
         "strowger-actors",
+        "strowger-api",
         "strowger-cluster",
         "strowger-core",
         "strowger-media",
@@ -172,10 +173,10 @@ fn crates_depend_downward_only() {
         ("strowger-context", &summary[..]),
         ("strowger-duties", &office[..]),
         ("strowger-http", &duties[..]),
-        ("strowger", &["strowger-core"][..]),
+        ("strowger", &["strowger-api", "strowger-types"][..]),
         ("strowger-actors", &["strowger-core"][..]),
-        ("strowger-cluster", &["strowger-core", "strowger-lease"][..]),
-        ("strowger-lease", &["strowger-core"][..]),
+        ("strowger-cluster", &["strowger-port", "strowger-lease"][..]),
+        ("strowger-lease", &["strowger-port"][..]),
         (
             "strowger-sim",
             &[
@@ -185,9 +186,12 @@ fn crates_depend_downward_only() {
                 "strowger-site",
             ][..],
         ),
-        ("strowger-core", &[][..]),
-        ("strowger-media", &["strowger-core"][..]),
-        ("strowger-sip", &["strowger-core"][..]),
+        ("strowger-core", &["strowger-port", "strowger-types"][..]),
+        ("strowger-api", &["strowger-types"][..]),
+        ("strowger-port", &[][..]),
+        ("strowger-types", &[][..]),
+        ("strowger-media", &["strowger-types"][..]),
+        ("strowger-sip", &["strowger-types"][..]),
         (tool, &[][..]),
         (
             "strowger-kit",
@@ -209,13 +213,6 @@ fn crates_depend_downward_only() {
             if !may.contains(&dependency.name.as_str()) {
                 wrong.push(format!("{name} → {}", dependency.name));
             }
-            let wire_only = !dependency.uses_default_features && dependency.features == ["api"];
-            if name == "strowger" && !wire_only {
-                wrong.push(format!(
-                    "{name} → {} beyond its wire types",
-                    dependency.name
-                ));
-            }
         }
     }
     assert!(
@@ -228,7 +225,8 @@ fn crates_depend_downward_only() {
 fn deciding_code_has_no_clock_randomness_or_hash_order() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
-        if !path.starts_with("actors/core/src/") {
+        let deterministic = ["actors/core/src/", "actors/types/src/", "cluster/port/src/"];
+        if !deterministic.iter().any(|folder| path.starts_with(folder)) {
             continue;
         }
         for (number, line) in text

@@ -348,7 +348,7 @@ fn level(cluster: &Apart) -> u64 {
 
 /// The feature level that the programs under test read, from their sources.
 fn level_of_sources() -> u64 {
-    let file = programs::repository().join("actors/core/src/state/mod.rs");
+    let file = programs::repository().join("cluster/port/src/lib.rs");
     let text = std::fs::read_to_string(file).expect("the sources are there");
     let line = text.lines().find_map(|line| {
         let rest = line.strip_prefix("pub const FEATURE_LEVEL: u32 = ")?;

@@ -5,7 +5,6 @@ pub mod number_rules;
 pub mod numerals;
 pub mod own_words;
 // It uses types of calls, which are not there for clients of the interface.
-#[cfg(feature = "machine")]
 pub mod report;
 pub mod speech;
 pub mod text;

@@ -60,13 +60,7 @@ use crate::time::TimeMs;
 pub use self::engine::deadline::Deadline;
 pub use self::engine::machine::{ExchangeMachine, SharedState, Wake, WakeSink};
 pub use crate::encoding::{decode_row, encode_row};
-
-/// The feature level this program reads. Raised when `apply` changes its results, or when a
-/// command, a row or what nodes say to each other gets a form that older programs do not read.
-/// Nothing of a level is written or applied before [`Command::Raise`] has put it in force.
-///
-/// [`Command::Raise`]: command::Command::Raise
-pub const FEATURE_LEVEL: u32 = 2;
+pub use crate::ports::FEATURE_LEVEL;
 
 /// The feature level every log begins with.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;

@@ -29,6 +29,7 @@ mod display;
 mod drafts;
 mod effort;
 mod emergency;
+mod encoding;
 mod erasure;
 mod expected_wait;
 mod fairness;

@@ -1,7 +1,7 @@
 //! The fields of a new case: they follow its subject, one after the other. Enter goes on without one, and Esc leaves out the
 //! rest.
 
-use strowger_core::api::KindField;
+use strowger_api::KindField;
 
 use super::super::keys::Act;
 use super::{App, Mode};

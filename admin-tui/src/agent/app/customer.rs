@@ -1,7 +1,7 @@
 //! Keys that are about the customer rather than the phone: the offer, the question for a missing field, cases, and calls
 //! for campaigns and leads.
 
-use strowger_core::api::{Action, Case, CaseWish};
+use strowger_api::{Action, Case, CaseWish};
 
 use super::super::keys::Act;
 use super::super::talk::{self, Asked};

@@ -2,7 +2,7 @@
 //! which to go on. Each is saved at once, and Esc leaves out the rest. And the answers to questions, which are counted
 //! when they are read.
 
-use strowger_core::api::{Action, DeskLead, DeskProduct, DueLead, Faq};
+use strowger_api::{Action, DeskLead, DeskProduct, DueLead, Faq};
 
 use super::super::keys::Act;
 use super::super::words::Text;

@@ -1,6 +1,6 @@
 //! The script of a talk: digits choose the answers of the other party, and these are written down with the call.
 
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::super::desk::{Followed, answers_in, step_of};
 use super::{App, Effect, NOTE_AGAIN_MS};

@@ -1,7 +1,7 @@
 //! The part of the screen that is about the customer: what to offer, the question for a missing field, open cases and
 //! purchases; and between calls the agent's own cases and leads, and why there is no next call for a campaign.
 
-use strowger_core::api::{Case, Desk, DeskRecord, DeskTask, GivenValue};
+use strowger_api::{Case, Desk, DeskRecord, DeskTask, GivenValue};
 
 use super::super::app::{App, Mode, due_lead};
 use super::super::cases::{due_at, is_late};

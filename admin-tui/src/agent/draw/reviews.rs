@@ -1,7 +1,7 @@
 //! Marks that supervisors have left on recordings of the agent's talks, between calls.
 
 use ratatui::style::Style;
-use strowger_core::api::Recording;
+use strowger_api::Recording;
 
 use super::super::app::App;
 use super::super::words::Text;

@@ -2,7 +2,7 @@
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::{Value, json};
-use strowger_core::api::{Action, Case, CaseWish, DeskProduct, NextCall, Problem};
+use strowger_api::{Action, Case, CaseWish, DeskProduct, NextCall, Problem};
 
 use super::super::app::{Effect, Msg};
 use super::super::words::Language;

@@ -4,7 +4,7 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::style::Modifier;
 use serde_json::{Value, json};
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::super::app::{Mode, Msg};
 use super::super::draw::{self, Look};

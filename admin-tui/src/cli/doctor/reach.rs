@@ -1,7 +1,7 @@
 //! Checks that people reach each other: phones are there, talks have sound, and callers from outside get in. The nodes
 //! see that and raise alarms.
 
-use strowger_core::api::{Alarm, CallSound};
+use strowger_api::{Alarm, CallSound};
 
 use super::{Check, Outcome, check, with_remedy};
 

@@ -1,6 +1,6 @@
 //! The check that recordings and messages can still be heard.
 
-use strowger_core::api::Cluster;
+use strowger_api::Cluster;
 
 use super::{Check, Outcome, check};
 

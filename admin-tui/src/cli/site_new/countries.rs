@@ -1,7 +1,7 @@
 //! The country of a company, as its site file describes it. For one that is not known, the user gives
 //! the calling code.
 
-use strowger_core::countries;
+use strowger_types::countries;
 
 use crate::error::Failure;
 

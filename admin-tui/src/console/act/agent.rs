@@ -1,6 +1,6 @@
 //! Acts on an agent: pause, sign-in, messages, and the agent's call.
 
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::{Deed, Plan, deed, item};
 use crate::console::app::App;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_core::api::Case;
+use strowger_api::Case;
 
 use super::{Deed, Order, Plan, item};
 use crate::client::segment;

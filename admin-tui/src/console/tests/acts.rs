@@ -1,7 +1,7 @@
 //! The effects of keys, clicks and answers to questions.
 
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
-use strowger_core::api::Action;
+use strowger_api::Action;
 
 use super::*;
 use crate::console::act::Order;

@@ -1,6 +1,6 @@
 //! Cases, campaigns and customers on the screen, and the acts on them.
 
-use strowger_core::api::{Action, Campaign, CampaignTrial, CaseCount, Task, TaskAttempt};
+use strowger_api::{Action, Campaign, CampaignTrial, CaseCount, Task, TaskAttempt};
 
 use super::*;
 use crate::console::act::Order;

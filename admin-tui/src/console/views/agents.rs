@@ -1,6 +1,6 @@
 //! Agents: those who need a look, the list, and one agent with the present call.
 
-use strowger_core::api::{Agent, BoardAgent};
+use strowger_api::{Agent, BoardAgent};
 
 use super::{
     Line, Look, agent_label, agent_tone, alarms, call, calls, field, heading, outcomes,

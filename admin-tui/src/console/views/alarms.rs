@@ -1,7 +1,7 @@
 //! Problems: alarms, worst first, and people who wait for somebody to act. In other languages than English,
 //! alarms are said by their code.
 
-use strowger_core::api::{Alarm, BoardQueue};
+use strowger_api::{Alarm, BoardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};

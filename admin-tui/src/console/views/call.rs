@@ -1,7 +1,7 @@
 //! One live call: first the people, where they are and for how long; then the last contacts with the customer; and below
 //! that what technicians need.
 
-use strowger_core::api::{Call, Leg, Quality};
+use strowger_api::{Call, Leg, Quality};
 
 use super::calls::{name, place, tone};
 use super::card::contact;

@@ -1,6 +1,6 @@
 //! Live calls: those that look stuck, and the list.
 
-use strowger_core::api::{AgentParty, Call};
+use strowger_api::{AgentParty, Call};
 
 use super::{Look, name_of, outsider, short_label, short_labels};
 use crate::console::grid::{

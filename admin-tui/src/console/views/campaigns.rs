@@ -1,6 +1,6 @@
 //! Campaigns: how far they are and why one stands still, their tasks, and a dry run of their rules.
 
-use strowger_core::api::{Campaign, Task, TaskAttempt};
+use strowger_api::{Campaign, Task, TaskAttempt};
 
 use super::cases::{agent_named, indented};
 use super::talks::trouble;

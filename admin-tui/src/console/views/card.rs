@@ -1,6 +1,6 @@
 //! The card of a customer: the offer, segments, values and fields; then cases, records, contacts and changes.
 
-use strowger_core::api::{CustomerStanding, Interaction};
+use strowger_api::{CustomerStanding, Interaction};
 
 use super::cases::{agent_named, changes, indented, line as case_line};
 use super::{LINE_WIDTH, Line, Look, field, heading, plain, styled, wrapped};

@@ -1,6 +1,6 @@
 //! Cases: the list with those that are overdue first, one case with its notes, and what makes people call.
 
-use strowger_core::api::{Case, CaseCount, PastVersion};
+use strowger_api::{Case, CaseCount, PastVersion};
 
 use super::{
     LINE_WIDTH, Line, Look, agent_label, field, heading, outsider, plain, short_label, styled,

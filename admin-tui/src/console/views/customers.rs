@@ -1,6 +1,6 @@
 //! People outside: callers who gave up, callbacks, and the search for anyone.
 
-use strowger_core::api::{Customer, Unreached};
+use strowger_api::{Customer, Unreached};
 
 use super::{Line, Look, agent_label, agent_tone, field, heading, name_of, outsider, short_label};
 use crate::console::grid::{

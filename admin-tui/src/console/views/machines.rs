@@ -1,6 +1,6 @@
 //! Registered phones and opening hours.
 
-use strowger_core::api::{Hours, Registration};
+use strowger_api::{Hours, Registration};
 
 use super::{Line, Look, field, heading};
 use crate::console::grid::{Column, Grid, Tone, left, maybe, row, words};

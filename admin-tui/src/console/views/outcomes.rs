@@ -1,6 +1,6 @@
 //! How the talks of a queue or an agent have ended today, and the calls behind each outcome.
 
-use strowger_core::api::OutcomeCount;
+use strowger_api::OutcomeCount;
 
 use super::cases::agent_named;
 use super::{Line, Look, heading, outsider, plain};

@@ -1,7 +1,7 @@
 //! Queues: those of the first screen with the next callers, the list, and one queue with its callers and
 //! agents.
 
-use strowger_core::api::{BoardCaller, BoardQueue, BoardService};
+use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
 use super::{
     Line, Look, agent_label, agent_tone, field, heading, outcomes, outsider, percent, plain,

@@ -1,7 +1,7 @@
 //! Customers by the four steps from a name to a sale, and by segment. The two numbers of each row add up to all
 //! customers.
 
-use strowger_core::api::{CustomerSegment, CustomerSteps, CustomerValue, MissingCount};
+use strowger_api::{CustomerSegment, CustomerSteps, CustomerValue, MissingCount};
 
 use super::{Line, Look, field, heading, maybe_text, percent, plain, wrapped};
 use crate::console::grid::{

@@ -1,7 +1,7 @@
 //! Calls that are over, their recordings, those that are still to be written to a company's own system, and reports
 //! that the exchange writes by itself.
 
-use strowger_core::api::{Alarm, Report};
+use strowger_api::{Alarm, Report};
 
 use super::cases::{agent_named, indented};
 use super::{Line, Look, field, heading, outsider, plain, wrapped};

@@ -1,6 +1,6 @@
 //! Trunks with their health and calls. Those that are down come first.
 
-use strowger_core::api::Trunk;
+use strowger_api::Trunk;
 
 use super::{Line, Look, field, heading, plain};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, maybe, number, right, row, words};
@@ -88,7 +88,7 @@ fn calls(trunk: &Trunk) -> Cell {
 mod tests {
     use std::time::Instant;
 
-    use strowger_core::api::Destination;
+    use strowger_api::Destination;
 
     use super::*;
     use crate::console::model::{Answer, Model};

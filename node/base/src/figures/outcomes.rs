@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::api::OutcomeCount;
+use strowger_api::OutcomeCount;
 use strowger_core::centre::counted::OutcomeTally;
 use strowger_core::centre::figure::Subject;
 use strowger_core::ports::{RowsRead, Table};

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
-use strowger_core::api::{BoardService, BoardTrend};
+use strowger_api::{BoardService, BoardTrend};
 use strowger_core::centre::figure::{QUARTER_MS, Subject, Tally, quarter_of};
 use strowger_core::ids::{QueueName, TenantId};
 use strowger_core::ports::{RowsRead, Table};

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde::de::DeserializeOwned;
+use strowger_api::ErrorBody;
 use strowger_cluster::copy::RowsFile;
-use strowger_core::api::ErrorBody;
 use strowger_core::centre::host::{Disk, KeptBackup};
 use strowger_core::ids::RecordingId;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};

@@ -10,7 +10,7 @@ use std::time::UNIX_EPOCH;
 use futures_util::SinkExt;
 use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value, json};
-use strowger_core::api::{CustomerColumns, CustomerLine, UnixLines};
+use strowger_api::{CustomerColumns, CustomerLine, UnixLines};
 use strowger_core::ports::Table;
 use strowger_core::site::{CopyFrom, LookUpSpec};
 use strowger_core::state::engine::store::{look_up_secret, secret_key};

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::api::CustomerLine;
+use strowger_api::CustomerLine;
 use strowger_core::crm::merge::read_merged;
 use strowger_core::crm::{Profile, Reject};
 use strowger_core::limits::{IMPORT_COLUMNS, IMPORT_TEXT_BYTES};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_core::api::Alarm;
+use strowger_api::Alarm;
 
 use super::{Letter, Way, rest};
 use crate::NodeContext;

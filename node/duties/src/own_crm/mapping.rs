@@ -3,7 +3,7 @@
 //! Fields are named as columns in a file of customers, unless the site says otherwise. What the exchange cannot use
 //! of an answer is left out and told, so that one odd value does not cost the card.
 
-use strowger_core::api::{CustomerColumns, CustomerLine};
+use strowger_api::{CustomerColumns, CustomerLine};
 use strowger_core::crm::{Card, Profile, field};
 use strowger_core::ids::{ClientName, CrmName};
 use strowger_core::site::{CrmSpec, Site};

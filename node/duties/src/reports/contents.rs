@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use strowger_core::api::{Figures, MEANINGS, OutcomeCount};
+use strowger_api::{Figures, MEANINGS, OutcomeCount};
 
 use super::sheet::{Column, Kind};
 

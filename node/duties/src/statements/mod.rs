@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::cdr::CdrRow;
 use strowger_core::ids::{ClientName, NodeId, TenantId};
 use strowger_core::ivr::speech::Language;

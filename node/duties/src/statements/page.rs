@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error};
 use serde_json::json;
-use strowger_core::api::{Statement, StatementCharge};
+use strowger_api::{Statement, StatementCharge};
 use strowger_core::ivr::speech::Language;
 
 use super::shown::{moment, told};

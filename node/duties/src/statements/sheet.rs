@@ -4,7 +4,7 @@ use std::path::Path;
 
 use jiff::tz::TimeZone;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
-use strowger_core::api::{Statement, StatementCharge, StatementFigure};
+use strowger_api::{Statement, StatementCharge, StatementFigure};
 use strowger_core::ivr::speech::Language;
 
 use super::page::PARTS;

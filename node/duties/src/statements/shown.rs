@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use jiff::tz::TimeZone;
-use strowger_core::api::{self, StatementChange, StatementCharge, StatementFigure};
+use strowger_api::{self as api, StatementChange, StatementCharge, StatementFigure};
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::PricedUnit;
 use strowger_core::statement::{Charge, Statement, StatementFigure as Figure};

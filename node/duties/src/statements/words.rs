@@ -1,6 +1,6 @@
 //! The lines of a statement, and its words in English and Chinese.
 
-use strowger_core::api::MEANINGS;
+use strowger_api::MEANINGS;
 use strowger_core::centre::figure::Formula;
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::{Agreed, PricedUnit};

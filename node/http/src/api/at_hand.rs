@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::Profile;
 use strowger_core::ids::{CallId, CustomerId, TenantId};
 use strowger_core::ports::RowsRead;

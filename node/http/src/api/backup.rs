@@ -6,7 +6,7 @@ use axum::extract::Query;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use strowger_core::api;
+use strowger_api as api;
 
 use super::NodeContext;
 use super::answer::Refused;

@@ -9,9 +9,9 @@ use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use strowger_api as api;
 use strowger_context::boards::Asked;
 use strowger_context::people::{People, name_alarms};
-use strowger_core::api;
 use strowger_core::centre::unreached::UnreachedRow;
 use strowger_core::ids::CallId;
 

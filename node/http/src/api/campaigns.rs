@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::NewTask;
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::CrmName;
 use strowger_core::site::{CrmSpec, Site};
 

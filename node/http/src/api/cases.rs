@@ -9,7 +9,7 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, CountBy, NOBODY, NewCase, PLACE_BYTES,
     Search, StepTo, Term, count_cases, find_cases, read_case,

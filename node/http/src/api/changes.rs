@@ -6,11 +6,11 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Path, State};
 use serde::Deserialize;
+use strowger_api as api;
 use strowger_cluster::MemberError;
 pub(super) use strowger_context::committing::{
     WORDS_MAX, applied, commit, note, stored, unexpected,
 };
-use strowger_core::api;
 use strowger_core::call::CallRow;
 use strowger_core::centre::agent::Activity;
 use strowger_core::ids::{

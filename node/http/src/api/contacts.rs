@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::Disposition;
 use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::{Channel, Direction, FieldForm, Interaction, PastContact, keys};

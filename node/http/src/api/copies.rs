@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::{CopyName, TenantId};
 use strowger_core::state::command::{Command, CopyNote, CrmChange};
 use strowger_core::time::TimeMs;

@@ -10,7 +10,7 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};

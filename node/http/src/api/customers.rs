@@ -8,11 +8,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use serde::Deserialize;
+use strowger_api as api;
 pub(super) use strowger_context::customers::{
     Written, bad, by_name, client_named, desk, filled, line_written, number_of, page_limit,
     profile, propose, reading,
 };
-use strowger_core::api;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::merge::{former_of, present_id, read_merged};
 use strowger_core::crm::standing::customers_in;

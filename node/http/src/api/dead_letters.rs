@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::dead_letter::{DeadLetterChange, DeadLetterRow};
 use strowger_core::limits::OWED_WRITTEN;
 use strowger_core::state::command::{Command, Refusal};

@@ -1,8 +1,8 @@
 //! Calls that begin by command.
 
 use axum::Json;
+use strowger_api::CommandOutcome;
 use strowger_core::access::Role;
-use strowger_core::api::CommandOutcome;
 use strowger_core::call::Caller;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::route::FeatureCode;

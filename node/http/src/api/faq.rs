@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::faq::faq_use;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;

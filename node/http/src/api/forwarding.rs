@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use strowger_core::api::Action;
+use strowger_api::Action;
 use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 
 use super::{NodeContext, tenant};

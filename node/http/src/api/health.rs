@@ -40,7 +40,7 @@ pub async fn live(State(context): Shared) -> impl IntoResponse {
 /// The paths of the files that operators' commands need to reach the cluster. Answered on this
 /// machine only. The system decides who may read the files.
 #[utoipa::path(get, path = "/health/files",
-    responses((status = 200), (status = 404, body = strowger_core::api::ErrorBody)))]
+    responses((status = 200), (status = 404, body = strowger_api::ErrorBody)))]
 pub async fn files(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,

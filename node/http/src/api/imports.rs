@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderMap, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use strowger_core::api;
+use strowger_api as api;
 
 use super::NodeContext;
 use super::answer::Refused;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine as _;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::engine::store::{look_up_secret, secret_key};

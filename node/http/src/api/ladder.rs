@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use strowger_api::{self as api, CallSound, LadderStep};
 use strowger_cluster::Liveness;
-use strowger_core::api::{self, CallSound, LadderStep};
 use strowger_core::call::LegRow;
 use strowger_core::cdr::CdrRow;
 use strowger_core::centre::explanation::Explanation;

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead, lead_in, leads_due};
 use strowger_core::ids::{CallId, ClientName, CustomerId, RecordId, TenantId};
 use strowger_core::limits::DAY_MS;

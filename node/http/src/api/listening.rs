@@ -1,7 +1,7 @@
 //! Supervisors who listen to talks: how a request says so, and what the audit trail and agents learn
 //! of it.
 
-use strowger_core::api::{self, Action};
+use strowger_api::{self as api, Action};
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::state::State;
 use strowger_core::state::rules::listening::Listens;

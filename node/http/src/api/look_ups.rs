@@ -6,7 +6,7 @@ use std::time::Instant;
 use axum::Json;
 use axum::extract::{Query, State};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::limits::LOOK_UP_KEY_BYTES;
 use strowger_core::script::MenuAnswer;

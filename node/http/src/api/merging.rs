@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::merge::{LeftOut, Plan, former_of, plan, read_merged};
 use strowger_core::crm::task::{keys as task_keys, read_opt_out};

@@ -163,7 +163,7 @@ use super::{
         health::files,
         health::metrics,
     ),
-    components(schemas(strowger_core::api::Event))
+    components(schemas(strowger_api::Event))
 )]
 struct Description;
 

@@ -8,7 +8,7 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::HeaderMap;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::Mac;
 use strowger_core::provisioning::{PhoneRow, PhoneSpec};
 use strowger_core::site::Site;

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::progress::{Duty, ProgressRow};
 use strowger_core::ids::{NodeId, ReportName};
 use strowger_core::site::{ReportFormat, ReportOf, ReportSpec};

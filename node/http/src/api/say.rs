@@ -7,7 +7,7 @@ use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;

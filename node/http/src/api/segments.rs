@@ -7,7 +7,7 @@ use std::time::Instant;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::facts::{CASE, CONTACT, TASK};
 use strowger_core::crm::formula::{Clock, Formula, Names, Type};
 use strowger_core::crm::standing::{

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{ConnectInfo, Path, State};
 use ipnet::IpNet;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::ban::{BanRow, NewBan, banned_network, source_of};
 use strowger_core::centre::spending::Payer;
 use strowger_core::ids::NodeId;

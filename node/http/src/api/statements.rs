@@ -6,8 +6,8 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::{Extension, Json};
 use serde::Deserialize;
+use strowger_api as api;
 use strowger_core::access::Role;
-use strowger_core::api;
 use strowger_core::ids::ClientName;
 use strowger_core::ivr::speech::Language;
 

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::Caller;
 use strowger_core::crm::case::{CaseChange, CaseEdit};
 use strowger_core::crm::merge::present_id;

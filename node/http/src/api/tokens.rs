@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use strowger_api as api;
 use strowger_core::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
-use strowger_core::api;
 use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId, TokenId};
 use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX, TOKEN_NAME_BYTES};
 use strowger_core::state::State as Centre;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::{Owed, keys};
 use strowger_core::ids::CrmName;
 use strowger_core::ports::{RowsRead, Table};

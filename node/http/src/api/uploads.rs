@@ -8,7 +8,7 @@ use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use axum::Json;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::{Content, PastContact, Profile, Reject};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::limits as core_limits;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use serde::Deserialize;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::workplace::TalkDraft;
 use strowger_core::crm::OfferResult;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use dimpl::{Config, Dtls, DtlsCertificate, Output, SrtpProfile};
 use sha2::{Digest, Sha256};
-use strowger_core::srtp::{MasterKey, SrtpKeys, Suite};
+use strowger_types::srtp::{MasterKey, SrtpKeys, Suite};
 
 use crate::limits;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use dimpl::{Config, Dtls, DtlsCertificate, Output, SrtpProfile};
 use is::stun::{StunMessage, TransId};
-use strowger_core::srtp::SrtpKeys;
+use strowger_types::srtp::SrtpKeys;
 
 use super::dtls::{hash, keys_of};
 use super::ice::code;

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use strowger_core::srtp::Rollover;
+use strowger_types::srtp::Rollover;
 
 use super::{Leg, RTCP_TYPES, new_stream};
 use crate::event::Event;

@@ -9,7 +9,7 @@ use ctr::cipher::{InnerIvInit, KeyIvInit, StreamCipher, StreamCipherCore};
 use ctr::{Ctr128BE, CtrCore, flavors};
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
-use strowger_core::srtp::{MasterKey, Suite};
+use strowger_types::srtp::{MasterKey, Suite};
 
 use super::REPORT_HEADER;
 

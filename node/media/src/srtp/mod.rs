@@ -16,7 +16,7 @@
 mod cipher;
 mod stream;
 
-use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys};
+use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys};
 
 use self::cipher::{Cipher, Purpose};
 use self::stream::{Heard, Window};

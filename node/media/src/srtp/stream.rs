@@ -1,7 +1,7 @@
 //! Numbers of packets. The wire has their lower 16 bits; the upper 32 count how often these have begun
 //! anew (RFC 3711 §3.3.1).
 
-use strowger_core::srtp::Rollover;
+use strowger_types::srtp::Rollover;
 
 /// Numbers with one key (RFC 3711 §9.2).
 const NUMBERS: u64 = 1 << 48;

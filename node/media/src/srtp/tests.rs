@@ -1,7 +1,7 @@
 //! Streams as two sides see them.
 
 use super::*;
-use strowger_core::srtp::Suite;
+use strowger_types::srtp::Suite;
 
 fn key(suite: Suite, byte: u8) -> MasterKey {
     MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("its length")

@@ -12,7 +12,7 @@ use std::fmt;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use strowger_core::srtp::{KEY_BYTES_MAX, MasterKey, SrtpKeys, Suite};
+use strowger_types::srtp::{KEY_BYTES_MAX, MasterKey, SrtpKeys, Suite};
 
 use super::{LocalMedia, Media, NegotiateError, Refused, Sdp, WithBrowser};
 

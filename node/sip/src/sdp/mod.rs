@@ -16,7 +16,7 @@ pub use negotiate::{
     Answered, LocalMedia, NegotiateError, Refused, accept_answer, after_refusal, answer, codec_of,
     is_telephone_event, offer,
 };
-pub use strowger_core::codec::Codec;
+pub use strowger_types::codec::Codec;
 pub use text::{SdpError, parse};
 
 use std::fmt;

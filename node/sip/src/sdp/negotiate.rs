@@ -11,8 +11,8 @@ use super::{WebRtc, WithBrowser, browser, crypto};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
-use strowger_core::codec::Codec;
-use strowger_core::srtp::SrtpKeys;
+use strowger_types::codec::Codec;
+use strowger_types::srtp::SrtpKeys;
 
 /// Most of our descriptions have fewer bytes, so that writing one takes memory once.
 const USUAL_BYTES: usize = 512;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::api::PhoneWish;
+use strowger_api::PhoneWish;
 use strowger_core::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuName, QueueName};
 use strowger_core::limits::{PHONE_LINES, PHONES_PER_COMMAND};
 use strowger_core::provisioning::PhoneSpec;

@@ -1,6 +1,6 @@
 //! The step `record` of a flow in a site file: something that callers say.
 
-use strowger_core::api::SITE_SPOKEN;
+use strowger_api::SITE_SPOKEN;
 use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
 
 use super::super::read::{Part, checked, wrong};

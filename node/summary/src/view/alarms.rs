@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::address::NodeRow;
 use strowger_core::centre::agent::{AgentRow, AgentState};
 use strowger_core::centre::condition::{Condition, Severity};

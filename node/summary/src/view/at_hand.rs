@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Span;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::agent::AgentRow;
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseList, NewCase, StepTo, cases_of_call};
 use strowger_core::crm::lead::says_when;

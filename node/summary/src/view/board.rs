@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, LegRow};
 use strowger_core::centre::agent::{Activity, AgentRow, AgentState};
 use strowger_core::centre::figure::{Formula, Subject};

@@ -1,6 +1,6 @@
 //! The card of the customer on the screen of an agent.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::{Customer, Interaction, keys};
 use strowger_core::ids::CustomerId;
 use strowger_core::ports::{RowsRead, Table};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::case_sum::CaseSumRow;
 use strowger_core::crm::Case;
 use strowger_core::crm::case::{CaseCount, CaseList, CaseSpec, CountBy, Search, find_cases};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::history::former_versions;
 use strowger_core::crm::merge::former_of;
 use strowger_core::crm::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::dead_letter::{DeadLetterRow, Delivery};
 use strowger_core::state::State;
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::call_state::CallState;
 use strowger_core::centre::agent::{Activity, AgentRow, AgentState};

@@ -1,6 +1,6 @@
 //! People who are being erased: how far that has come, and the backups in which they still are.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::host::KeptBackup;
 use strowger_core::crm::ErasureRow;
 use strowger_core::ids::NodeId;

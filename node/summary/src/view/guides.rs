@@ -1,6 +1,6 @@
 //! Scripts for agents, and the ways that talks took through them.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::AgentId;
 use strowger_core::site::{GuideStep, Site};
 use strowger_core::summary::{GuideWay, Summary};

@@ -1,7 +1,7 @@
 //! Opening hours as the interface shows them.
 
 use jiff::civil::Date;
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::hours::HoursSpec;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;

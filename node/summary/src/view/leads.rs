@@ -1,7 +1,7 @@
 //! The lead about which a call is, as the screen of an agent shows it, those with which the agent is to go on, and the
 //! products to choose for one.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::lead::{self, lead_in, leads_due};
 use strowger_core::crm::record::{read_record, records_of_kind};
 use strowger_core::crm::{FieldForm, Record};

@@ -1,6 +1,6 @@
 //! Limits of calls outside as operators see them, and sources that are held back.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::Caller;
 use strowger_core::centre::ban::BanRow;
 use strowger_core::centre::spending::{Limit, LimitHit, Payer, SpendingRow, Spent};

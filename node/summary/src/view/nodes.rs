@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strowger_api as api;
 use strowger_cluster::{ClusterFigures, Liveness, Member, Role};
-use strowger_core::api;
 use strowger_core::centre::address::AddressRow;
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;

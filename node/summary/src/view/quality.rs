@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, LegRow};
 use strowger_core::cdr::CdrRow;
 use strowger_core::ids::LegId;

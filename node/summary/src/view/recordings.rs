@@ -1,6 +1,6 @@
 //! Recordings of calls, as lists and the screens of agents show them.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::ids::{AgentId, RecordingId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::{RecordingRow, Review};

@@ -1,6 +1,6 @@
 //! The way that a call would take: asked of the function that decides about real calls.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{Caller, Cause};
 use strowger_core::centre::forwarding::ForwardWhen;
 use strowger_core::hours::OpenTimes;

@@ -1,6 +1,6 @@
 //! Secret digits for which agents ask in a talk: those of the site, and whether they were right.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, LegRow};
 use strowger_core::site::Site;
 use strowger_core::state::State;

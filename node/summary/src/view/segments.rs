@@ -1,6 +1,6 @@
 //! The parties of a live call, and the parts of one that has ended.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, Forwarded, LegRole, LegRow};
 use strowger_core::cdr::CdrRow;
 use strowger_core::ids::LegId;

@@ -3,7 +3,7 @@
 //!
 //! Names come from [`Names`], because those of customers are in rows that the state does not hold.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{
     CallRow, Cause, Desired, Disposition, ExitCause, Forwarded, LegRole, LegRow, Why,
 };

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::crm::standing::{SortingRow, StandingCounts, Thresholds};
 use strowger_core::crm::{Customer, FieldForm, FieldSpec};
 use strowger_core::ids::ClientName;

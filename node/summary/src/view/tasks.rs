@@ -1,6 +1,6 @@
 //! Campaigns, their tasks, and opt-outs as the interface shows them.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::centre::campaign::Round;
 use strowger_core::crm::formula::Reason;
 use strowger_core::crm::task::{Attempt, CallTask, keys, read_task, tasks_at};

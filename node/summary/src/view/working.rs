@@ -1,7 +1,7 @@
 //! The work of agents now, as people read it: with whom they talk, whether a phone only rings, and whom they have called
 //! in vain. Names of customers are not in the state; the interface adds them.
 
-use strowger_core::api;
+use strowger_api as api;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_core::centre::agent::{Activity, AgentRow, AgentState};
 use strowger_core::ids::Extension;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::api::{Action, Case, CasePage, CaseWish, Command, Desk, DeskTask};
+use strowger_api::{Action, Case, CasePage, CaseWish, Command, Desk, DeskTask};
 use tokio::time::sleep;
 
 use super::company::{ANNA, Company};
@@ -296,7 +296,7 @@ fn called(task: &DeskTask, chance: u32) -> Words {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::api::{Customer, DeskCall, DeskCard};
+    use strowger_api::{Customer, DeskCall, DeskCard};
 
     use super::*;
 

@@ -12,7 +12,7 @@ use jiff::{Span, Timestamp};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde::Serialize;
-use strowger_core::api::{
+use strowger_api::{
     CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload,
 };
 

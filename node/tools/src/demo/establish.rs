@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use strowger_api::{Invitation, Node};
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::{IdentityError, JoinError};
-use strowger_core::api::{Invitation, Node};
 use tokio::time::Instant;
 
 use super::folder::{Folder, api_address, cluster_address, write};

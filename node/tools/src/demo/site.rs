@@ -10,7 +10,7 @@ use std::path::{Component, Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use strowger_core::api::{Problem, SiteChange, SiteUpload};
+use strowger_api::{Problem, SiteChange, SiteUpload};
 use strowger_core::ids::Extension;
 use strowger_core::site::{Script, Target};
 

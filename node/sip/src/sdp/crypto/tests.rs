@@ -2,7 +2,7 @@
 
 use super::super::{Direction, Fax, accept_answer, answer, offer, parse};
 use super::*;
-use strowger_core::codec::Codec;
+use strowger_types::codec::Codec;
 
 /// The text of a key of so many bytes.
 fn key(bytes: usize) -> String {

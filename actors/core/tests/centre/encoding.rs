@@ -8,10 +8,10 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 
-use super::{decode, encode, encode_in_order, encode_into, is_default};
-use crate::call::CallRow;
-use crate::skill::SkillRule;
-use crate::state::command::Command;
+use strowger_core::call::CallRow;
+use strowger_core::encoding::{decode, encode, encode_in_order, encode_into, is_default};
+use strowger_core::skill::SkillRule;
+use strowger_core::state::command::Command;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Record {
@@ -133,9 +133,9 @@ fn every_kind_of_value_returns() {
 fn fields_of_bytes_are_written_the_same_way_at_once() {
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Whole {
-        #[serde(with = "super::bytes")]
+        #[serde(with = "strowger_core::encoding::bytes")]
         some: Vec<u8>,
-        #[serde(with = "super::optional_bytes")]
+        #[serde(with = "strowger_core::encoding::optional_bytes")]
         perhaps: Option<Vec<u8>>,
     }
     #[derive(Serialize)]
@@ -191,7 +191,7 @@ fn deep_records_are_refused() {
         bytes.extend(b"\xa6Anyone");
         bytes
     };
-    assert!(decode::<SkillRule>(&all(crate::limits::SKILL_RULE_DEPTH)).is_ok());
+    assert!(decode::<SkillRule>(&all(strowger_core::limits::SKILL_RULE_DEPTH)).is_ok());
     assert!(decode::<SkillRule>(&all(100_000)).is_err());
     // As deep as can be read: what follows is counted there too.
     let longer = [all(90), vec![0]].concat();
@@ -209,7 +209,7 @@ proptest! {
         let _ = decode::<Command>(&bytes);
         let _ = decode::<CallRow>(&bytes);
         let raise = Command::HashTold {
-            node: crate::ids::NodeId(3),
+            node: strowger_core::ids::NodeId(3),
             incarnation: 2,
             index: 70_000,
             hash: [200; 16],

@@ -5,12 +5,19 @@
 //! `actors` and `node` use [`Proposer`]. Commands, replies, keys and values are
 //! bytes here, so that neither side names the other's types.
 
+pub mod encoding;
+
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+/// The feature level this program reads. It rises when `apply` changes its results, or when a command, row
+/// or peer message gets a form that older programs cannot read. Nothing of a level is written or applied
+/// before the `Raise` command has put it in force.
+pub const FEATURE_LEVEL: u32 = 2;
 
 /// The number of a node, as written in its certificate and its node file. 1-based.
 pub type NodeNumber = u64;

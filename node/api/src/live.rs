@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{CallSound, Listener, Party};
-use crate::call_state::CallState;
+use strowger_types::call_state::CallState;
 
 /// One contact of a registered phone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]

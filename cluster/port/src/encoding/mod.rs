@@ -136,6 +136,3 @@ fn trailing(bytes: &[u8]) -> Result<u64, EncodingError> {
 pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
-
-#[cfg(test)]
-mod tests;

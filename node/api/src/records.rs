@@ -61,7 +61,7 @@ impl Kind {
             ..KindField::default()
         };
         Self {
-            name: crate::ids::CONTACT_KIND.to_owned(),
+            name: strowger_types::CONTACT_KIND.to_owned(),
             title: "Contact".to_owned(),
             fields: names.map(field).into(),
         }

@@ -1,0 +1,12 @@
+//! Value types shared by the state machine, SIP, media and the CLI.
+//!
+//! Nearly every crate depends on this one, so it holds only what rarely changes.
+
+pub mod call_state;
+pub mod codec;
+pub mod countries;
+pub mod misread;
+pub mod srtp;
+
+/// The built-in record kind that holds a customer's contact history.
+pub const CONTACT_KIND: &str = "contact";
