@@ -4,7 +4,7 @@ use clap::Subcommand;
 
 use super::Session;
 use super::listing::{self, AnyList};
-use crate::client::{Verb, segment};
+use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -27,7 +27,7 @@ pub fn run(session: &Session, verb: &AlarmVerb) -> Result<Exit, Failure> {
         AlarmVerb::List(asked) => listing::any(session, ("/v1/alarms", &shape::ALARM), asked),
         AlarmVerb::Acknowledge { code } => {
             let path = format!("/v1/alarms/{}/acknowledge", segment(code));
-            session.client.send(Verb::Post, &path, None::<&()>)?;
+            session.client.post(&path, &())?;
             session.print("done\n")
         }
     }

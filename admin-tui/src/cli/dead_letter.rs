@@ -28,13 +28,20 @@ pub enum DeadLetterVerb {
 /// Runs a verb of dead letters.
 pub fn run(session: &Session, verb: DeadLetterVerb) -> Result<Exit, Failure> {
     let path = |selector: &str| format!("/v1/dead-letters/{}", segment(selector));
-    let (method, path, done) = match verb {
+    let (response, done) = match verb {
         DeadLetterVerb::List(asked) => {
             return listing::any(session, ("/v1/dead-letters", &shape::DEAD_LETTER), &asked);
         }
-        DeadLetterVerb::Resend { selector } => (Verb::Post, path(&selector) + "/resend", "queued"),
-        DeadLetterVerb::Discard { selector } => (Verb::Delete, path(&selector), "discarded"),
+        DeadLetterVerb::Resend { selector } => (
+            session.client.post(&(path(&selector) + "/resend"), &())?,
+            "queued",
+        ),
+        DeadLetterVerb::Discard { selector } => (
+            session
+                .client
+                .send(Verb::Delete, &path(&selector), None::<&()>)?,
+            "discarded",
+        ),
     };
-    let response = session.client.send(method, &path, None::<&()>)?;
     session.print(&format!("{} {done}\n", response["count"]))
 }

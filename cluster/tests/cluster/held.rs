@@ -15,6 +15,8 @@ fn is_stored(cluster: &Cluster, key: &str) -> bool {
 fn held_rows_are_written_when_somebody_needs_them() {
     let mut node = founder(|_| {});
     let cluster = node.cluster();
+    // The first write may share a batch with the founding entries, which are never held.
+    write(cluster, "first");
     write(cluster, "private-1");
     assert!(!is_stored(cluster, "private-1"));
     write(cluster, "public");
@@ -22,7 +24,7 @@ fn held_rows_are_written_when_somebody_needs_them() {
 
     let reply = write(cluster, "private-2");
     let copy = block(cluster.copy()).expect("a copy");
-    assert_eq!(reply, format!("3@{}", copy.taken().index));
+    assert_eq!(reply, format!("4@{}", copy.taken().index));
     assert!(is_stored(cluster, "private-2"), "for a backup");
     drop(copy);
 
