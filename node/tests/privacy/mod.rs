@@ -359,7 +359,8 @@ async fn agent_never_sees_a_withheld_number() {
             redacted += usize::from(text.contains("\"anonymous\""));
         }
     }
-    assert!(redacted >= 2 && bench.get("/v1/cdrs").await.to_string().contains(NUMBER));
+    assert!(redacted >= 2, "{redacted}");
+    assert!(bench.ask("GET", "/v1/cdrs", None).await.2.contains(NUMBER));
     loop {
         let event = events.event().await;
         assert!(!event.to_string().contains(HIDDEN[0]), "{event}");
