@@ -128,7 +128,7 @@ else
 endif
 
 # Cost of calls, packets, commits and idle state; written to docs/FIGURES.md. ONLY measures one part
-# again and keeps the tables of the others: compare, signalling, saturation, queue, state, takeover,
+# again and keeps the tables of the others: compare, signalling, saturation, queue, state, idle, takeover,
 # gap, or sound (three minutes), which alone needs no daemon. The part compare (six minutes) gives the
 # same phones to Asterisk, Kamailio and rtpengine, and PAIRS times (3) to the programs of commit FROM.
 bench:

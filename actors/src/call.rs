@@ -5,6 +5,7 @@
 //! Observations are proposed in order, one proposal at a time, and repeated until they are
 //! committed: merging them twice changes nothing.
 
+mod actor;
 mod announcing;
 mod ending;
 mod hearing;
@@ -17,7 +18,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ractor::{Actor, ActorProcessingErr, ActorRef};
+use ractor::ActorRef;
 use strowger_core::call::{CallRow, Cause, LegRow, Observed};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::ivr::speech::{Announcement, Key};
@@ -29,6 +30,7 @@ use strowger_core::state::command::{Command, Observation, Refusal, Reply};
 use tokio::time::Instant;
 use tracing::warn;
 
+pub use self::actor::CallActor;
 use self::menu::Prompted;
 use self::typing::Typed;
 use crate::call_limiter::CallPermit;
@@ -64,6 +66,8 @@ pub enum CallMessage {
     Unanswered(u32),
     /// Something was looked up for the caller of a flow, or not in time. The number is that of the wait.
     Found(u32, MenuAnswer),
+    /// Fault injection: panic.
+    Crash,
 }
 
 /// Shared by all call actors of a node.
@@ -137,105 +141,6 @@ pub struct CallState {
     seen: bool,
     looks: tokio::task::JoinHandle<()>,
     _permit: Option<CallPermit>,
-}
-
-/// The actor of one call.
-pub struct CallActor;
-
-impl Actor for CallActor {
-    type Msg = CallMessage;
-    type State = CallState;
-    type Arguments = CallStart;
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<Self::Msg>,
-        start: CallStart,
-    ) -> Result<CallState, ActorProcessingErr> {
-        // Do nothing yet. `CallRegistry` sends the first `Look` after it has registered this actor;
-        // before that, events of its legs would not find it.
-        let mut observed = CallObserved::default();
-        if let Some(caller) = start.caller {
-            observed.legs.entry(caller).or_default();
-        }
-        Ok(CallState {
-            call: start.call,
-            context: start.context,
-            observed,
-            outbox: Outbox::default(),
-            resting: false,
-            changes: Vec::new(),
-            changing: Vec::new(),
-            unsure: None,
-            preparing: None,
-            announcing: false,
-            ready: None,
-            lingering: None,
-            started: Instant::now(),
-            epoch: None,
-            anchor: None,
-            tenure: 0,
-            resuming: false,
-            resuming_since: None,
-            typed: Typed::default(),
-            prompted: Prompted::default(),
-            row: None,
-            seen: false,
-            looks: myself.send_interval(limits::RECONCILE, || CallMessage::Look),
-            _permit: start.permit,
-        })
-    }
-
-    async fn handle(
-        &self,
-        myself: ActorRef<Self::Msg>,
-        message: CallMessage,
-        state: &mut CallState,
-    ) -> Result<(), ActorProcessingErr> {
-        // Its commit waits for that of the answer or change that follows at once.
-        let waits = matches!(message, CallMessage::Leg(_, LegEvent::Media(_)));
-        match message {
-            CallMessage::Look => {}
-            CallMessage::Leg(leg, event) => state.leg_event(leg, event, &myself),
-            CallMessage::Admitted(leg) => {
-                state.observed.legs.entry(leg).or_default();
-            }
-            CallMessage::Proposed(tenure, result) if tenure == state.tenure => {
-                state.proposed(result, &myself);
-            }
-            CallMessage::Proposed(..) => {}
-            CallMessage::Retry => state.resting = false,
-            CallMessage::Lingered => state.lingering = None,
-            CallMessage::Announce => state.announce(),
-            CallMessage::Resume => state.resuming = false,
-            CallMessage::Typed(count) => state.end_number(count),
-            CallMessage::Unanswered(count) => state.end_answer(count, &myself),
-            CallMessage::Found(count, answer) => state.found(count, answer),
-        }
-        if waits {
-            return Ok(());
-        }
-        state.flush(&myself);
-        let over = state.reconcile(&myself);
-        state.flush(&myself);
-        if over {
-            myself.stop(None);
-        }
-        Ok(())
-    }
-
-    async fn post_stop(
-        &self,
-        _myself: ActorRef<Self::Msg>,
-        state: &mut CallState,
-    ) -> Result<(), ActorProcessingErr> {
-        state.looks.abort();
-        state.record(None);
-        for leg in state.observed.legs.keys() {
-            state.context.legs.forget(*leg);
-        }
-        Ok(())
-    }
 }
 
 impl CallState {

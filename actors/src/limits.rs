@@ -117,3 +117,12 @@ pub const RESUME_MAX: Duration = Duration::from_millis(500);
 /// A leg that cannot be resumed for this long, because this node cannot bind its address, is
 /// over.
 pub const RESUME_GIVEN_UP: Duration = Duration::from_secs(30);
+
+/// Panics that a call actor survives in place. After that its state counts as corrupt, and it is replaced.
+pub const CALL_RESTARTS_MAX: u32 = 8;
+
+/// OPTIONS probes in flight on a node; further ones wait.
+pub const PROBES_MAX: usize = 768;
+
+/// Campaign calls that a node requests at once, so that one due call does not start a stampede of idle agents.
+pub const DIALS_MAX: usize = 2;

@@ -12,13 +12,15 @@ use tokio::sync::{Notify, watch};
 const WAITING_MAX: usize = 65_536;
 
 /// Where `apply` leaves wake-ups and other parts pick them up. Cheap to clone.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct WakeHub {
     calls: Arc<Waiting>,
     watched: Arc<Waiting>,
     copies: Arc<Waiting>,
     deletions: Arc<Waiting>,
     cards: Arc<Waiting>,
+    entities: Arc<Waiting>,
+    phones: Arc<Waiting>,
     cluster: watch::Sender<u64>,
     site: watch::Sender<u64>,
     events: watch::Sender<u64>,
@@ -42,22 +44,6 @@ impl Waiting {
 /// Reads wake-ups that name things. One reader at a time.
 pub struct WakeReader {
     waiting: Arc<Waiting>,
-}
-
-impl Default for WakeHub {
-    fn default() -> Self {
-        Self {
-            calls: Arc::default(),
-            watched: Arc::default(),
-            copies: Arc::default(),
-            deletions: Arc::default(),
-            cards: Arc::default(),
-            cluster: watch::Sender::new(0),
-            site: watch::Sender::new(0),
-            events: watch::Sender::new(0),
-            deadline: watch::Sender::new(0),
-        }
-    }
 }
 
 impl WakeHub {
@@ -116,15 +102,71 @@ impl WakeHub {
         self.deadline.subscribe()
     }
 
-    fn note_card(&self, wake: Wake) {
-        self.cards.add(wake);
-        self.cards.notify.notify_one();
+    /// Wake-ups about agents, queues and trunks; `All` when their placement may have changed.
+    pub(crate) fn entities(&self) -> WakeReader {
+        WakeReader {
+            waiting: Arc::clone(&self.entities),
+        }
     }
 
-    fn note_recordings(&self, wake: &Wake) {
-        for waiting in [&self.copies, &self.deletions] {
-            waiting.add(wake.clone());
-            waiting.notify.notify_one();
+    /// Wake-ups about probed extensions, likewise.
+    pub(crate) fn phones(&self) -> WakeReader {
+        WakeReader {
+            waiting: Arc::clone(&self.phones),
+        }
+    }
+
+    /// Sends a wake-up that does not come from `apply`.
+    pub(crate) fn send(&self, wake: Wake) {
+        self.dispatch([wake]);
+    }
+
+    fn dispatch(&self, wakes: impl IntoIterator<Item = Wake>) {
+        let bump = |sender: &watch::Sender<u64>| sender.send_modify(|count| *count += 1);
+        let queues = [
+            &self.calls,
+            &self.watched,
+            &self.copies,
+            &self.deletions,
+            &self.cards,
+            &self.entities,
+            &self.phones,
+        ];
+        for wake in wakes {
+            match wake {
+                Wake::Cluster | Wake::Site(_) => {
+                    bump(if wake == Wake::Cluster {
+                        &self.cluster
+                    } else {
+                        &self.site
+                    });
+                    self.entities.add(Wake::All);
+                    self.phones.add(Wake::All);
+                }
+                Wake::Events => bump(&self.events),
+                Wake::Deadline => bump(&self.deadline),
+                Wake::All => {
+                    [&self.cluster, &self.site, &self.events, &self.deadline]
+                        .into_iter()
+                        .for_each(bump);
+                    queues.iter().for_each(|queue| queue.add(Wake::All));
+                }
+                Wake::Call(_) => self.calls.add(wake),
+                Wake::Watched(..) => self.watched.add(wake),
+                Wake::Recording(_) => {
+                    self.copies.add(wake.clone());
+                    self.deletions.add(wake);
+                }
+                Wake::Card(_) => self.cards.add(wake),
+                Wake::Agent(_) | Wake::Queue(_) | Wake::Trunk(_) => self.entities.add(wake),
+                Wake::Phone(_) => self.phones.add(wake),
+            }
+        }
+        // Only now, so that a reader gets the calls of a failover in one batch.
+        for queue in queues {
+            if !queue.wakes.lock().is_empty() {
+                queue.notify.notify_one();
+            }
         }
     }
 }
@@ -150,42 +192,7 @@ impl WakeReader {
 
 impl WakeSink for WakeHub {
     fn wake(&mut self, wakes: Vec<Wake>) {
-        let bump = |sender: &watch::Sender<u64>| sender.send_modify(|count| *count += 1);
-        let (mut calls, mut watched) = (false, false);
-        for wake in wakes {
-            match wake {
-                Wake::Cluster => bump(&self.cluster),
-                Wake::Site(_) => bump(&self.site),
-                Wake::Events => bump(&self.events),
-                Wake::Deadline => bump(&self.deadline),
-                Wake::All => {
-                    for sender in [&self.cluster, &self.site, &self.events, &self.deadline] {
-                        bump(sender);
-                    }
-                    self.calls.add(Wake::All);
-                    self.watched.add(Wake::All);
-                    (calls, watched) = (true, true);
-                    self.note_card(Wake::All);
-                    self.note_recordings(&wake);
-                }
-                Wake::Call(_) => {
-                    self.calls.add(wake);
-                    calls = true;
-                }
-                Wake::Watched(..) => {
-                    self.watched.add(wake);
-                    watched = true;
-                }
-                Wake::Recording(_) => self.note_recordings(&wake),
-                Wake::Card(_) => self.note_card(wake),
-            }
-        }
-        if calls {
-            self.calls.notify.notify_one();
-        }
-        if watched {
-            self.watched.notify.notify_one();
-        }
+        self.dispatch(wakes);
     }
 }
 

@@ -16,6 +16,7 @@ use strowger_lease::{BootTime, Leases, Pulses};
 use strowger_port::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
+use strowger_supervisor::{spawn, spawn_consumer};
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -717,8 +718,8 @@ async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
 }
 
 fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
-    let (deaths, mut died) = mpsc::channel(limits::MEMBERS_MAX);
-    let (silent, mut fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
+    let (deaths, died) = mpsc::channel(limits::MEMBERS_MAX);
+    let (silent, fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
     let watcher = death::Watcher {
         member: core.member(),
         transport: core.transport.clone(),
@@ -729,25 +730,32 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     let answering = death::answer(listener, watcher.member.clone(), core.stop.clone());
     core.watch.spawn(answering);
     core.transport.start(core.clone());
-    tokio::spawn(core::follow_raft(core.clone(), watcher));
-    tokio::spawn(core::renew_leases(core.clone()));
-    tokio::spawn(core::check_leases_and_clocks(core.clone()));
-    tokio::spawn(core::watch_store_faults(core.clone()));
-    tokio::spawn(crate::raft::size::bound(core.clone()));
-    tokio::spawn(core::watch_disk_stalls(core.clone()));
-    tokio::spawn(membership::promote(core.clone()));
-    tokio::spawn(membership::introduce(core.clone()));
-    tokio::spawn(amnesia::check(core.clone()));
-    tokio::spawn(amnesia::report_regularly(core.clone()));
-    tokio::spawn(propose::pump(core.clone()));
-    let core = core.clone();
-    tokio::spawn(async move {
-        loop {
-            tokio::select! {
-                () = core.stop.cancelled() => return,
-                Some(dead) = died.recv() => tokio::spawn(election::after_death(core.clone(), dead)),
-                Some(node) = fell_silent.recv() => tokio::spawn(silence::follow(core.clone(), node)),
-            };
-        }
+    spawn("raft-metrics", core, move |core| {
+        core::follow_raft(core, watcher.clone())
     });
+    spawn("lease-renewal", core, core::renew_leases);
+    spawn("lease-check", core, core::check_leases_and_clocks);
+    spawn("store-faults", core, core::watch_store_faults);
+    spawn("log-compaction", core, crate::raft::size::bound);
+    spawn("disk-stalls", core, core::watch_disk_stalls);
+    spawn("learner-promotion", core, membership::promote);
+    spawn("peer-discovery", core, membership::introduce);
+    spawn("amnesia-check", core, amnesia::check);
+    spawn("amnesia-report", core, amnesia::report_regularly);
+    spawn("proposals", core, propose::pump);
+    spawn_consumer(
+        "failure-detector",
+        core,
+        (died, fell_silent),
+        |core, mut inbox| async move {
+            let (died, fell_silent) = &mut *inbox;
+            loop {
+                tokio::select! {
+                    () = core.stop.cancelled() => return,
+                    Some(dead) = died.recv() => tokio::spawn(election::after_death(core.clone(), dead)),
+                    Some(node) = fell_silent.recv() => tokio::spawn(silence::follow(core.clone(), node)),
+                };
+            }
+        },
+    );
 }

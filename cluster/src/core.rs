@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use strowger_lease::{LeaseAnswer, LeaseRequest, Leases, Pulses};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::beat;
 use crate::clock::SteadyClock;
@@ -400,7 +400,7 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
     let mut metrics = core.raft.metrics();
     let mut last_leader = (None, 0);
     let mut members = Arc::new(StoredMembership::default());
-    let mut watches: HashMap<NodeNumber, CancellationToken> = HashMap::new();
+    let mut watches: HashMap<NodeNumber, DropGuard> = HashMap::new();
     let mut clocks = Clocks::new();
     loop {
         clocks.look();
@@ -458,14 +458,13 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
 fn watch_members(
     core: &Arc<Core>,
     members: &StoredMembership,
-    watches: &mut HashMap<NodeNumber, CancellationToken>,
+    watches: &mut HashMap<NodeNumber, DropGuard>,
     watcher: &Watcher,
 ) {
     let present: BTreeSet<NodeNumber> = members.nodes().map(|(node, _)| *node).collect();
-    watches.retain(|node, watch| {
+    watches.retain(|node, _| {
         let stays = present.contains(node);
         if !stays {
-            watch.cancel();
             core.peers.forget(*node);
         }
         stays
@@ -474,8 +473,12 @@ fn watch_members(
         core.transport.set_address(*node, &peer.address);
         watches.entry(*node).or_insert_with(|| {
             let stop = core.stop.child_token();
-            core.watch.spawn(watcher.clone().watch(*node, stop.clone()));
-            stop
+            let _runtime = core.watch.enter();
+            let parts = (watcher.clone(), *node, stop.clone());
+            strowger_supervisor::spawn("peer-watch", &parts, |(watcher, node, stop)| {
+                watcher.watch(node, stop)
+            });
+            stop.drop_guard()
         });
     }
 }

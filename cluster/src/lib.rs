@@ -27,6 +27,7 @@
 mod admission;
 mod amnesia;
 pub mod beat;
+mod changes;
 mod clock;
 pub mod cluster;
 pub mod commits;

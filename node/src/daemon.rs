@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use rustls::client::ResolvesClientCert;
+use strowger_actors::host::ActorHost;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::{Cluster, ClusterConfig, FencedOff, Liveness, Role, Timing};
 use strowger_context::sign_of_life;
@@ -30,6 +31,7 @@ use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 
+use crate::alarms::{self, Conditions};
 use crate::api::page_phone::WebPorts;
 use crate::api::{self, Gauges, NodeContext};
 use crate::blobs::Blobs;
@@ -41,7 +43,6 @@ use crate::look_up::LookUps;
 use crate::peer::PeerService;
 use crate::runtime::{self, SideRuntime};
 use crate::secrets::Vault;
-use crate::supervisor::Supervisor;
 use crate::telephony::quality::{self, ScoreCounts};
 use crate::telephony::sound::{BlobSource, Sounds};
 use crate::telephony::wake::WakeHub;
@@ -74,6 +75,10 @@ impl Gauges for Calls {
 
     fn rtp_in_kernel(&self) -> u64 {
         self.0.shared().engine.totals().packets_in_kernel
+    }
+
+    fn actors(&self) -> Option<&Arc<ActorHost>> {
+        self.0.shared().actors()
     }
 
     fn call_actors(&self) -> u64 {
@@ -235,13 +240,18 @@ pub fn run(config: NodeConfig) -> Result<(), Fault> {
 async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
     let mut signals = Signals::listen()?;
     descriptors::raise()?;
-    let mut hangups = signal(SignalKind::hangup())
+    let hangups = signal(SignalKind::hangup())
         .map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
-    tokio::spawn(async move {
-        while hangups.recv().await.is_some() {
-            notify::reload(logging::reopen);
-        }
-    });
+    strowger_supervisor::spawn_consumer(
+        "log-rotation",
+        &(),
+        hangups,
+        |(), mut hangups| async move {
+            while hangups.recv().await.is_some() {
+                notify::reload(logging::reopen);
+            }
+        },
+    );
     tokio::select! {
         () = disk::wait_for_room(&config.data) => {}
         () = signals.told() => return Ok(()),
@@ -312,13 +322,10 @@ impl Node {
         let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
         let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
         peers.set_voices(Arc::clone(&voices));
-        let supervisor = Supervisor::default();
-        let checked = (
-            Arc::clone(&voices),
-            state.clone(),
-            supervisor.conditions().clone(),
-        );
-        supervisor.spawn("tts-check", &checked, |(voices, state, conditions)| {
+        let conditions = Conditions::default();
+        strowger_supervisor::spawn("crash-alarms", &conditions, alarms::report_crashes);
+        let checked = (Arc::clone(&voices), state.clone(), conditions.clone());
+        strowger_supervisor::spawn("tts-check", &checked, |(voices, state, conditions)| {
             voice::check::keep(voices, state, conditions)
         });
         let cards_wanted = wakes.clone();
@@ -329,7 +336,7 @@ impl Node {
             cluster: cluster.clone(),
             state: state.clone(),
             wakes,
-            supervisor: supervisor.clone(),
+            conditions: conditions.clone(),
             vault: Arc::clone(&vault),
             sounds,
             voices,
@@ -364,8 +371,11 @@ impl Node {
         if let Some(endpoint) = telephony.shared().endpoint() {
             peers.set_signalling(endpoint.clone());
         }
+        if let Some(host) = telephony.shared().actors() {
+            peers.set_actors(Arc::clone(host));
+        }
         let taker = telephony.clone();
-        peers.set_messages(&supervisor, Arc::new(move |body| taker.take_in(body)));
+        peers.set_messages(Arc::new(move |body| taker.take_in(body)));
         let gauges = Arc::new(Calls(telephony.clone()));
         let context = NodeContext::new(
             cluster.clone(),
@@ -373,7 +383,7 @@ impl Node {
             vault,
             Arc::clone(&blobs),
             gauges,
-            supervisor,
+            conditions,
             certificates,
         );
         if let Some(archive) = archive {
@@ -385,11 +395,9 @@ impl Node {
             commands: context.commands.clone(),
             look_ups: Arc::clone(&telephony.shared().look_ups),
         };
-        context
-            .supervisor
-            .spawn("crm-lookup", &cards, move |cards| {
-                own_crm::cards::keep(cards, cards_wanted.clone())
-            });
+        strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
+            own_crm::cards::keep(cards, cards_wanted.clone())
+        });
         descriptors::tell(&context.conditions);
         context.spawn("sip-certificate", move |context| {
             Arc::clone(&own).keep(context.conditions.clone())

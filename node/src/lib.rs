@@ -48,7 +48,7 @@ mod frozen;
 pub use strowger_base::{
     VERSION, alarms, blobs, certificate, clocks, config, descriptors, directory, disk, doctor,
     document, fault, fields, figures, founding, limits, logging, look_up, memory, notify,
-    numbering, owner, peer, privacy, recordings, runtime, secrets, supervisor, voice, workplace,
+    numbering, owner, peer, privacy, recordings, runtime, secrets, voice, workplace,
 };
 pub use strowger_context::provisioning;
 pub use strowger_duties::{

@@ -46,7 +46,6 @@ use strowger_node::config::NodeConfig;
 use strowger_node::founding;
 use strowger_node::look_up::LookUps;
 use strowger_node::peer::PeerService;
-use strowger_node::supervisor::Supervisor;
 use strowger_node::telephony::sound::{BlobSource, Sounds};
 use strowger_node::telephony::wake::WakeHub;
 use strowger_node::voice::Voices;
@@ -147,12 +146,15 @@ async fn bench() -> Bench {
     let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
     let voices = Voices::new(&program, sounds, cluster.clone());
     let has_room = Arc::new(AtomicBool::new(true));
-    let (vault, supervisor) = (Arc::new(vault), Supervisor::default());
+    let (vault, conditions) = (
+        Arc::new(vault),
+        strowger_node::alarms::Conditions::default(),
+    );
     let look_ups = LookUps::new(
         cluster.clone(),
         state.clone(),
         Arc::clone(&vault),
-        supervisor.conditions().clone(),
+        conditions.clone(),
     );
     let context = NodeContext::new(
         cluster,
@@ -160,7 +162,7 @@ async fn bench() -> Bench {
         vault,
         blobs,
         Arc::new(Still(voices, Arc::clone(&has_room), look_ups)),
-        supervisor,
+        conditions,
         Certificates::default(),
     );
     let address = SocketAddr::new(config.listen.address, api);

@@ -141,8 +141,8 @@ impl Phone {
     }
 
     /// How many OPTIONS have arrived and were answered.
-    pub fn questions_seen(&self) -> usize {
-        self.core.lock().questions_seen
+    pub fn options_seen(&self) -> usize {
+        self.core.lock().options_seen
     }
 
     /// Registers at `server`. Returns the final status, or `None` without an answer.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use super::actor::ActorVerb;
 use super::alarm::AlarmVerb;
 use super::call::CallVerb;
 use super::campaign::CampaignVerb;
@@ -230,6 +231,12 @@ pub enum Verb {
         /// The subcommand.
         #[command(subcommand)]
         verb: AlarmVerb,
+    },
+    /// Call, agent, queue and trunk actors, and the nodes they run on
+    Actor {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: ActorVerb,
     },
     /// Messages that a webhook or CRM has rejected
     DeadLetter {

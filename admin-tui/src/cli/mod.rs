@@ -1,5 +1,6 @@
 //! The operator's commands: one file per family of verbs.
 
+mod actor;
 mod agent;
 mod alarm;
 mod args;
@@ -175,6 +176,7 @@ fn carry_out(
         Verb::Flow { verb } => lists::flow(&session()?, verb),
         Verb::LookUp { verb } => lists::look_up(&session()?, &verb),
         Verb::Alarm { verb } => alarm::run(&session()?, &verb),
+        Verb::Actor { verb } => actor::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
         Verb::Cdr { verb } => cdr::run(&session()?, &verb),
         Verb::Report { verb } => lists::reports(&session()?, &verb),

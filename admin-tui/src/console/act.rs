@@ -220,7 +220,8 @@ impl App {
             Kind::Phone | Kind::Node | Kind::Trunk | Kind::Hours => {
                 self.plan_for_machine(verb, target)
             }
-            Kind::Alarm
+            Kind::Actor
+            | Kind::Alarm
             | Kind::Queue
             | Kind::Mailbox
             | Kind::Talk

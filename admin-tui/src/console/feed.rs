@@ -48,6 +48,7 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Nodes => Answer::Nodes(client.get(path)?),
         Topic::Cluster => Answer::Cluster(client.get(path)?),
         Topic::Trunks => Answer::Trunks(client.get(path)?),
+        Topic::Actors => Answer::Actors(client.get(path)?),
         Topic::Hours => Answer::Hours(client.get(path)?),
         Topic::Customers => Answer::Customers(client.get(path)?),
         Topic::Card => Answer::Card(client.get(path)?),

@@ -39,6 +39,8 @@ pub enum Topic {
     Cluster,
     /// Trunks.
     Trunks,
+    /// Actors.
+    Actors,
     /// Opening hours.
     Hours,
     /// Customers that were looked for.
@@ -111,6 +113,7 @@ impl Topic {
             | Self::Nodes
             | Self::Cluster
             | Self::Trunks
+            | Self::Actors
             | Self::Hours
             | Self::Customers
             // The next part is asked for, until there is none.
@@ -223,6 +226,8 @@ pub enum Answer {
     Cluster(Cluster),
     /// To [`Topic::Trunks`].
     Trunks(Vec<Trunk>),
+    /// To [`Topic::Actors`].
+    Actors(Vec<api::Actor>),
     /// To [`Topic::Hours`].
     Hours(Vec<Hours>),
     /// To [`Topic::Customers`].
@@ -284,6 +289,7 @@ impl Answer {
             Self::Nodes(_) => Topic::Nodes,
             Self::Cluster(_) => Topic::Cluster,
             Self::Trunks(_) => Topic::Trunks,
+            Self::Actors(_) => Topic::Actors,
             Self::Hours(_) => Topic::Hours,
             Self::Customers(_) => Topic::Customers,
             Self::Card(_) => Topic::Card,
@@ -368,6 +374,8 @@ pub struct Model {
     pub cluster: Option<Cluster>,
     /// Trunks.
     pub trunks: Vec<Trunk>,
+    /// Actors.
+    pub actors: Vec<api::Actor>,
     /// Opening hours.
     pub hours: Vec<Hours>,
     /// Customers that were looked for.
@@ -448,6 +456,7 @@ impl Model {
                 put(&mut self.cluster, Some(cluster))
             }
             Answer::Trunks(trunks) => put(&mut self.trunks, trunks),
+            Answer::Actors(actors) => put(&mut self.actors, actors),
             Answer::Hours(hours) => put(&mut self.hours, hours),
             Answer::Customers(customers) => put(&mut self.customers, customers),
             Answer::Card(card) => put(&mut self.card, Some(card)),

@@ -44,6 +44,7 @@ pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | Kind::Mailbox
         | Kind::Message
         | Kind::Phone
+        | Kind::Actor
         | Kind::Hours
         | Kind::Customer
         | Kind::Talk

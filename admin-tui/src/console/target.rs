@@ -25,6 +25,8 @@ pub enum Kind {
     Node,
     /// A trunk.
     Trunk,
+    /// An actor.
+    Actor,
     /// Opening hours.
     Hours,
     /// A customer.

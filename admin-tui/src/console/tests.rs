@@ -208,6 +208,9 @@ fn answers() -> Vec<Answer> {
             in_use: 60,
             ..Trunk::default()
         }]),
+        Answer::Actors(made(
+            json!([{ "kind": "trunk", "id": "telco", "node": "node_2", "state": "running", "restarts": 17 }]),
+        )),
         Answer::Hours(made(
             json!([{ "name": "office", "state": "open", "numbers": ["4008"],
             "timezone": "Asia/Shanghai" }]),
@@ -382,6 +385,7 @@ fn every_list_shows_what_matters() {
         ("gave_up", "9", &["北京食品", "2:25", "10:00"]),
         ("mailboxes", "0", &["客户服务", "1002"]),
         ("callbacks", ":callb\n", &["01062345765", "waiting"]),
+        ("actors", ":actors\n", &["trunk", "telco", "node_2", "17"]),
         ("hours", ":hours\n", &["office", "is open", "4008"]),
         ("anyone", "/王", &["王小明 agent001", "customer", "VIP"]),
     ] {

@@ -43,13 +43,15 @@ pub enum View {
     Unwritten,
     /// Recordings of talks.
     Recordings,
+    /// Actors.
+    Actors,
     /// Everybody whose name or number contains what is typed.
     Anyone,
 }
 
 impl View {
     /// All; the first ten have number keys.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::Now,
         Self::Queues,
         Self::Agents,
@@ -69,6 +71,7 @@ impl View {
         Self::Reports,
         Self::Unwritten,
         Self::Recordings,
+        Self::Actors,
         Self::Anyone,
     ];
 
@@ -94,6 +97,7 @@ impl View {
             Self::Reports => "Reports",
             Self::Unwritten => "Unwritten calls",
             Self::Recordings => "Recordings",
+            Self::Actors => "Actors",
             Self::Anyone => "Anyone",
         }
     }
@@ -133,6 +137,7 @@ impl View {
             Self::Reports => Topic::Reports,
             Self::Unwritten => Topic::Unwritten,
             Self::Recordings => Topic::Recordings,
+            Self::Actors => Topic::Actors,
             Self::Anyone => Topic::Customers,
         }
     }

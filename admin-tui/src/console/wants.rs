@@ -108,6 +108,7 @@ impl App {
             Topic::Nodes => "/v1/nodes".to_owned(),
             Topic::Cluster => "/v1/cluster".to_owned(),
             Topic::Trunks => "/v1/trunks".to_owned(),
+            Topic::Actors => "/v1/actors".to_owned(),
             Topic::Hours => "/v1/hours".to_owned(),
             Topic::Customers => return self.customers_path(),
             Topic::Card => format!("/v1/customers/{}?limit=50", segment(self.customer_open()?)),

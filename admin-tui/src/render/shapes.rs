@@ -49,6 +49,9 @@ shapes! {
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",
         "ACKNOWLEDGED" "acknowledged_by", "WHAT" "what", "WHAT TO DO" "next"],
         csv ["code" "severity" "what" "since_at" "count" "next" "about" "acknowledged_by"];
+    /// An actor.
+    ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
+        csv ["kind" "id" "node" "state" "restarts"];
     /// A rejected message.
     DEAD_LETTER: ["ID" "id", "RECEIVER" "receiver", "REJECTED" "rejected_at", "REASON" "reason",
         "EVENT" "event", "ENTITY" "entity", "RESENDING" "resending"],

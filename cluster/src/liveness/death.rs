@@ -211,6 +211,13 @@ pub async fn answer(listener: std::net::TcpListener, member: Member, stop: Cance
         Ok(listener) => listener,
         Err(error) => return tracing::error!(%error, "the death watch cannot listen"),
     };
+    strowger_supervisor::run("watch-listener".to_owned(), || {
+        accept(&listener, &member, &stop)
+    })
+    .await;
+}
+
+async fn accept(listener: &TcpListener, member: &Member, stop: &CancellationToken) {
     let lobby = Lobby::new(limits::UNPROVED_MAX);
     let watchers = Arc::new(Watchers::default());
     loop {

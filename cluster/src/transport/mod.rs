@@ -209,8 +209,7 @@ impl Transport {
         if self.server.set(Arc::downgrade(&server)).is_err() {
             return;
         }
-        let transport = self.clone();
-        tokio::spawn(async move {
+        strowger_supervisor::spawn("quic-listener", self, |transport| async move {
             let stop = transport.stop.clone();
             loop {
                 let incoming = tokio::select! {
@@ -409,7 +408,12 @@ impl Transport {
         }
         let queue = state.messages.get_or_insert_with(|| {
             let (queue, messages) = mpsc::channel(limits::MESSAGES_QUEUED_MAX);
-            tokio::spawn(self.clone().deliver(node, messages));
+            strowger_supervisor::spawn_consumer(
+                "peer-sender",
+                self,
+                messages,
+                move |transport, messages| transport.deliver(node, messages),
+            );
             queue
         });
         queue.try_send(body).map_err(|error| match error {
@@ -421,7 +425,11 @@ impl Transport {
     /// Writes queued messages on one long-lived stream of the live connection. A stream of an
     /// earlier connection is given up, because it may lead to a process that has ended. If a write
     /// fails, its message is lost, as one-way messages may be.
-    async fn deliver(self: Arc<Self>, node: NodeNumber, mut messages: mpsc::Receiver<Vec<u8>>) {
+    async fn deliver(
+        self: Arc<Self>,
+        node: NodeNumber,
+        mut messages: strowger_supervisor::Inbox<mpsc::Receiver<Vec<u8>>>,
+    ) {
         let mut stream: Option<SendStream> = None;
         let mut opened_on: Option<usize> = None;
         loop {

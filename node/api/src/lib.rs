@@ -6,6 +6,7 @@
 //! name or meaning.
 
 mod access;
+mod actors;
 mod alarms;
 mod board;
 mod cases;
@@ -44,6 +45,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::access::{AdminToken, AuditEntry, NewToken, Token, TokenWish};
+pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::board::{
     Board, BoardAgent, BoardCall, BoardCaller, BoardQueue, BoardService, BoardTrend, Unreached,

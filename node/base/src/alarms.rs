@@ -19,6 +19,8 @@ use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use tokio::sync::Notify;
 
+use crate::fault::code;
+
 /// Shortest time between two reports, so that a condition that comes and goes quickly does not
 /// fill the log.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -103,6 +105,35 @@ impl Conditions {
         list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
         list.truncate(CONDITIONS_MAX);
         list
+    }
+}
+
+/// Keeps an alarm raised for each task or actor that has crashed recently.
+pub async fn report_crashes(conditions: Conditions) {
+    loop {
+        let mut recoveries = Vec::new();
+        for (name, status) in strowger_supervisor::tasks() {
+            let Some(at) = status.recovers_at() else {
+                conditions.clear(code::TASK_CRASHED, &name);
+                continue;
+            };
+            recoveries.push(at);
+            let (severity, what) = match status.is_down() {
+                true => (Severity::Critical, format!("task {name} keeps crashing")),
+                false => (
+                    Severity::Warning,
+                    format!("task {name} crashed and was restarted"),
+                ),
+            };
+            let next =
+                "report the panic in the node's log; if it recurs, drain and restart the node";
+            conditions.raise(code::TASK_CRASHED, name, severity, what, next);
+        }
+        let crashed = strowger_supervisor::crashed();
+        match recoveries.into_iter().min() {
+            Some(at) => drop(tokio::time::timeout_at(at, crashed).await),
+            None => crashed.await,
+        }
     }
 }
 

@@ -67,7 +67,6 @@ pub mod scores;
 pub mod secrets;
 pub mod sounds;
 pub mod speech;
-pub mod supervisor;
 pub mod voice;
 pub mod workplace;
 

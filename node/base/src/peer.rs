@@ -8,6 +8,8 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use serde::{Deserialize, Serialize};
+use strowger_actors::host::ActorHost;
+use strowger_actors::placement::ActorId;
 use strowger_cluster::{Cluster, Lane, PeerHandler};
 use strowger_core::encoding;
 use strowger_core::ids::{BlobId, RecordingId};
@@ -24,11 +26,44 @@ use crate::certificate::{Certificate, Certificates};
 use crate::limits;
 use crate::recordings::keep::Recordings;
 use crate::recordings::passage::Place;
-use crate::supervisor::Supervisor;
 use crate::voice::{Spoken, Voices};
 
 /// First byte of a request of this module.
 const EDGE: u8 = 0;
+/// First byte of an [`ActorRequest`]. A node that lacks this service says so, so it needs no feature level.
+const ACTORS: u8 = 1;
+
+/// A request to the actor host of a node.
+#[derive(Serialize, Deserialize)]
+pub enum ActorRequest {
+    /// Returns all running actors.
+    List,
+    /// Makes an actor panic, and returns it if it was running.
+    Crash(ActorId),
+}
+
+impl ActorRequest {
+    /// Runs it on this node. Each actor comes with its restarts.
+    pub fn execute(&self, host: &ActorHost) -> Vec<(ActorId, u32)> {
+        let mut actors = host.list();
+        if let Self::Crash(target) = self {
+            actors.retain(|(id, _)| id == target && host.crash(id));
+        }
+        actors
+    }
+
+    /// Runs it on another node; `None` without a response in time.
+    pub async fn send(
+        &self,
+        cluster: &Cluster,
+        node: NodeNumber,
+        timeout: std::time::Duration,
+    ) -> Option<Vec<(ActorId, u32)>> {
+        let mut frame = vec![ACTORS];
+        encoding::encode_into(self, &mut frame);
+        encoding::decode(&cluster.call(node, Lane::Bulk, frame, timeout).await.ok()?).ok()
+    }
+}
 
 /// A request of one daemon to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,6 +189,7 @@ pub struct PeerService {
     recordings: OnceLock<Arc<Recordings>>,
     voices: OnceLock<Arc<Voices>>,
     signalling: OnceLock<Endpoint>,
+    actors: OnceLock<Arc<ActorHost>>,
 }
 
 type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
@@ -172,17 +208,18 @@ impl PeerService {
             recordings: OnceLock::new(),
             voices: OnceLock::new(),
             signalling: OnceLock::new(),
+            actors: OnceLock::new(),
         })
     }
 
     /// Sets the receiver of one-way messages, which takes them in order. Only the first call counts.
     /// Earlier messages are dropped, like datagrams.
-    pub fn set_messages(&self, supervisor: &Supervisor, take: Arc<Messages>) {
+    pub fn set_messages(&self, take: Arc<Messages>) {
         let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
         if self.messages.set(queue).is_err() {
             return;
         }
-        supervisor.spawn_consumer(
+        strowger_supervisor::spawn_consumer(
             "peer-messages",
             &take,
             waiting,
@@ -209,6 +246,11 @@ impl PeerService {
     /// Sets the signalling of this node. Only the first call counts. Before it, no SIP message is shown.
     pub fn set_signalling(&self, endpoint: Endpoint) {
         let _ = self.signalling.set(endpoint);
+    }
+
+    /// Sets the actors of this node. Only the first call counts.
+    pub fn set_actors(&self, host: Arc<ActorHost>) {
+        let _ = self.actors.set(host);
     }
 
     /// Does something with the recordings of this node, on a thread that may block.
@@ -280,6 +322,12 @@ impl PeerHandler for PeerService {
         let work = self.daemon.spawn(async move {
             match (own, body.split_first()) {
                 (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
+                (Some(own), Some((&ACTORS, rest))) => {
+                    let request: ActorRequest =
+                        encoding::decode(rest).map_err(|_| "unreadable request")?;
+                    let host = own.actors.get().ok_or("this node is starting")?;
+                    Ok(encoding::encode(&request.execute(host)))
+                }
                 _ => Err("no such service".to_owned()),
             }
         });

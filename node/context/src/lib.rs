@@ -46,9 +46,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use strowger_actors::command_client::CommandClient;
+use strowger_actors::hint::Hint;
+use strowger_actors::host::ActorHost;
+use strowger_actors::placement::ActorId;
 use strowger_base::recordings::archive::Archive;
 use strowger_base::recordings::catalog::Catalog;
-use strowger_base::supervisor::Supervisor;
 use strowger_base::{
     alarms, blobs, bucket, certificate, clocks, descriptors, document, fault, fields, figures,
     limits, look_up, numbering, page_login, privacy, scores, secrets, voice,
@@ -88,6 +90,10 @@ pub trait Gauges: Send + Sync + 'static {
     /// RTP packets transcoded between G.711, G.722 and Opus since start.
     fn rtp_transcoded(&self) -> u64 {
         0
+    }
+    /// The actors of this node.
+    fn actors(&self) -> Option<&Arc<ActorHost>> {
+        None
     }
     /// Live call actors.
     fn call_actors(&self) -> u64;
@@ -255,8 +261,6 @@ pub struct NodeContext {
     pub questions: questions::Questions,
     /// The archive of recordings, if the node file has one.
     pub archive: OnceLock<Arc<Archive>>,
-    /// Supervises the long-lived tasks of this node.
-    pub supervisor: Supervisor,
 }
 
 /// The tenant of all commands. So far there is only one.
@@ -271,11 +275,29 @@ impl NodeContext {
         F: Future<Output = ()> + Send + 'static,
     {
         let context = Arc::clone(self);
-        let task = self
-            .supervisor
-            .clone()
-            .run(name.to_owned(), move || start(Arc::clone(&context)));
+        let task = strowger_supervisor::run(name.to_owned(), move || start(Arc::clone(&context)));
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(task));
+    }
+
+    /// Sleeps until the replicated state meets a condition.
+    pub async fn until(&self, condition: impl Fn(&State) -> bool) {
+        self.cluster.until(|| condition(&self.state.read())).await;
+    }
+
+    /// Sleeps until a site uses a feature.
+    pub async fn until_configured(&self, uses: impl Fn(&Site) -> bool) {
+        self.until(|state| state.sites.values().any(|row| uses(&row.site)))
+            .await;
+    }
+
+    /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
+    pub fn desktop_seen(&self, sight: &sight::Sight) {
+        let tenant = tenant(&self.state.read());
+        if let (sight::Sight::Agent(agent), Some(tenant), Some(host)) =
+            (sight, tenant, self.gauges.actors())
+        {
+            host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
+        }
     }
 
     /// The recordings of the cluster, including archived ones.
@@ -290,18 +312,23 @@ impl NodeContext {
         vault: Arc<Vault>,
         blobs: Arc<Blobs>,
         gauges: Arc<dyn Gauges>,
-        supervisor: Supervisor,
+        conditions: Conditions,
         certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
+            recent: Recent(
+                gauges
+                    .actors()
+                    .map(|host| host.context.windows.clone())
+                    .unwrap_or_default(),
+            ),
             commands: CommandClient::new(Arc::new(cluster.clone())),
             cluster,
             state,
             vault,
             blobs,
             gauges,
-            conditions: supervisor.conditions().clone(),
-            supervisor,
+            conditions,
             certificates,
             archive: OnceLock::new(),
             ending: AtomicBool::new(false),
@@ -324,7 +351,6 @@ impl NodeContext {
             newcomers: open_alarms::Newcomers::default(),
             reached: majority::Reached::default(),
             sign_of_life: sign_of_life::SignOfLife::default(),
-            recent: Recent::default(),
             boards: boards::Boards::default(),
             questions: questions::Questions::default(),
         })

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -31,6 +32,9 @@ const PAGE: &str = "see the page of this code";
 
 /// All nodes notice a fault within this time. Shorter than [`limits::ALARM_GONE`], so that a recurrence is new.
 const NOTICED_WITHIN_MS: u64 = 5_000;
+
+/// Alarms that only depend on the clock, such as an overdue backup, are noticed within this time.
+const IDLE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// A code and a cause.
 type Cause = (String, String);
@@ -274,16 +278,30 @@ pub async fn watch(context: Arc<NodeContext>) {
         alarm_events::publish(context, findings.clone())
     });
     let mut every = beat::every(limits::CHECK_INTERVAL);
+    let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
+    let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
     loop {
-        tokio::select! {
-            () = context.stop.cancelled() => return,
-            _ = every.tick() => {}
+        every.tick().await;
+        // Clearing an alarm and declaring loss of quorum both take several rounds.
+        if unsettled_at.elapsed() > 2 * limits::ALARM_GONE && context.reaches_majority() {
+            tokio::select! {
+                _ = applied.changed() => {}
+                _ = events.recv() => unsettled_at = Instant::now(),
+                Some(()) = threshold_exceeded(&context) => {}
+                () = tokio::time::sleep_until(beat::within(IDLE_INTERVAL)) => {}
+            }
+            context.open_alarms.note(&found, context.now());
         }
-        let now = context.now();
-        let mut found = context.findings(now);
+        applied.mark_unchanged();
+        events = events.resubscribe();
+        let (now, count) = (context.now(), found.len());
+        found = context.findings(now);
         latest.send_replace(found.clone());
         found.extend(context.peer_conditions());
         let (new, over) = context.open_alarms.note(&found, now);
+        if found.len() != count || !new.is_empty() {
+            unsettled_at = Instant::now();
+        }
         if context.ending.load(Ordering::Relaxed) {
             continue;
         }
@@ -295,6 +313,17 @@ pub async fn watch(context: Arc<NodeContext>) {
             tracing::info!(code, what, "alarm is over");
         }
     }
+}
+
+async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
+    context
+        .gauges
+        .actors()?
+        .context
+        .threshold_exceeded
+        .notified()
+        .await;
+    Some(())
 }
 
 /// Notes which nodes were admitted and have not started. Only this task waits for the disk.

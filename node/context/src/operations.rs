@@ -301,6 +301,8 @@ pub static OPERATIONS: &[Operation] = &[
     op("phone remove", "DELETE", "/v1/phones/{mac}", [No, No, No]),
     op("metrics", "GET", "/metrics", [All, All, No]),
     op("cluster show", "GET", "/v1/cluster", [Yes, Yes, No]),
+    op("actor list", "GET", "/v1/actors", [All, All, No]),
+    op("actor crash", "POST", "/v1/actors/{kind}/{id}/crash", [No, No, No]),
     op("node list", "GET", "/v1/nodes", [House, House, No]),
     op("node show", "GET", "/v1/nodes/{id}", [House, House, No]),
     op("node addresses", "GET", "/v1/nodes/addresses", [Yes, Yes, Yes]),

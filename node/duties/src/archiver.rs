@@ -47,6 +47,12 @@ pub async fn run(context: Arc<NodeContext>, data: PathBuf) {
     });
     let (node, mut pause) = (NodeId(context.cluster.node()), INTERVAL);
     loop {
+        if archiver.is_none() && pause == INTERVAL {
+            context
+                .cluster
+                .until(|| !tombstones(&context).is_empty())
+                .await;
+        }
         tokio::time::sleep(pause).await;
         let is_serving = context
             .state

@@ -69,6 +69,11 @@ pub async fn keep(context: Arc<NodeContext>, mail: Option<Mail>) {
     let mut every = tokio::time::interval(limits::MAIL_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if tried.is_empty() {
+            post.context
+                .until(|state| state.messages_to_mail().next().is_some())
+                .await;
+        }
         every.tick().await;
         while let Some(due) = post.next_due(&mut tried) {
             if !post.deliver(&due, &mut tried).await {

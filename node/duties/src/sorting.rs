@@ -31,7 +31,12 @@ pub async fn keep(context: Arc<NodeContext>) {
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         every.tick().await;
+        let (index, has_led) = (context.state.read().meta.index, leads(&context));
         turn(&context).await;
+        // Rules, imports and progress all come through the log. A new leader may still lack its lease.
+        if has_led || context.cluster.leader() != Some(context.cluster.node()) {
+            context.until(|state| state.meta.index != index).await;
+        }
     }
 }
 

@@ -100,8 +100,8 @@ impl Recorder {
     /// # Errors
     /// When the system is out of threads.
     pub fn start(engine: &Engine) -> io::Result<(Self, PassageReceiver)> {
-        let (recorder, passages, takes) = Self::assemble(engine, Instant::now());
-        let run = move || takes.run();
+        let (recorder, passages, mut takes) = Self::assemble(engine, Instant::now());
+        let run = move || strowger_supervisor::run_blocking("media-recorder", || takes.run());
         Builder::new().name("media-recorder".into()).spawn(run)?;
         Ok((recorder, passages))
     }
@@ -182,7 +182,7 @@ pub(crate) struct Takes {
 }
 
 impl Takes {
-    fn run(mut self) {
+    fn run(&mut self) {
         loop {
             let order = if self.running.is_empty() {
                 let order = self.orders.recv();

@@ -255,10 +255,13 @@ impl Worker {
     }
 
     fn run(mut self) {
+        let mut crashes = strowger_supervisor::Crashes::default();
         while !self.waker.stopping() {
             let round = AssertUnwindSafe(|| self.round());
             if catch_unwind(round).is_err() {
                 self.sink.tally.panics += 1;
+                // No backoff: it would interrupt the audio of all other calls.
+                crashes.record("media");
                 tracing::error!(event = "panic", "a round of a media worker was abandoned");
                 self.enter_all(Instant::now());
             }

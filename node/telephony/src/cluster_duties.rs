@@ -92,14 +92,10 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
         cluster: Arc::new(Member(shared.cluster.clone())),
     };
     let wakes = wakes.clone();
-    shared
-        .supervisor
-        .spawn("timers", &cluster_duties, move |duties| {
-            duties.tick(wakes.clone())
-        });
-    shared
-        .supervisor
-        .spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
+    strowger_supervisor::spawn("timers", &cluster_duties, move |duties| {
+        duties.tick(wakes.clone())
+    });
+    strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
     shared.spawn("lease", lease);
     shared.spawn("business-hours", hours);
     shared.spawn("membership", move |shared| {

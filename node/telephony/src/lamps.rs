@@ -104,6 +104,8 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
         let looked = Instant::now();
         loop {
             let pause = if more { LOOK_SOON } else { LOOK };
+            let has_any = !lamps.told.lock().is_empty()
+                || !lamps.shared.state.read().subscriptions.is_empty();
             tokio::select! {
                 woken = watched.next() => {
                     if woken.contains(&Wake::All) {
@@ -117,7 +119,7 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
                     }
                 }
                 _ = cluster.changed() => break,
-                () = tokio::time::sleep_until((looked + pause).into()) => break,
+                () = tokio::time::sleep_until((looked + pause).into()), if has_any => break,
             }
         }
     }

@@ -96,6 +96,7 @@ pub struct LegTable {
     open: strict::OpenPhones,
     /// When the log last said that a leg has no audio, and of how many it has not said so since.
     without_audio: Mutex<(Option<Instant>, u64)>,
+    added: tokio::sync::Notify,
 }
 
 /// One leg.
@@ -192,6 +193,22 @@ impl LegTable {
 
     fn insert(&self, leg: LegId, entry: impl Into<Box<Entry>>) {
         self.legs.lock().insert(leg, entry.into());
+        self.added.notify_waiters();
+    }
+
+    /// Adds a leg that failed before it had an entry, so that its end can be reported.
+    fn ensure(&self, call: &CallRow, leg: LegId, incoming: bool) {
+        let new = || Entry::new(call.id, call.address, incoming, Offer::default()).into();
+        self.legs.lock().entry(leg).or_insert_with(new);
+        self.added.notify_waiters();
+    }
+
+    /// Waits until this node has a leg. Periodic checks of legs sleep here.
+    pub(crate) async fn until_any(&self) {
+        let added = self.added.notified();
+        if self.legs.lock().is_empty() {
+            added.await;
+        }
     }
 
     /// Ties the places of a call to the caller's leg.
@@ -606,10 +623,7 @@ impl Legs for NodeLegs {
             .unwrap_or(false);
         if !known {
             // The caller's leg was lost when its admission was interrupted.
-            let legs = &self.shared.legs.legs;
-            legs.lock().entry(leg).or_insert_with(|| {
-                Entry::new(call.id, call.address, true, Offer::default()).into()
-            });
+            self.shared.legs.ensure(call, leg, true);
             return report(&self.shared, leg, ended(Cause::FAILURE));
         }
         match self.make_answer(leg) {

@@ -67,6 +67,7 @@
 //!
 //! Nothing here decides what becomes of a call.
 
+mod actors;
 pub mod addresses;
 pub mod admission;
 pub mod again;
@@ -140,9 +141,9 @@ use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
+use strowger_actors::host::ActorHost;
 pub use strowger_actors::wake;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
-use strowger_base::supervisor::Supervisor;
 use strowger_base::{
     alarms, backup_note, directory, disk, fault, limits, look_up, networks, notify, numbering,
     opening, outside, party, phone_login, privacy, recordings, scores, secrets, sounds, voice,
@@ -189,8 +190,8 @@ pub struct Parts {
     pub state: SharedState,
     /// Wake-ups of the state.
     pub wakes: WakeHub,
-    /// Supervises the tasks, and has the conditions of this node.
-    pub supervisor: Supervisor,
+    /// The alarms of this node.
+    pub conditions: Conditions,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
@@ -320,13 +321,20 @@ pub struct Shared {
     survivor: std::sync::OnceLock<Survivor>,
     /// The recordings of the cluster.
     pub catalog: Catalog,
-    supervisor: Supervisor,
+    /// Set together with the call actors.
+    actors: std::sync::OnceLock<Arc<ActorHost>>,
+    register_cseqs: registrant::SequenceNumbers,
 }
 
 impl Shared {
     /// Signalling.
     pub fn endpoint(&self) -> Option<&Endpoint> {
         self.endpoint.get()
+    }
+
+    /// All actors of this node.
+    pub fn actors(&self) -> Option<&Arc<ActorHost>> {
+        self.actors.get()
     }
 
     /// Call actors.
@@ -400,19 +408,19 @@ impl Telephony {
         let catalog =
             Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
-        let (supervisor, wakes) = (&parts.supervisor, &parts.wakes);
+        let (conditions, wakes) = (&parts.conditions, &parts.wakes);
         let recorder = keep::begin(
             &engine,
             recordings.clone(),
             catalog.clone(),
-            supervisor,
+            conditions,
             wakes.deletions(),
         )?;
         copies::begin(
             catalog.clone(),
             recordings.clone(),
             parts.state.clone(),
-            supervisor,
+            conditions,
             wakes.copies(),
         );
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
@@ -420,7 +428,7 @@ impl Telephony {
             parts.cluster.clone(),
             parts.state.clone(),
             Arc::clone(&parts.vault),
-            supervisor.conditions().clone(),
+            conditions.clone(),
         );
         let (names, interfaces) = (Arc::default(), Arc::default());
         let build = |state: SharedState, log: SharedProposer, is_local: bool| {
@@ -431,8 +439,8 @@ impl Telephony {
                 commands: CommandClient::new(log),
                 cluster: parts.cluster.clone(),
                 state,
-                conditions: supervisor.conditions().clone(),
-                supervisor: supervisor.clone(),
+                conditions: conditions.clone(),
+
                 vault: parts.vault.clone(),
                 catalog: catalog.clone(),
                 sounds: parts.sounds.clone(),
@@ -478,8 +486,10 @@ impl Telephony {
                 call_registry: std::sync::OnceLock::new(),
                 is_local,
                 survivor: std::sync::OnceLock::new(),
+                actors: std::sync::OnceLock::new(),
+                register_cseqs: registrant::SequenceNumbers::default(),
             });
-            supervisor.spawn_consumer(
+            strowger_supervisor::spawn_consumer(
                 &shared.task_name("leg-events"),
                 &shared,
                 reported,
@@ -495,7 +505,7 @@ impl Telephony {
         let _ = shared.survivor.set(Survivor::start(&shared, local, log));
         start_calls(&shared, endpoint, parts.wakes.clone()).await?;
         sound::pump(Arc::clone(&shared), media_events);
-        supervisor.spawn_consumer("leg-release", &shared, answers, orphaned_legs::report);
+        strowger_supervisor::spawn_consumer("leg-release", &shared, answers, orphaned_legs::report);
         cluster_duties::start(&shared, wakes, parts.witness);
         tasks::start(&shared, wakes, parts.name_servers);
         Ok(Self { shared })
@@ -522,7 +532,7 @@ impl Telephony {
 
     /// Takes in a message from another node. False when it is not a telephony message.
     pub fn take_in(&self, body: &[u8]) -> bool {
-        forward::take_in(&self.shared, body)
+        forward::take_in(&self.shared, body) || actors::receive(&self.shared, body)
     }
 
     /// Closes every socket.
@@ -568,10 +578,11 @@ async fn start_calls(
         call_registry: call_registry.clone(),
         limiter: shared.limiter.clone(),
     };
+    let host = actors::start(shared, &wakes, call_registry.clone()).await;
+    let _ = shared.actors.set(host.map_err(Box::new)?);
     let _ = shared.call_registry.set(call_registry);
     shared.spawn("stored-calls", legs::pass_on_stored);
-    let supervisor = &shared.supervisor;
-    supervisor.spawn(
+    strowger_supervisor::spawn(
         &shared.task_name("call-wakeups"),
         &dispatcher,
         move |dispatcher| {
@@ -582,7 +593,7 @@ async fn start_calls(
             dispatcher.dispatch(wakes.clone())
         },
     );
-    supervisor.spawn(
+    strowger_supervisor::spawn(
         &shared.task_name("call-sweep"),
         &dispatcher,
         WakeDispatcher::sweep,

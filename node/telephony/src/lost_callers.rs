@@ -1,13 +1,9 @@
-//! Alarms about callers whom nobody can answer although everything works: a carrier calls a number that the site
-//! lacks, or a queue sends its callers on to an extension without a phone.
+//! An alarm about a DID that a carrier calls and the site does not define.
 
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use strowger_core::call::Cause;
-use strowger_core::centre::figure::Subject;
-use strowger_core::ids::{Extension, QueueName, TrunkName};
-use strowger_core::site::Target;
+use strowger_core::ids::TrunkName;
 use strowger_core::state::{Of, State};
 use strowger_core::time::TimeMs;
 
@@ -20,8 +16,6 @@ use crate::limits;
 pub struct LostCallers {
     /// Calls to numbers that the site lacks.
     lacking: Mutex<BTreeMap<Number, Lacking>>,
-    /// How many callers each queue had sent on at the last look.
-    sent_on: Mutex<BTreeMap<Of<QueueName>, u64>>,
 }
 
 /// A number as a trunk has sent it.
@@ -71,9 +65,8 @@ impl LostCallers {
         conditions.raise(code::NUMBER_LACKING, key_of(&number), severity, what, next);
     }
 
-    /// Ends the alarms whose cause is over, and looks for queues that lose their callers. All nodes see the same
-    /// queues, so only the one that leads tells of them.
-    pub fn review(&self, conditions: &Conditions, state: &State, leads: bool) {
+    /// Clears the alarms whose cause is over.
+    pub fn review(&self, conditions: &Conditions, state: &State) {
         let now = state.meta.now;
         self.lacking.lock().retain(|number, known| {
             let is_old = now.since(known.at) >= limits::REFUSALS_STAND_MS;
@@ -83,56 +76,7 @@ impl LostCallers {
             }
             stays
         });
-        let mut sent_on = self.sent_on.lock();
-        let before = std::mem::take(&mut *sent_on);
-        if leads {
-            *sent_on = callers_sent_on(state);
-        }
-        let gone = before.keys().filter(|queue| !sent_on.contains_key(*queue));
-        gone.for_each(|queue| conditions.clear(code::QUEUE_UNREACHED, queue.1.as_str()));
-        for (queue, count) in &*sent_on {
-            let (name, last) = (queue.1.as_str(), before.get(queue));
-            let Some(extension) = dead_end(state, queue) else {
-                conditions.clear(code::QUEUE_UNREACHED, name);
-                continue;
-            };
-            if last.is_none_or(|last| last >= count) {
-                continue;
-            }
-            let what = format!(
-                "callers of queue {name} reach nobody: nobody is signed in, and extension {extension}, where they go \
-                 then, has no phone"
-            );
-            let next = "sign in with *11, register a phone there, or send callers to a mailbox";
-            let severity = Severity::Critical;
-            conditions.raise(code::QUEUE_UNREACHED, name, severity, what, next);
-        }
     }
-}
-
-/// How many callers each queue has sent on so far.
-fn callers_sent_on(state: &State) -> BTreeMap<Of<QueueName>, u64> {
-    let mut all = BTreeMap::new();
-    for (tenant, row) in &state.sites {
-        for queue in row.site.queues.keys() {
-            let subject = Subject::Queue(queue.clone());
-            let figures = state.figures.get(&(tenant.clone(), subject));
-            let count = figures.map_or(0, |row| row.tally.overflowed);
-            all.insert((tenant.clone(), queue.clone()), count);
-        }
-    }
-    all
-}
-
-/// The extension without a phone to which a queue sends all callers, because nobody is at work there.
-fn dead_end(state: &State, queue: &Of<QueueName>) -> Option<Extension> {
-    let spec = state.site(&queue.0)?.queues.get(&queue.1)?;
-    let Some(Target::Extension(extension)) = &spec.treatment.unstaffed else {
-        return None;
-    };
-    let is_empty = state.staff(queue).unwrap_or(0) == 0;
-    let refused = state.refuses(&(queue.0.clone(), extension.clone()));
-    (is_empty && refused == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
 }
 
 #[cfg(test)]
@@ -140,7 +84,6 @@ mod tests {
     use std::sync::Arc;
 
     use strowger_core::centre::condition::Condition;
-    use strowger_core::centre::figure::FigureRow;
     use strowger_core::ids::TenantId;
     use strowger_core::state::SiteRow;
 
@@ -182,34 +125,10 @@ mod tests {
             "{all}"
         );
         assert!(all.contains("number = \"+4930555019\""), "{all}");
-        lost.review(&conditions, &state, true);
+        lost.review(&conditions, &state);
         assert_eq!(told(&conditions).len(), 1);
         in_force(&mut state, 2);
-        lost.review(&conditions, &state, true);
+        lost.review(&conditions, &state);
         assert!(told(&conditions).is_empty());
-    }
-
-    #[test]
-    fn queue_that_loses_its_callers_is_told_once_somebody_called() {
-        let (lost, conditions) = (LostCallers::default(), Conditions::default());
-        let mut state = State::default();
-        in_force(&mut state, 1);
-        for _ in 0..2 {
-            lost.review(&conditions, &state, true);
-            assert!(told(&conditions).is_empty(), "nobody has called");
-        }
-        let mut row = FigureRow::new("t".into(), Subject::Queue("main".into()));
-        row.tally.overflowed = 1;
-        state.figures.insert(row);
-        lost.review(&conditions, &state, true);
-        let all = told(&conditions).join("\n");
-        assert!(
-            all.starts_with("SW0624 callers of queue main reach nobody"),
-            "{all}"
-        );
-        lost.review(&conditions, &state, true);
-        assert_eq!(told(&conditions).len(), 1, "it stands");
-        lost.review(&conditions, &state, false);
-        assert!(told(&conditions).is_empty(), "another node tells it now");
     }
 }

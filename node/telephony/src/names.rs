@@ -96,6 +96,8 @@ struct Rest {
 pub struct Names {
     known: RwLock<BTreeMap<Host, Servers>>,
     resting: Mutex<BTreeMap<SocketAddr, Rest>>,
+    /// Signals a changed DNS result.
+    pub(crate) changed: tokio::sync::watch::Sender<()>,
 }
 
 impl Names {
@@ -208,6 +210,7 @@ impl Names {
                 "a host of a trunk has these addresses"
             );
             known.insert(host.clone(), servers);
+            self.changed.send_replace(());
         }
     }
 }

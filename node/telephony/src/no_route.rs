@@ -46,7 +46,7 @@ impl Route {
 
 /// The routes that calls have needed lately, and those that are missing.
 #[derive(Default)]
-pub struct Routes(Mutex<BTreeSet<Route>>);
+pub struct Routes(Mutex<BTreeSet<Route>>, tokio::sync::Notify);
 
 impl Routes {
     /// A call has come by this flow. Only those over trunks count.
@@ -58,6 +58,7 @@ impl Routes {
         if routes.len() < ROUTES_MAX {
             let (from, to) = (flow.local.ip(), flow.remote.ip());
             routes.insert(Route { from, to });
+            self.1.notify_one();
         }
     }
 }
@@ -65,6 +66,9 @@ impl Routes {
 /// Checks the routes, and raises and ends the alarms, for ever.
 pub async fn keep(shared: Arc<Shared>) {
     loop {
+        if shared.routes.0.lock().is_empty() {
+            shared.routes.1.notified().await;
+        }
         tokio::time::sleep_until(beat::within(EVERY)).await;
         let (routes, node) = (shared.routes.0.lock().clone(), shared.node);
         for route in routes {

@@ -8,7 +8,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_base::supervisor::Inbox;
 use strowger_core::centre::orphaned_leg::OrphanedLegRow;
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Command;
@@ -17,6 +16,7 @@ use strowger_sip::endpoint::{OrphanedInvite, Revival, StartError};
 use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::Flow;
+use strowger_supervisor::Inbox;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
@@ -46,9 +46,12 @@ pub async fn keep(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
         let more = tell_all(&shared);
+        let has_any =
+            !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
         tokio::select! {
             _ = changed.changed() => {}
-            () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }) => {}
+            () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }), if has_any => {}
+            () = shared.cluster.until(|| !shared.state.read().orphaned_legs.is_empty()), if !has_any => {}
         }
     }
 }

@@ -13,12 +13,15 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use strowger_actors::hint::Hint;
+use strowger_actors::placement::ActorId;
+use strowger_actors::trunk::health::QualitySample;
 use strowger_cluster::beat;
 use strowger_core::call::LegRole;
-use strowger_core::ids::{CallId, LegId, NodeId};
+use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
 use strowger_core::quality::{LegQuality, LiveQuality, Spread, Stretch, Stretches};
 use strowger_core::reconcile::Audio;
-use strowger_core::state::State;
+use strowger_core::state::{Of, State};
 use strowger_media::LegStats;
 
 use super::Shared;
@@ -53,8 +56,6 @@ const ELSEWHERE_MAX: usize = 100_000;
 const JUDGE_EVERY: Duration = Duration::from_secs(60);
 /// Many people are dissatisfied below this score (ITU-T G.109), in hundredths.
 const SCORE_BAD: u16 = 360;
-/// With fewer legs than this, single phones would raise the alarm.
-const LEGS_MIN: usize = 3;
 
 /// The kinds of far ends whose scores are counted apart.
 const KINDS: [&str; 2] = ["extension", "trunk"];
@@ -327,47 +328,24 @@ struct Counts {
     /// Since the start, by kind of far end.
     scores: [ScoreCounts; KINDS.len()],
     one_way: usize,
-    /// The present minute of each trunk, and of all phones under an empty name.
-    minute: BTreeMap<String, Minute>,
-    /// Those that sound bad.
-    bad: BTreeSet<String>,
-}
-
-/// A minute of several legs.
-#[derive(Clone, Debug, Default)]
-struct Minute {
-    legs: BTreeSet<LegId>,
-    /// Stretches of five seconds, and how many of them were bad.
-    stretches: u32,
-    bad: u32,
-}
-
-impl Minute {
-    /// True if the legs sound bad as a whole. `before` is the answer of the minute before: the alarm
-    /// begins when more than half is bad, and ends when no more than a quarter is.
-    fn is_bad(&self, before: bool) -> bool {
-        if before {
-            self.bad * 4 > self.stretches
-        } else {
-            self.legs.len() >= LEGS_MIN && self.bad * 2 > self.stretches
-        }
-    }
+    /// The current minute of each trunk, and under `None` of all phones, with its legs.
+    minute: BTreeMap<Option<Of<TrunkName>>, (BTreeSet<LegId>, QualitySample)>,
+    has_phone_alarm: bool,
 }
 
 impl Quality {
-    /// Counts five seconds of sound from a far end: over this trunk, or from a phone if the name is
-    /// empty.
-    fn count(&self, trunk: String, leg: LegId, stretch: &Stretch) {
+    /// Counts five seconds of audio from a trunk, or else from a phone.
+    fn count(&self, trunk: Option<Of<TrunkName>>, leg: LegId, stretch: &Stretch) {
         let score = stretch.score();
         let mut counts = self.counts.lock();
-        let kind = usize::from(!trunk.is_empty());
+        let kind = usize::from(trunk.is_some());
         if let Some(own) = counts.scores.get_mut(kind) {
             own.add(stretch, score);
         }
-        let minute = counts.minute.entry(trunk).or_default();
-        minute.legs.insert(leg);
-        minute.stretches += 1;
-        minute.bad += u32::from(score < SCORE_BAD);
+        let (legs, sample) = counts.minute.entry(trunk).or_default();
+        sample.legs += u32::from(legs.insert(leg));
+        sample.intervals += 1;
+        sample.poor += u32::from(score < SCORE_BAD);
     }
 
     /// Scores since the start, by kind of far end.
@@ -381,32 +359,30 @@ impl Quality {
         u64::try_from(self.counts.lock().one_way).unwrap_or(u64::MAX)
     }
 
-    /// Judges the last minute.
-    fn judge(&self, conditions: &Conditions) {
+    /// Ends a minute: judges the phones of this node, and returns the samples for the trunk actors.
+    fn judge(&self, conditions: &Conditions) -> Vec<(Of<TrunkName>, QualitySample)> {
         let mut counts = self.counts.lock();
-        let minutes = std::mem::take(&mut counts.minute);
-        let before = std::mem::take(&mut counts.bad);
-        for line in before.iter().filter(|line| !minutes.contains_key(*line)) {
-            conditions.clear(code::SOUNDS_BAD, line);
+        let minute = std::mem::take(&mut counts.minute);
+        let poor = minute
+            .get(&None)
+            .and_then(|(_, sample)| sample.alarming_percent(counts.has_phone_alarm));
+        counts.has_phone_alarm = poor.is_some();
+        if let Some(percent) = poor {
+            let what = format!("poor audio quality from phones: {percent} % of the last minute");
+            let next = "check the network between the phones and this machine, and its load";
+            conditions.raise(code::SOUNDS_BAD, "", Severity::Warning, what, next);
+        } else {
+            conditions.clear(code::SOUNDS_BAD, "");
         }
-        for (line, minute) in minutes {
-            if !minute.is_bad(before.contains(&line)) {
-                conditions.clear(code::SOUNDS_BAD, &line);
-                continue;
-            }
-            let (what, next) = if line.is_empty() {
-                let next = "look at the network between phones and this machine, and at its load";
-                ("phones sound bad".to_owned(), next)
-            } else {
-                let next = "look at the line to the carrier, and at what else uses it";
-                (format!("calls over trunk {line} sound bad"), next)
-            };
-            let share = minute.bad * 100 / minute.stretches.max(1);
-            let what = format!("{what}: {share} % of the last minute");
-            let key = line.as_str();
-            conditions.raise(code::SOUNDS_BAD, key, Severity::Warning, what, next);
-            counts.bad.insert(line);
-        }
+        minute
+            .into_iter()
+            .filter_map(|(trunk, (_, sample))| Some((trunk?, sample)))
+            .collect()
+    }
+
+    fn is_idle(&self) -> bool {
+        let counts = self.counts.lock();
+        counts.one_way == 0 && counts.minute.is_empty() && !counts.has_phone_alarm
     }
 
     /// Takes in what another node tells of its legs.
@@ -458,8 +434,7 @@ pub fn measured(shared: &Shared, leg: LegId, stats: &LegStats) {
         call.and_then(|call| State::trunk_of(call, call.leg(leg)?))
     };
     // The fixed device of an agent has a trunk without a name.
-    let trunk = trunk.map(|(_, name)| name.to_string());
-    let trunk = trunk.unwrap_or_default();
+    let trunk = trunk.filter(|(_, name)| !name.as_str().is_empty());
     shared.quality.count(trunk, leg, &stretch);
 }
 
@@ -469,6 +444,9 @@ pub async fn keep(shared: Arc<Shared>) {
     let mut told = BTreeSet::new();
     let mut judged = Instant::now();
     loop {
+        if shared.quality.is_idle() {
+            shared.legs.until_any().await;
+        }
         every.tick().await;
         let now = Instant::now();
         let one_way = shared.legs.judge_sound(now);
@@ -477,7 +455,9 @@ pub async fn keep(shared: Arc<Shared>) {
         tell(&shared, &shared.legs.new_sounds(now));
         if now.saturating_duration_since(judged) >= JUDGE_EVERY {
             judged = now;
-            shared.quality.judge(&shared.conditions);
+            for (trunk, sample) in shared.quality.judge(&shared.conditions) {
+                shared.hint(ActorId::Trunk(trunk), Hint::Quality(shared.node, sample));
+            }
             shared.quality.forget_old(now);
         }
     }

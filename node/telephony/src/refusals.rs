@@ -1,6 +1,5 @@
-//! Alarms about calls that are refused although nothing is down: a carrier refuses one call of ours
-//! after the other, a phone refuses sound in the clear, or we refuse calls from an address that may be a
-//! carrier's.
+//! Alarms about calls that are rejected although nothing is down: a phone requires SRTP, a certificate is invalid, or a
+//! carrier calls from an unlisted address. Rejections by a carrier are passed to its trunk actor.
 //!
 //! Each node tells what it has seen itself. An alarm ends when its cause does, and at the latest
 //! [`limits::REFUSALS_STAND_MS`] after the last refused call.
@@ -11,9 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::call::{CallRow, Caller, Cause, LegRole, Transport};
+use strowger_actors::hint::Hint;
+use strowger_actors::placement::ActorId;
+use strowger_core::call::{CallRow, Caller, Cause, Transport};
 use strowger_core::centre::trunk::is_refusal;
-use strowger_core::ids::{CallId, Extension, LegId, TenantId, TrunkName};
+use strowger_core::ids::{Extension, LegId, TenantId, TrunkName};
 use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
 use strowger_core::site::Secure;
 use strowger_core::state::{Of, State};
@@ -24,7 +25,7 @@ use super::security::is_encrypted_only;
 use super::session::Offer;
 use super::{Shared, carrier, unknown, ways};
 use crate::alarms::{Conditions, Severity, wall};
-use crate::fault::{code, printable};
+use crate::fault::code;
 use crate::limits;
 
 /// How often alarms are compared with the state.
@@ -42,8 +43,6 @@ pub struct Refusals(Mutex<Noted>);
 
 #[derive(Default)]
 struct Noted {
-    /// Trunks whose carriers have refused the last call from here.
-    trunks: BTreeMap<Of<TrunkName>, Run>,
     /// The stranger who had too many calls last, and when.
     stranger: Option<(IpAddr, TimeMs)>,
     /// Servers of trunks that have not proved over TLS who they are, and when that was last.
@@ -87,52 +86,7 @@ fn key_of((trunk, address): &Server) -> String {
     }
 }
 
-/// Calls that a carrier has refused, with none between them that it took.
-struct Run {
-    calls: u32,
-    last: CallId,
-    at: TimeMs,
-}
-
 impl Refusals {
-    /// A carrier has refused a call with this answer.
-    fn refused(
-        &self,
-        conditions: &Conditions,
-        trunk: &Of<TrunkName>,
-        (call, at): (CallId, TimeMs),
-        answer: &str,
-    ) {
-        let mut noted = self.0.lock();
-        let run = noted.trunks.entry(trunk.clone()).or_insert(Run {
-            calls: 0,
-            last: call,
-            at,
-        });
-        // A call that is tried at several destinations counts once.
-        if run.calls == 0 || run.last != call {
-            run.calls = run.calls.saturating_add(1);
-        }
-        (run.last, run.at) = (call, at);
-        if run.calls >= limits::REFUSALS_TOLD {
-            let name = &trunk.1;
-            let what = format!("trunk {name} refuses our calls: {}", printable(answer));
-            let next = format!(
-                "ask the carrier; check account, caller_id, numbers and codecs of the trunk. Until then \
-                 `strowger trunk off {name}` spares callers the attempt"
-            );
-            let key = name.as_str();
-            conditions.raise(code::TRUNK_REFUSES, key, Severity::Critical, what, next);
-        }
-    }
-
-    /// A carrier has taken a call.
-    fn taken(&self, conditions: &Conditions, trunk: &Of<TrunkName>) {
-        if self.0.lock().trunks.remove(trunk).is_some() {
-            conditions.clear(code::TRUNK_REFUSES, trunk.1.as_str());
-        }
-    }
-
     /// A stranger was refused a call to a public number because of too many others.
     fn crowded(&self, conditions: &Conditions, source: IpAddr, now: TimeMs) {
         let mut noted = self.0.lock();
@@ -211,15 +165,6 @@ impl Refusals {
         let now = state.meta.now;
         let is_old = |at: TimeMs| now.since(at) >= limits::REFUSALS_STAND_MS;
         let mut noted = self.0.lock();
-        noted.trunks.retain(|trunk, run| {
-            let site = state.site(&trunk.0);
-            let exists = site.is_some_and(|site| site.trunks.contains_key(&trunk.1));
-            let stays = exists && !is_old(run.at) && !takes_calls(state, trunk, run.at);
-            if !stays {
-                conditions.clear(code::TRUNK_REFUSES, trunk.1.as_str());
-            }
-            stays
-        });
         let sites = || state.sites.values().map(|row| &row.site.trunks);
         noted.unproved.retain(|(trunk, address), at| {
             let mut named = sites().filter_map(|trunks| trunks.get(trunk));
@@ -250,16 +195,6 @@ impl Refusals {
             conditions.clear(code::CALLER_UNNAMED, "");
         }
     }
-}
-
-/// True if a call over this trunk was answered after `at`, from whatever node.
-fn takes_calls(state: &State, (tenant, trunk): &Of<TrunkName>, at: TimeMs) -> bool {
-    let calls = state.calls.values().filter(|call| call.tenant == *tenant);
-    let mut legs = calls.flat_map(|call| &call.legs);
-    legs.any(|leg| {
-        let is_over = matches!(&leg.role, LegRole::Trunk(name, _) if name == trunk);
-        is_over && leg.answered_at.is_some_and(|answered| answered > at)
-    })
 }
 
 /// The registered phone that is called on a leg. Those in browsers are left out: their sound is always encrypted.
@@ -346,32 +281,28 @@ pub fn heard(shared: &Shared, leg: LegId, event: &LegEvent) {
         _ => return,
     };
     let refusals = &shared.refusals;
-    let has_none = || {
-        let noted = refusals.0.lock();
-        noted.trunks.is_empty() && noted.phones.is_empty()
-    };
-    if refusal.is_none() && has_none() {
-        return;
-    }
+    let has_phone_alarms = !refusals.0.lock().phones.is_empty();
     let Some(id) = shared.legs.call_of(leg) else {
         return;
     };
-    let (trunk, phone, now) = {
+    let (trunk, phone) = {
         let state = shared.state.read();
         let call = state.calls.get(&id);
         let trunk = call.and_then(|call| State::trunk_of(call, call.leg(leg)?));
-        let phone = call.and_then(|call| phone_at(&state, call, leg));
-        (trunk, phone, state.meta.now)
+        let phone = call
+            .filter(|_| has_phone_alarms)
+            .and_then(|call| phone_at(&state, call, leg));
+        (trunk, phone)
     };
     if let Some(phone) = phone.filter(|_| refusal.is_none()) {
         refusals.phone_takes(&shared.conditions, &phone, Way::To);
     }
-    match (trunk, refusal) {
-        (Some(trunk), Some(answer)) => {
-            refusals.refused(&shared.conditions, &trunk, (id, now), answer.trim_end());
-        }
-        (Some(trunk), None) => refusals.taken(&shared.conditions, &trunk),
-        (None, _) => {}
+    if let Some(trunk) = trunk {
+        let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
+        shared.hint(
+            ActorId::Trunk(trunk),
+            refusal.map_or(Hint::CallAccepted, rejected),
+        );
     }
 }
 
@@ -390,7 +321,7 @@ pub async fn keep(shared: Arc<Shared>) {
         let state = shared.state.read();
         shared.refusals.review(conditions, &state);
         shared.unacknowledged.review(conditions, wall());
-        shared.lost_callers.review(conditions, &state, leads);
+        shared.lost_callers.review(conditions, &state);
         let phones_gone = &shared.phones_gone;
         let now = TimeMs(shared.cluster.clock_ms());
         phones_gone.review(conditions, &state, (shared.ports, leads), now);
@@ -422,29 +353,6 @@ mod tests {
             text: String::new(),
         }));
         state
-    }
-
-    #[test]
-    fn a_carrier_that_refuses_three_calls_in_a_row_is_told() {
-        let (refusals, conditions) = (Refusals::default(), Conditions::default());
-        let trunk = ("t".into(), TrunkName::from("telco"));
-        let refuse = |call| {
-            let call = (CallId(call), TimeMs(1_000));
-            refusals.refused(&conditions, &trunk, call, "403 Account closed");
-        };
-        for call in [1, 1, 1, 2] {
-            refuse(call);
-        }
-        refusals.taken(&conditions, &trunk);
-        for call in [3, 4] {
-            refuse(call);
-        }
-        assert!(told(&conditions).is_empty(), "never three in a row");
-        refuse(5);
-        let what = "SW0634 trunk telco refuses our calls: 403 Account closed";
-        assert_eq!(told(&conditions), [what]);
-        refusals.taken(&conditions, &trunk);
-        assert!(told(&conditions).is_empty());
     }
 
     #[test]

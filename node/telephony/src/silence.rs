@@ -395,6 +395,7 @@ pub fn begins(shared: &Shared, leg: LegId, packets: u64) {
 pub async fn keep(shared: Arc<Shared>) {
     let mut every = beat::every(LOOK);
     loop {
+        shared.legs.until_any().await;
         every.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_quiet) {
             shared.silent.wait_for_lease(Instant::now());

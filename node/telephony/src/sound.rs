@@ -30,6 +30,7 @@ pub fn key_of(leg: LegId) -> LegKey {
 pub async fn keep(shared: Arc<Shared>) {
     let came = shared.sounds.came();
     loop {
+        shared.legs.until_any().await;
         // Notified or not, check now.
         let _ = tokio::time::timeout(MISSING_LOOK, came.notified()).await;
         // Read the files before the table of legs is locked, on a thread that may block.
@@ -54,7 +55,6 @@ pub async fn keep(shared: Arc<Shared>) {
 /// Passes the events of the RTP engine to the calls they concern, on a thread of its own.
 pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
     let runtime = tokio::runtime::Handle::current();
-    let supervisor = shared.supervisor.clone();
     let run = move || {
         // A key that goes on by signalling may need a new connection.
         let _signalling = runtime.enter();
@@ -63,7 +63,7 @@ pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
             take(carrier, &event);
         }
     };
-    supervisor.spawn_thread("media-events", run);
+    strowger_supervisor::spawn_thread("media-events", run);
 }
 
 fn take(shared: &Shared, event: &Event) {

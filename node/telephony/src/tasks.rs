@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::wake::WakeHub;
 use crate::{
     Shared, addresses, bans, host, known, lamps, legs, logins, names, no_route, orphaned_legs,
-    probes, qualify, quality, refusals, registrant, silence, sound, soundless,
+    probes, quality, refusals, silence, sound, soundless,
 };
 
 impl Shared {
@@ -23,7 +23,7 @@ impl Shared {
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.supervisor.spawn(&self.task_name(name), self, start);
+        strowger_supervisor::spawn(&self.task_name(name), self, start);
     }
 
     /// Spawns a task that follows changes of the state.
@@ -46,12 +46,10 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     });
     shared.spawn_woken("service-addresses", wakes, addresses::keep);
     shared.spawn_woken("orphaned-legs", wakes, orphaned_legs::keep);
-    shared.spawn_woken("trunk-registrations", wakes, registrant::keep);
     shared.spawn_woken("blf", wakes, lamps::keep);
     shared.spawn_woken("bans", wakes, bans::keep);
     shared.spawn("prompts", sound::keep);
     shared.spawn("host-status", host::keep);
-    shared.spawn("options-probes", qualify::keep);
     shared.spawn("rtp-timeout", silence::keep);
     shared.spawn("caller-probes", legs::watch_callers);
     shared.spawn("dialog-rerouting", legs::watch_detours);

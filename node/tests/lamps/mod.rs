@@ -61,7 +61,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         cluster: context.cluster.clone(),
         state: context.state.clone(),
         wakes: bench.wakes.clone(),
-        supervisor: context.supervisor.clone(),
+        conditions: context.conditions.clone(),
         vault: Arc::clone(&context.vault),
         sounds: Arc::new(Sounds::new(Arc::clone(&context.blobs) as _)),
         voices: context.gauges.voices(),

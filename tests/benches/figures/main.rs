@@ -5,6 +5,7 @@
 //! the kernel's figures for the processes. Commits and packets are measured by the benches of
 //! their crates, whose output is copied unchanged.
 
+mod idle;
 mod compare;
 mod gap;
 mod queue;
@@ -58,6 +59,7 @@ fn main() {
     saturation::measure(&mut text);
     queue::measure(&mut text);
     state::measure(&mut text);
+idle::measure(&mut text);
     takeover::measure(&mut text);
     let mut alone = String::new();
     part(&mut alone, "Relayed packets", "strowger-media", "relay");
@@ -91,6 +93,7 @@ fn replace(names: &[String], machine: &str) {
         match name.as_str() {
             "compare" => compare::measure(&mut text),
             "signalling" => signalling(&mut text),
+"idle" => idle::measure(&mut text),
             "queue" => queue::measure(&mut text),
             "state" => state::measure(&mut text),
             "saturation" => saturation::measure(&mut text),
@@ -99,7 +102,7 @@ fn replace(names: &[String], machine: &str) {
             "sound" => sound(&mut text),
             name => panic!(
                 "no part is called {name}; there are compare, signalling, saturation, queue, \
-                 state, takeover, gap and sound"
+                 state, idle, takeover, gap and sound"
             ),
         }
     }

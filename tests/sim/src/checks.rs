@@ -413,6 +413,9 @@ impl World {
             let why = format!("{call} left no record");
             return self.broken("one-record", why);
         }
+        if let Some(why) = self.check_actors(&state.read()) {
+            return self.broken("actors", why);
+        }
         let leaked = self.nodes.iter().find_map(|(number, node)| {
             let legs = &node.life.as_ref()?.legs;
             let (leg, _) = legs.iter().find(|(_, entry)| !entry.gone)?;

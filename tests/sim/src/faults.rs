@@ -26,6 +26,8 @@ impl World {
                 let pause = self.chance.within(1, self.plan.fault_every_ms);
                 self.after(pause, Event::Fault(Fault::Any));
                 self.go_wrong();
+                let node = self.chance.within(1, self.plan.nodes);
+                self.crash_actor(node);
             }
             Fault::Kill => {
                 let pause = self.plan.kill_every_ms.unwrap_or(u64::MAX);

@@ -37,6 +37,7 @@
 //! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages,
 //! the sockets of the death watch. Those have tests of their own with real processes.
 
+mod actors;
 mod admission;
 mod agreement;
 mod chance;

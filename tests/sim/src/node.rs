@@ -13,6 +13,8 @@ use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::cluster_duties::{ClusterDuties, LOOK, Membership};
 use strowger_actors::command_client::CommandClient;
+use strowger_actors::context::{ActorContext, Mode};
+use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_core::ids::{LegId, NodeId};
@@ -25,6 +27,7 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use crate::actors::SimEffects;
 use crate::agreement::{Answer, Message, Origin};
 use crate::customers;
 use crate::disk::Disk;
@@ -103,6 +106,8 @@ pub struct Life {
     pub check: Option<Check>,
     /// Call actors.
     pub call_registry: Option<CallRegistry>,
+    /// All actors.
+    pub actors: Option<Arc<ActorHost>>,
     /// Admission.
     pub limiter: CallLimiter,
     /// Proposes commands.
@@ -185,8 +190,8 @@ impl World {
         for task in &life.tasks {
             task.abort();
         }
-        if let Some(call_registry) = &life.call_registry {
-            call_registry.abandon();
+        if let Some(host) = &life.actors {
+            host.abandon();
         }
         // Messages that it received last may be lost with it.
         for far in life.legs.values().filter_map(|entry| entry.far) {
@@ -423,6 +428,7 @@ pub async fn start(sim: &Sim, number: u64) {
             pulses: Pulses::new(number, boot_time(now)),
             check: None,
             call_registry: None,
+            actors: None,
             limiter: CallLimiter::new(CALLS_MAX),
             commands,
             bound: BTreeSet::new(),
@@ -444,6 +450,22 @@ pub async fn start(sim: &Sim, number: u64) {
     let Ok(call_registry) = CallRegistry::start(NodeId(number), context).await else {
         return;
     };
+    let effects = Arc::new(SimEffects {
+        lived: lived.clone(),
+        state: state.clone(),
+        wakes: wakes.clone(),
+    });
+    let context = ActorContext::new(
+        NodeId(number),
+        Mode::Replicated(lived.life),
+        state.clone(),
+        commands.clone(),
+        wakes.clone(),
+        effects,
+    );
+    let Ok(host) = ActorHost::start(context, call_registry.clone()).await else {
+        return;
+    };
     let cluster_duties = ClusterDuties {
         witness: false,
         node: NodeId(number),
@@ -463,6 +485,7 @@ pub async fn start(sim: &Sim, number: u64) {
         limiter,
     };
     let mut tasks = vec![
+        tokio::spawn(Arc::clone(&host).run()).abort_handle(),
         tokio::spawn(keep(cluster_duties.clone())).abort_handle(),
         tokio::spawn(cluster_duties.clone().tick(wakes.clone())).abort_handle(),
         tokio::spawn(cluster_duties.compare()).abort_handle(),
@@ -478,6 +501,7 @@ pub async fn start(sim: &Sim, number: u64) {
     lived.with(|life| {
         life.call_registry = Some(call_registry);
         life.tasks = tasks;
+        life.actors = Some(host);
     });
 }
 

@@ -131,7 +131,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             place: u32::try_from(n).unwrap_or(0),
             queues: queues.iter().map(|name| QueueName::from(*name)).collect(),
             signed_in: true,
-            qualify_s: 0,
+            qualify_s: 20,
             auto_answer: false,
             record: None,
         };
@@ -201,7 +201,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
                 cps: 0,
                 failover_ms: 3_000,
                 caller_id: CallerId::default(),
-                qualify_s: 0,
+                qualify_s: 20,
                 ..TrunkSpec::default()
             },
         )]),

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use strowger_actors::hint::Envelope;
 use strowger_core::ids::{CallId, LegId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -62,6 +63,8 @@ pub enum Event {
     Duty(Sender, Duty),
     /// All properties are checked.
     Look,
+    /// A message between actors arrives at a node.
+    Actors(u64, Box<Envelope>),
 }
 
 /// An incarnation of a node, and one of its legs.
@@ -242,6 +245,7 @@ impl Sim {
             Event::ToPhone(far, message) => self.world().reach_phone(far, message),
             Event::Habit(far, habit) => self.world().habit(far, habit),
             Event::Duty(sender, duty) => self.world().duty(sender, duty),
+            Event::Actors(node, envelope) => self.world().reach_actors(node, *envelope),
             Event::Look => self.world().look(),
         }
         crate::admission::begin(self);

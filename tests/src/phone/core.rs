@@ -66,7 +66,7 @@ pub(super) struct State {
     /// Re-INVITEs received, without repetitions.
     pub changes_seen: usize,
     /// OPTIONS that were answered.
-    pub questions_seen: usize,
+    pub options_seen: usize,
     pub order: Vec<String>,
     calls: BTreeMap<String, Record>,
     /// Responses to requests outside of calls and to BYE, INFO and CANCEL, by branch.
@@ -121,7 +121,7 @@ impl Core {
                 policy: Policy::Ring,
                 changes: Changes::Taken,
                 changes_seen: 0,
-                questions_seen: 0,
+                options_seen: 0,
                 order: Vec::new(),
                 calls: BTreeMap::new(),
                 answers: BTreeMap::new(),
@@ -685,7 +685,7 @@ impl Core {
             "OPTIONS" if matches!(policy, Policy::Silent) => {}
             "OPTIONS" => {
                 self.send(&response_to(request, 200).bytes(), from);
-                state.questions_seen += 1;
+                state.options_seen += 1;
             }
             _ => self.send(&response_to(request, 200).bytes(), from),
         }

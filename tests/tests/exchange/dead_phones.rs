@@ -104,7 +104,7 @@ fn party_is_told_when_the_other_phone_has_died() {
     leaving.call(server, "1007");
     let ring = rung.incoming(0, SOON).expect("it rings");
     eventually(SOON, "a question to the caller", || {
-        (leaving.questions_seen() > 0).then_some(())
+        (leaving.options_seen() > 0).then_some(())
     });
 
     // Two programs are back at once. Another one stays away, and nobody takes its connections. The last

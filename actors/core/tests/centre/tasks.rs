@@ -19,7 +19,7 @@ use strowger_core::state::command::{
     TaskReply,
 };
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::task_next::has_due_task;
+use strowger_core::state::rules::task_next::next_task_due;
 use strowger_core::time::TimeMs;
 
 use crate::crm::{crm, profile, put};
@@ -409,14 +409,13 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
     let mut world = world_with(|_, campaign| campaign.pace = DiallingMode::Progressive);
     let id = add(&mut world, LEE);
     let free = |world: &World| {
-        let site = world.state(|state| state.site(&tenant()).cloned());
-        let site = site.expect("a site is in force");
-        let free = world.state(|state| state.agents_for_tasks(&site));
-        let (rows, now) = (&world.copy.rows, TimeMs(world.now));
-        let due = free
-            .into_iter()
-            .filter(|(agent, campaigns)| has_due_task(rows, &tenant(), (agent, campaigns), now));
-        due.map(|(agent, _)| agent.to_string()).collect::<Vec<_>>()
+        let agents = world.state(|state| state.agents.keys().cloned().collect::<Vec<_>>());
+        let due = agents.iter().filter(|agent| {
+            let campaigns = world.state(|state| state.dialable_campaigns(agent));
+            next_task_due(&world.copy.rows, agent, &campaigns)
+                .is_some_and(|due| due <= TimeMs(world.now))
+        });
+        due.map(|(_, agent)| agent.to_string()).collect::<Vec<_>>()
     };
     assert_eq!(free(&world), ["amy", "bob"]);
     let reply = change(&mut world, given("amy"));

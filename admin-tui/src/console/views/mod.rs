@@ -1,6 +1,7 @@
 //! The content of each list, and of each thing that is opened. This module neither draws nor sends
 //! requests.
 
+mod actors;
 mod agents;
 mod alarms;
 mod call;
@@ -186,6 +187,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Unreached => customers::unreached(look),
         View::Mailboxes => mailboxes::grid(look),
         View::Callbacks => customers::callbacks(look),
+        View::Actors => actors::grid(look),
         View::Hours => machines::hours(look),
         View::Causes => cases::causes(look),
         View::Campaigns => campaigns::grid(look),
@@ -201,7 +203,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn heads() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 23] = [
+    let all: [&'static [super::grid::Column]; 24] = [
         &alarms::COLUMNS,
         &queues::BOARD,
         &queues::CALLERS,
@@ -211,6 +213,7 @@ pub fn heads() -> impl Iterator<Item = &'static str> {
         &calls::STUCK,
         &calls::COLUMNS,
         &machines::PHONES,
+        &actors::COLUMNS,
         &machines::HOURS,
         &nodes::COLUMNS,
         &trunks::COLUMNS,
@@ -255,6 +258,7 @@ pub fn main_topic(kind: Kind) -> Option<Topic> {
         | Kind::Phone
         | Kind::Node
         | Kind::Trunk
+        | Kind::Actor
         | Kind::Hours
         | Kind::Cases
         | Kind::List => None,
@@ -315,6 +319,7 @@ fn known(target: &Target, look: &Look<'_>) -> Vec<Line> {
         Kind::Mailbox => mailboxes::detail(look, id),
         Kind::Message => mailboxes::message(look, id),
         Kind::Phone => machines::phone(look, id),
+        Kind::Actor => actors::detail(look, id),
         Kind::Hours => machines::hours_detail(look, id),
         Kind::Node => nodes::detail(look, id),
         Kind::Trunk => trunks::detail(look, id),
@@ -409,6 +414,7 @@ pub fn thing_name(model: &Model, target: &Target) -> String {
         | Kind::Mailbox
         | Kind::Node
         | Kind::Trunk
+        | Kind::Actor
         | Kind::Hours
         | Kind::Cases
         | Kind::Tasks

@@ -1,14 +1,13 @@
-//! The service of today and of the last half hour, for each queue, and how many waited and were free
-//! there.
+//! Queue statistics for today and the last half hour, from the windows that queue actors publish.
 //!
-//! The state counts since the cluster was made. This node notes the counts of all queues every minute.
-//! Those at midnight, and those before its own start, it works out from the stored quarters of an hour. A
-//! figure of some time is the difference between the counts at its end and at its beginning.
+//! A missing window is rebuilt from the stored 15-minute intervals, so a wallboard never waits for an actor.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
-use parking_lot::Mutex;
+pub use strowger_actors::queue::window::Span;
+use strowger_actors::queue::window::{Counters, Gauges, Sample, Windows};
 use strowger_api::{BoardService, BoardTrend};
+use strowger_cluster::Cluster;
 use strowger_core::centre::figure::{QUARTER_MS, Subject, Tally, quarter_of};
 use strowger_core::ids::{QueueName, TenantId};
 use strowger_core::ports::{RowsRead, Table};
@@ -18,219 +17,63 @@ use strowger_core::time::TimeMs;
 use super::{By, Rule, bounds, in_time, scan, zone_of};
 use crate::limits;
 
-const MINUTE_MS: u64 = 60_000;
-const HALF_HOUR_MS: u64 = 30 * MINUTE_MS;
-
 /// A queue of a tenant.
 pub type Queue = (TenantId, QueueName);
 
 /// When those talks with callers of each queue began that still go on.
 pub type Talks = BTreeMap<Queue, Vec<TimeMs>>;
 
-/// The time that a figure is of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Span {
-    /// Since midnight, by the clock of the tenant.
-    Today,
-    /// The last half hour. After a start of this node, up to a quarter of an hour more.
-    HalfHour,
-}
-
-/// The counts of the past that figures of today and the last half hour need.
-#[derive(Default)]
-pub struct Recent(Mutex<Kept>);
-
-#[derive(Default)]
-struct Kept {
-    /// One for each minute, oldest first.
-    moments: VecDeque<Moment>,
-    days: BTreeMap<TenantId, Day>,
-}
-
-/// The present day of a tenant.
-struct Day {
-    from: TimeMs,
-    to: TimeMs,
-    /// The counts of its queues when it began.
-    queues: BTreeMap<QueueName, Tally>,
-}
-
-/// How all queues were at a moment.
-struct Moment {
-    at: TimeMs,
-    queues: BTreeMap<Queue, Line>,
-}
-
+/// Rolling statistics on a node's cached windows.
 #[derive(Clone, Default)]
-struct Line {
-    tally: Tally,
-    /// `None` for a moment before this node has started.
-    seen: Option<Seen>,
-}
+pub struct Recent(pub Windows);
 
-#[derive(Clone, Copy)]
-struct Seen {
-    /// The most callers who waited from this moment to the next.
-    waiting: u64,
-    free: u64,
-    sl_permille: Option<u64>,
-}
-
-/// The counts of a queue now, and those of its quarters of an hour.
+/// The running totals of a queue, and its stored intervals.
 struct Past {
-    now: Tally,
-    quarters: Vec<(TimeMs, Tally)>,
+    now: Counters,
+    quarters: Vec<(TimeMs, Counters)>,
 }
 
 impl Past {
-    /// The counts at the beginning of a quarter.
-    fn at(&self, quarter: TimeMs) -> Tally {
-        let mut since = Tally::default();
-        for (_, tally) in self.quarters.iter().filter(|(at, _)| *at >= quarter) {
-            since.add(tally);
-        }
-        less(&self.now, &since)
-    }
-}
-
-impl Kept {
-    /// Raises the peaks of the present minute to the callers who wait now.
-    fn raise_peaks(&mut self, waiting: impl Fn(&Queue) -> u64) {
-        let Some(last) = self.moments.back_mut() else {
-            return;
-        };
-        for (queue, line) in &mut last.queues {
-            if let Some(seen) = &mut line.seen {
-                seen.waiting = seen.waiting.max(waiting(queue));
-            }
-        }
-    }
-
-    /// When a figure of this span begins, and the counts of the queue at that time.
-    fn beginning(&self, queue: &Queue, span: Span, now: TimeMs) -> Option<(TimeMs, Tally)> {
-        match span {
-            Span::Today => {
-                let day = self.days.get(&queue.0).filter(|day| now < day.to)?;
-                // A queue that is not there has come since.
-                let then = day.queues.get(&queue.1).cloned();
-                Some((day.from, then.unwrap_or_default()))
-            }
-            Span::HalfHour => {
-                let is_old = |moment: &&Moment| now.since(moment.at) >= HALF_HOUR_MS;
-                let moment = self.moments.iter().rev().find(is_old);
-                let moment = moment.or_else(|| self.moments.front())?;
-                let then = moment.queues.get(queue).map(|line| line.tally.clone());
-                Some((moment.at, then.unwrap_or_default()))
-            }
-        }
+    /// The totals at the start of an interval.
+    fn at(&self, quarter: TimeMs) -> Counters {
+        let later = self.quarters.iter().filter(|(at, _)| *at >= quarter);
+        later.fold(self.now, |total, (_, counters)| total.minus(*counters))
     }
 }
 
 impl Recent {
-    /// Notes what there is to note now. When the node has just started or a day has begun, this reads rows
-    /// and waits for a moment: it must not be called where nobody may wait.
-    pub fn look(&self, state: &SharedState, rows: &dyn RowsRead, now: TimeMs) {
-        let unknown = {
-            let state = state.read();
-            if now.since(state.meta.now) >= limits::LOG_TIME_LATE_MS {
-                // This node still catches up with the log: its counts are those of the past.
-                *self.0.lock() = Kept::default();
-                return;
-            }
-            self.0
-                .lock()
-                .raise_peaks(|queue| state.waiting_count(queue));
-            self.unknown(&state, now)
-        };
-        if !unknown.is_empty() {
-            self.begin(state, rows, &unknown, now);
-        }
-        let last = self.0.lock().moments.back().map(|last| last.at);
-        if last.is_none_or(|last| now.since(last) >= MINUTE_MS) {
-            self.note(&state.read(), now);
-        }
-    }
-
-    /// The queues whose counts at midnight are not known.
-    fn unknown(&self, state: &State, now: TimeMs) -> Vec<Queue> {
-        let kept = self.0.lock();
-        let is_known = |(tenant, name): &Queue| {
-            let day = kept.days.get(tenant).filter(|day| now < day.to);
-            day.is_some_and(|day| day.queues.contains_key(name))
-        };
-        queues(state).filter(|queue| !is_known(queue)).collect()
-    }
-
-    /// Works out the counts of these queues at midnight, and those of the last half hour if nothing is noted
-    /// yet.
-    fn begin(&self, state: &SharedState, rows: &dyn RowsRead, unknown: &[Queue], now: TimeMs) {
-        let days: BTreeMap<TenantId, (TimeMs, TimeMs)> = {
-            let state = state.read();
-            let tenants = unknown.iter().map(|(tenant, _)| tenant.clone());
-            tenants
-                .map(|tenant| {
-                    let zone = zone_of(&state, &tenant);
-                    (tenant, bounds(now, By::Day, &zone))
-                })
-                .collect()
-        };
-        let quarters = [2, 1, 0].map(|back| quarter_of(now).before(back * QUARTER_MS));
-        let first = days.values().map(|(from, _)| *from).chain(quarters).min();
-        let pasts = pasts(state, rows, unknown, first.unwrap_or(now));
-        let mut kept = self.0.lock();
-        for (queue, past) in &pasts {
-            let Some((from, to)) = days.get(&queue.0).copied() else {
-                continue;
-            };
-            let new = || Day {
-                from,
-                to,
-                queues: BTreeMap::new(),
-            };
-            let day = kept.days.entry(queue.0.clone()).or_insert_with(new);
-            if day.from != from {
-                *day = new();
-            }
-            day.queues.insert(queue.1.clone(), past.at(from));
-        }
-        if !kept.moments.is_empty() {
+    /// Rebuilds the windows that are missing or stale.
+    pub async fn load_missing(&self, state: &SharedState, cluster: &Cluster, now: TimeMs) {
+        // All queue actors start together; the first one loads for the others.
+        static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+        let _turn = LOADING.lock().await;
+        let missing: Vec<Queue> = queues(&state.read())
+            .filter(|queue| self.0.current(queue, now).is_none())
+            .collect();
+        // The totals of a node that is catching up with the log are those of the past.
+        if missing.is_empty() || now.since(state.read().meta.now) >= limits::LOG_TIME_LATE_MS {
             return;
         }
-        for at in quarters {
-            let line = |(queue, past): (&Queue, &Past)| {
-                let line = Line {
-                    tally: past.at(at),
-                    seen: None,
-                };
-                (queue.clone(), line)
-            };
-            let queues = pasts.iter().map(line).collect();
-            kept.moments.push_back(Moment { at, queues });
-        }
+        let (recent, state, rows) = (self.clone(), state.clone(), cluster.rows());
+        strowger_supervisor::blocking(move || recent.rebuild(&state, &*rows, &missing, now)).await;
     }
 
-    fn note(&self, state: &State, now: TimeMs) {
-        // The handling time is not noted.
-        let talks = Talks::new();
-        let line = |queue: Queue| {
-            let own = std::slice::from_ref(&queue);
-            let half_hour = self.service(state, own, Span::HalfHour, now, &talks);
-            let seen = Seen {
-                waiting: state.waiting_count(&queue),
-                free: u64::try_from(state.free_agents(&queue)).unwrap_or(u64::MAX),
-                sl_permille: half_hour.and_then(|one| one.sl_permille),
-            };
-            let line = Line {
-                tally: live(state, &queue),
-                seen: Some(seen),
-            };
-            (queue, line)
-        };
-        let queues = queues(state).map(line).collect();
-        let mut kept = self.0.lock();
-        kept.moments.push_back(Moment { at: now, queues });
-        while kept.moments.len() > limits::MOMENTS_KEPT {
-            kept.moments.pop_front();
+    fn rebuild(&self, state: &SharedState, rows: &dyn RowsRead, queues: &[Queue], now: TimeMs) {
+        let day = |queue: &Queue| bounds(now, By::Day, &zone_of(&state.read(), &queue.0));
+        let quarters = [2, 1, 0].map(|back| quarter_of(now).before(back * QUARTER_MS));
+        let first = queues
+            .iter()
+            .map(|queue| day(queue).0)
+            .fold(quarters[0], TimeMs::min);
+        for (queue, past) in pasts(state, rows, queues, first) {
+            let (from, to) = day(&queue);
+            let samples = quarters.map(|at| Sample {
+                at,
+                counters: past.at(at),
+                gauges: None,
+            });
+            self.0
+                .rebuild(queue, (from..to, past.at(from)), samples.into(), now);
         }
     }
 
@@ -249,8 +92,8 @@ impl Recent {
         let mut in_time_all = 0;
         let mut going_on = 0;
         for queue in queues {
-            let (from, then) = self.0.lock().beginning(queue, span, now)?;
-            sum.add(&less(&live(state, queue), &then));
+            let (from, then) = self.0.lock().get(queue)?.baseline(span, now)?;
+            sum.add(&Counters::of_queue(state, queue).minus(then).tally());
             let came = in_time(state, queue, now).into_iter();
             in_time_all += came.filter(|came| *came >= from).count();
             let began = talks.get(queue).into_iter().flatten();
@@ -278,11 +121,14 @@ impl Recent {
         })
     }
 
-    /// How a queue went, as this node saw it.
+    /// The trend chart of a queue.
     pub fn trend(&self, queue: &Queue) -> BoardTrend {
-        let kept = self.0.lock();
-        let lines = kept.moments.iter().map(|moment| moment.queues.get(queue));
-        let seen: Vec<Seen> = lines.filter_map(|line| line?.seen).collect();
+        let seen: Vec<Gauges> = self
+            .0
+            .lock()
+            .get(queue)
+            .map(|window| window.trend().collect())
+            .unwrap_or_default();
         let seen = &seen[seen.len().saturating_sub(limits::TREND_MINUTES)..];
         BoardTrend {
             waiting: seen.iter().map(|one| one.waiting).collect(),
@@ -301,13 +147,6 @@ pub fn queues(state: &State) -> impl Iterator<Item = Queue> + '_ {
     })
 }
 
-/// The counts of a queue since the cluster was made.
-fn live(state: &State, queue: &Queue) -> Tally {
-    let key = (queue.0.clone(), Subject::Queue(queue.1.clone()));
-    let row = state.figures.get(&key);
-    row.map(|row| counts(&row.tally)).unwrap_or_default()
-}
-
 /// Reads the quarters of queues from `from` on, together with their counts now. Rows become visible a little
 /// later than the state, so a queue is read again if something was counted there meanwhile.
 fn pasts(
@@ -316,9 +155,12 @@ fn pasts(
     queues: &[Queue],
     from: TimeMs,
 ) -> BTreeMap<Queue, Past> {
-    let all = |queues: &[Queue]| -> Vec<Tally> {
+    let all = |queues: &[Queue]| -> Vec<Counters> {
         let state = state.read();
-        queues.iter().map(|queue| live(&state, queue)).collect()
+        queues
+            .iter()
+            .map(|queue| Counters::of_queue(&state, queue))
+            .collect()
     };
     let mut found = BTreeMap::new();
     let mut left = queues.to_vec();
@@ -345,7 +187,7 @@ fn pasts(
     found
 }
 
-fn quarters_of(rows: &dyn RowsRead, queue: &Queue, from: TimeMs) -> Vec<(TimeMs, Tally)> {
+fn quarters_of(rows: &dyn RowsRead, queue: &Queue, from: TimeMs) -> Vec<(TimeMs, Counters)> {
     let subject = Subject::Queue(queue.1.clone());
     let of = (Table::Interval, &queue.0, &subject);
     let times = (from, TimeMs(u64::MAX));
@@ -353,42 +195,9 @@ fn quarters_of(rows: &dyn RowsRead, queue: &Queue, from: TimeMs) -> Vec<(TimeMs,
     let mut left = limits::QUARTERS_READ_MAX;
     // A day never has so many.
     let _ = scan(rows, of, times, &mut left, |quarter, tally: Tally| {
-        found.push((quarter, counts(&tally)));
+        found.push((quarter, Counters::of(&tally)));
     });
     found
-}
-
-/// The counts that figures of some time need.
-fn counts(tally: &Tally) -> Tally {
-    each(tally, &Tally::default(), |one, _| one)
-}
-
-/// The difference of two tallies, in the counts that figures of some time need.
-fn less(now: &Tally, then: &Tally) -> Tally {
-    each(now, then, u64::saturating_sub)
-}
-
-fn each(one: &Tally, other: &Tally, of: fn(u64, u64) -> u64) -> Tally {
-    macro_rules! fields {
-        ($($field:ident),*) => {
-            Tally { $($field: of(one.$field, other.$field),)* ..Tally::default() }
-        };
-    }
-    fields!(
-        entered,
-        answered,
-        answered_in_target,
-        abandoned,
-        abandoned_in_target,
-        short_abandoned,
-        overflowed,
-        callback_taken,
-        node_lost,
-        answered_wait_ms,
-        talk_ms,
-        hold_ms,
-        wrap_ms
-    )
 }
 
 #[cfg(test)]
@@ -396,6 +205,8 @@ mod tests {
     use strowger_core::centre::figure::FigureRow;
 
     use super::*;
+
+    const MINUTE_MS: u64 = 60_000;
 
     fn answered(entered: u64) -> Tally {
         Tally {
@@ -409,45 +220,15 @@ mod tests {
         (TenantId::from("acme"), QueueName::from("main"))
     }
 
-    /// A moment so many minutes after the first one, at which as many callers had come.
-    fn moment(minutes: u64) -> Moment {
-        let line = Line {
-            tally: answered(minutes),
-            seen: None,
-        };
-        Moment {
-            at: TimeMs(minutes * MINUTE_MS),
-            queues: BTreeMap::from([(queue(), line)]),
-        }
-    }
-
     #[test]
     fn past_is_what_was_counted_without_what_followed() {
-        let quarter = |n: u64, entered| (TimeMs(n * QUARTER_MS), answered(entered));
+        let quarter = |n: u64, entered| (TimeMs(n * QUARTER_MS), Counters::of(&answered(entered)));
         let past = Past {
-            now: answered(100),
+            now: Counters::of(&answered(100)),
             quarters: vec![quarter(4, 10), quarter(5, 20), quarter(6, 3)],
         };
-        let at = |n: u64| past.at(TimeMs(n * QUARTER_MS)).entered;
+        let at = |n: u64| past.at(TimeMs(n * QUARTER_MS)).tally().entered;
         assert_eq!([at(3), at(5), at(6), at(7)], [67, 77, 97, 100]);
-    }
-
-    #[test]
-    fn half_hour_begins_with_the_youngest_moment_old_enough() {
-        for (noted, now, from) in [
-            (0..60, 60, Some(30)),
-            (0..60, 29, Some(0)),
-            (50..60, 60, Some(50)),
-            (0..0, 60, None),
-        ] {
-            let kept = Kept {
-                moments: noted.clone().map(moment).collect(),
-                days: BTreeMap::new(),
-            };
-            let now = TimeMs(now * MINUTE_MS);
-            let found = kept.beginning(&queue(), Span::HalfHour, now);
-            assert_eq!(found.map(|(_, tally)| tally.entered), from, "{noted:?}");
-        }
     }
 
     #[test]
@@ -459,15 +240,19 @@ mod tests {
         };
         let mut state = State::default();
         state.figures.insert(row);
-        let kept = Kept {
-            moments: VecDeque::from([Moment {
-                at: TimeMs(MINUTE_MS),
-                queues: BTreeMap::new(),
-            }]),
-            days: BTreeMap::new(),
+        let (recent, counters, now) = (
+            Recent::default(),
+            Counters::default(),
+            TimeMs(5 * MINUTE_MS),
+        );
+        let sample = Sample {
+            at: TimeMs(MINUTE_MS),
+            counters,
+            gauges: None,
         };
-        let recent = Recent(Mutex::new(kept));
-        let now = TimeMs(5 * MINUTE_MS);
+        recent
+            .0
+            .rebuild(queue(), (TimeMs(0)..now, counters), vec![sample], now);
         // The last one was answered before the time that the figure is of.
         for (began, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let began = began.map(|minutes| TimeMs(minutes * MINUTE_MS));
@@ -476,37 +261,5 @@ mod tests {
             let found = service.and_then(|service| service.aht_ms);
             assert_eq!(found, Some(mean_ms), "{began:?}");
         }
-    }
-
-    #[test]
-    fn trend_has_the_peak_within_each_minute() {
-        let mut kept = Kept::default();
-        for (minute, looks) in [(0, [1, 27, 2]), (1, [2, 0, 0])] {
-            let mut moment = moment(minute);
-            moment.queues.entry(queue()).or_default().seen = Some(Seen {
-                waiting: 0,
-                free: 0,
-                sl_permille: None,
-            });
-            kept.moments.push_back(moment);
-            for waiting in looks {
-                kept.raise_peaks(|_| waiting);
-            }
-        }
-        assert_eq!(Recent(Mutex::new(kept)).trend(&queue()).waiting, [27, 2]);
-    }
-
-    #[test]
-    fn yesterday_is_not_taken_for_today() {
-        let queues = BTreeMap::from([(queue().1, answered(7))]);
-        let (from, to) = (TimeMs(1_000), TimeMs(2_000));
-        let day = Day { from, to, queues };
-        let kept = Kept {
-            moments: VecDeque::new(),
-            days: BTreeMap::from([(queue().0, day)]),
-        };
-        let today = |now| kept.beginning(&queue(), Span::Today, TimeMs(now));
-        assert_eq!(today(1_999).map(|(_, tally)| tally.entered), Some(7));
-        assert_eq!(today(2_000), None);
     }
 }

@@ -2,16 +2,8 @@
 
 use std::time::Duration;
 
-/// Moments kept of which the service of the last half hour is worked out: one a minute, and those of
-/// the start.
-pub const MOMENTS_KEPT: usize = 34;
-
 /// Minutes of the trend on the board. The console has no room for more.
 pub const TREND_MINUTES: usize = 30;
-
-/// How often it is looked whether there is something to note for the service of today and the last
-/// half hour.
-pub const RECENT_LOOK: Duration = Duration::from_secs(1);
 
 /// If the time of the log is so far behind, this node still catches up, ms. In a quiet exchange the log
 /// grows every minute.

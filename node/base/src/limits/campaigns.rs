@@ -1,19 +1,9 @@
-//! Limits of campaigns: how fast rules look at customers, and how calls are given to free agents.
+//! Limits of campaigns: how fast rules look at customers.
 
 use std::time::Duration;
 
-/// How often the leader looks for agents who are free for a call of a campaign, and goes on with its rules.
+/// How often the leader evaluates the next batch of a campaign rule.
 pub const CAMPAIGN_LOOK: Duration = Duration::from_secs(1);
-
-/// Calls given to free agents at one look; the others follow with the next one.
-pub const CALLS_GIVEN: usize = 50;
-
-/// An agent who could not be given a call is not tried again for so long, ms.
-pub const CALL_GIVEN_AGAIN_MS: u64 = 10_000;
-
-/// The same for an agent who may call nobody, such as one whose limit of calls outside is reached. Each attempt is an
-/// entry of the log, and that may last all day.
-pub const AGENT_REFUSED_MS: u64 = 60_000;
 
 /// Customers at whom the rule of a campaign looks in one go, at most.
 pub const CUSTOMERS_LOOKED_AT: usize = 50_000;

@@ -30,7 +30,7 @@ use super::layout::{Layout, Part};
 use crate::alarms::{Conditions, Severity};
 use crate::fault::code;
 use crate::limits;
-use crate::supervisor::{Inbox, Supervisor};
+use strowger_supervisor::Inbox;
 
 /// The recordings that are compared. Each kind has a task of its own, so that the many new copies after the
 /// loss of a node do not hold up the recordings of today.
@@ -142,7 +142,7 @@ pub fn begin(
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    supervisor: &Supervisor,
+    conditions: &Conditions,
     wakes: WakeReader,
 ) {
     let own = Arc::new(Copier {
@@ -151,12 +151,12 @@ pub fn begin(
         catalog,
         recordings,
         state,
-        conditions: supervisor.conditions().clone(),
+        conditions: conditions.clone(),
         busy: Mutex::default(),
         absent: Mutex::default(),
     });
-    supervisor.spawn_consumer("recording-checks", &own, wakes, Copier::keep);
-    supervisor.spawn("recording-repair", &own, Copier::copy);
+    strowger_supervisor::spawn_consumer("recording-checks", &own, wakes, Copier::keep);
+    strowger_supervisor::spawn("recording-repair", &own, Copier::copy);
 }
 
 impl Copier {

@@ -32,7 +32,7 @@ use crate::disk::DiskWatch;
 use crate::fault::code;
 use crate::limits;
 use crate::peer::{Held, PeerRequest, Recorded, ask};
-use crate::supervisor::{Inbox, Supervisor};
+use strowger_supervisor::Inbox;
 
 /// Mean of the samples below which nobody speaks: the noise of a line has some dozens, a low voice hundreds.
 const QUIET: u64 = 100;
@@ -203,7 +203,7 @@ pub fn begin(
     engine: &Engine,
     recordings: Arc<Recordings>,
     catalog: Catalog,
-    supervisor: &Supervisor,
+    conditions: &Conditions,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
     let (recorder, passages) = Recorder::start(engine)?;
@@ -211,21 +211,21 @@ pub fn begin(
         recordings,
         cluster: catalog.cluster.clone(),
         catalog,
-        conditions: supervisor.conditions().clone(),
+        conditions: conditions.clone(),
         rowless: Mutex::default(),
         search: Mutex::default(),
     });
     let (copies, waiting) = mpsc::channel(limits::RECORDED_WAITING);
     let (keyless, coming) = mpsc::channel(limits::RECORDED_WAITING);
-    supervisor.spawn_consumer("recording-replication", &own, waiting, Keeper::copy);
-    supervisor.spawn_consumer(
+    strowger_supervisor::spawn_consumer("recording-replication", &own, waiting, Keeper::copy);
+    strowger_supervisor::spawn_consumer(
         "recording-keys",
         &(Arc::clone(&own), copies.clone()),
         coming,
         |(own, copies), coming| own.give_keys(coming, copies),
     );
-    supervisor.spawn_consumer("recording-deletion", &own, wakes, Keeper::sweep);
-    supervisor.spawn_thread("recordings", move || {
+    strowger_supervisor::spawn_consumer("recording-deletion", &own, wakes, Keeper::sweep);
+    strowger_supervisor::spawn_thread("recordings", move || {
         own.write(&passages, &keyless, &copies)
     });
     Ok(recorder)

@@ -59,6 +59,11 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
                 }
             }
         }
+        if open.is_empty() {
+            let configured =
+                context.until_configured(|site| !site.provisioning.networks.is_empty());
+            context.stop.run_until_cancelled(configured).await;
+        }
         let next = beat::within(limits::PHONE_FILES_LOOK);
         context.stop.run_until_cancelled(sleep_until(next)).await;
     }

@@ -61,6 +61,11 @@ pub(super) async fn watch(context: &NodeContext) {
     let mut every = tokio::time::interval(limits::CAMPAIGN_IDLE_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if told.is_empty() {
+            context
+                .until_configured(|site| !site.records.campaigns.is_empty())
+                .await;
+        }
         every.tick().await;
         let mut idle = Vec::new();
         if leads(context) {

@@ -1,21 +1,17 @@
-//! Campaigns at work: the leader gives calls to free agents, and puts those customers on the lists about whom the
-//! rules are.
+//! Rule-based call lists: the leader adds the customers that match a campaign's rule. Agent actors do the dialing.
 //!
-//! Nothing is decided here: each call and each portion of customers is a command, which looks again whether it may
-//! be. How far a rule has come is committed, and the next leader goes on with that.
+//! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader continues from there.
 
 mod idle;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_core::centre::campaign::{CampaignRow, Round};
 use strowger_core::crm::{NewTask, last_import};
-use strowger_core::ids::{AgentId, CampaignName, TenantId};
+use strowger_core::ids::{CampaignName, TenantId};
 use strowger_core::limits::TASKS_PER_COMMAND;
 use strowger_core::site::{CampaignSpec, Site};
-use strowger_core::state::command::{Command, CrmChange, Refusal, Reply, TaskBatch, TaskChange};
-use strowger_core::state::rules::task_next::has_due_task;
+use strowger_core::state::command::{Command, CrmChange, Reply, TaskBatch, TaskChange};
 use strowger_core::time::TimeMs;
 use tokio::time::MissedTickBehavior;
 
@@ -24,10 +20,9 @@ use crate::copying::leads;
 use crate::limits;
 use crate::looking::{Look, Most, Portion};
 
-/// Gives calls to agents, follows the rules and tells of campaigns that stand still, for ever, as long as this node
-/// leads.
+/// While this node leads, fills call lists and raises alarms about stalled campaigns.
 pub async fn keep(context: Arc<NodeContext>) {
-    tokio::join!(giving(&context), following(&context), idle::watch(&context));
+    tokio::join!(following(&context), idle::watch(&context));
 }
 
 fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
@@ -49,57 +44,18 @@ async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -
     reply.ok()
 }
 
-async fn giving(context: &NodeContext) {
-    let mut resting = BTreeMap::new();
-    let mut every = tokio::time::interval(limits::CAMPAIGN_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        every.tick().await;
-        if leads(context) {
-            for site in sites(context) {
-                give(context, &site, &mut resting).await;
-            }
-        }
-    }
-}
-
-/// Gives calls of progressive campaigns to the agents who are free. `resting` has those who could not be given one
-/// lately, with the end of that time.
-async fn give(context: &NodeContext, site: &Arc<Site>, resting: &mut BTreeMap<AgentId, TimeMs>) {
-    let now = context.now();
-    resting.retain(|_, until| *until > now);
-    let mut free = context.state.read().agents_for_tasks(site);
-    free.retain(|(agent, _)| !resting.contains_key(agent));
-    if free.is_empty() {
-        return;
-    }
-    let (rows, tenant) = (context.cluster.rows(), site.tenant.clone());
-    let looking = tokio::task::spawn_blocking(move || {
-        let due = free
-            .into_iter()
-            .filter(|(agent, campaigns)| has_due_task(&*rows, &tenant, (agent, campaigns), now));
-        let due = due.map(|(agent, _)| agent).take(limits::CALLS_GIVEN);
-        due.collect::<Vec<_>>()
-    });
-    for agent in looking.await.unwrap_or_default() {
-        let next = TaskChange::Next {
-            agent: agent.clone(),
-            campaign: None,
-            is_paced: true,
-        };
-        let rest_ms = match propose(context, &site.tenant, next).await {
-            Some(Reply::Task(_)) => continue,
-            Some(Reply::Refused(Refusal::Conflict(_))) => limits::AGENT_REFUSED_MS,
-            _ => limits::CALL_GIVEN_AGAIN_MS,
-        };
-        resting.insert(agent, now.plus(rest_ms));
-    }
-}
-
 async fn following(context: &NodeContext) {
     let mut every = tokio::time::interval(limits::CAMPAIGN_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        context
+            .until_configured(|site| {
+                site.records
+                    .campaigns
+                    .values()
+                    .any(|spec| spec.when.is_some())
+            })
+            .await;
         every.tick().await;
         if leads(context) {
             for site in sites(context) {

@@ -108,6 +108,11 @@ pub async fn keep(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::COPY_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if told.is_empty() {
+            context
+                .until_configured(|site| !site.copies.is_empty())
+                .await;
+        }
         every.tick().await;
         turn(&context, context.now(), &mut told).await;
     }

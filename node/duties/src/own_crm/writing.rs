@@ -51,6 +51,12 @@ pub async fn keep(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::WEBHOOK_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if turns.is_empty() {
+            // The outbox of a removed CRM is still swept.
+            let configured = context
+                .until_configured(|site| site.crms.values().any(|spec| spec.calls.is_some()));
+            let _ = tokio::time::timeout(limits::OWED_SWEEP, configured).await;
+        }
         every.tick().await;
         let targets = targets(&context);
         if leads(&context) && swept.is_none_or(|at| at.elapsed() >= limits::OWED_SWEEP) {
@@ -64,10 +70,7 @@ pub async fn keep(context: Arc<NodeContext>) {
             }
             let (node, own) = (Arc::clone(&context), target.clone());
             let start = move || Writer::new(Arc::clone(&node), own.clone()).run();
-            let writer = context
-                .supervisor
-                .clone()
-                .run(format!("crm:{}", target.name), start);
+            let writer = strowger_supervisor::run(format!("crm:{}", target.name), start);
             let turn = AbortOnDropHandle::new(tokio::spawn(writer));
             turns.push((target, turn));
         }

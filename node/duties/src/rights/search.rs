@@ -25,6 +25,9 @@ pub async fn keep(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::ERASURE_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        context
+            .until(|state| state.erasures.values().any(|row| row.person.is_some()))
+            .await;
         every.tick().await;
         while let Some(next) = next(&context) {
             if let Err(why) = go_on(&context, next).await {

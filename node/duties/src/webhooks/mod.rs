@@ -46,6 +46,11 @@ pub async fn keep(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::WEBHOOK_LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if turns.is_empty() {
+            context
+                .until_configured(|site| !site.webhooks.is_empty())
+                .await;
+        }
         every.tick().await;
         let hooks = hooks(&context);
         turns.retain(|(hook, turn)| hooks.contains(hook) && !turn.is_finished());
@@ -61,10 +66,7 @@ pub async fn keep(context: Arc<NodeContext>) {
                 }
                 .run()
             };
-            let sender = context
-                .supervisor
-                .clone()
-                .run(format!("webhook:{}", hook.name), start);
+            let sender = strowger_supervisor::run(format!("webhook:{}", hook.name), start);
             let turn = AbortOnDropHandle::new(tokio::spawn(sender));
             turns.push((hook, turn));
         }

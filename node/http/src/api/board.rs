@@ -19,7 +19,6 @@ use super::NodeContext;
 use super::answer::Refused;
 use super::bearer::{Bearer, sight};
 use super::sites::defect;
-use crate::limits;
 use crate::sight::Sight;
 use crate::view::board::{self, Watching};
 
@@ -73,7 +72,13 @@ async fn make(
 ) -> Result<Bytes, Refused> {
     let sight = &bearer.sight;
     let index = || context.state.read().meta.index;
-    let looking = async { Ok::<_, Refused>(look(context, sight)) };
+    let looking = async {
+        context
+            .recent
+            .load_missing(&context.state, &context.cluster, context.now())
+            .await;
+        Ok::<_, Refused>(look(context, sight))
+    };
     let looked = context.boards.looks.get(sight.clone(), index, looking);
     let mut board = (*looked.await?).clone();
     {
@@ -137,24 +142,4 @@ pub(super) fn permit_callback(context: &NodeContext, action: &api::Action) -> Re
     }
     // The answer is the same as for a caller who is not there.
     Err(Refused::not_found(UnreachedRow::missing(caller)))
-}
-
-/// Notes the counts of which the figures of today and the last half hour are made.
-pub(super) async fn watch(context: Arc<NodeContext>) {
-    let mut every = tokio::time::interval(limits::RECENT_LOOK);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            () = context.stop.cancelled() => return,
-            _ = every.tick() => {}
-        }
-        let own = Arc::clone(&context);
-        let looking = tokio::task::spawn_blocking(move || {
-            let rows = own.cluster.rows();
-            own.recent.look(&own.state, &*rows, own.now());
-        });
-        if let Err(error) = looking.await {
-            tracing::error!(%error, "the figures of the last half hour are not noted");
-        }
-    }
 }

@@ -192,6 +192,7 @@ async fn stream(
     // A reader of lists learns no more of customers than lists of calls show.
     let no_customers = bearer.role == Role::Reader || mask.hides_names();
     let mut watch = Watch::new(bearer.sight, bearer.name, no_customers);
+    context.desktop_seen(watch.sight());
     let mut applied = context.cluster.applied();
     let mut after = match begin(context, start).await {
         Ok(after) => after,
@@ -222,9 +223,12 @@ async fn stream(
             },
             () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "the node ends"),
             () = tokio::time::sleep(left) => {}
-            _ = ping.tick() => if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
-                return end;
-            },
+            _ = ping.tick() => {
+                context.desktop_seen(watch.sight());
+                if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
+                    return end;
+                }
+            }
             message = socket.recv() => match message {
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return End::Left,
                 // Readers send nothing of interest; the library handles pongs.

@@ -22,11 +22,10 @@ type Shared = State<Arc<NodeContext>>;
 /// The process answers, and signalling and calls go on beside this interface.
 #[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
 pub async fn live(State(context): Shared) -> impl IntoResponse {
-    let crashing = context
-        .supervisor
-        .down()
+    let crashing = strowger_supervisor::tasks()
         .into_iter()
-        .map(|task| format!("task {task} keeps crashing"));
+        .filter(|(_, status)| status.is_down())
+        .map(|(task, _)| format!("task {task} keeps crashing"));
     let why: Vec<String> = crashing.chain(context.sign_of_life.missing()).collect();
     if why.is_empty() {
         return (StatusCode::OK, axum::Json(json!({ "live": true })));
@@ -110,11 +109,15 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
             registrations,
         )
     };
+    let tasks = strowger_supervisor::tasks().into_iter();
+    let restarts: Vec<_> = tasks
+        .map(|(name, status)| (name, status.restarts))
+        .collect();
     let body = text(&Readings {
         figures: &figures,
         trunks: &trunks,
         alarms: &alarms,
-        task_restarts: &context.supervisor.restarts(),
+        task_restarts: &restarts,
         nodes: &nodes,
         leads: cluster.leader == Some(own) && !reach.cut_off,
         disk_free: context.blobs.store().free_bytes(),

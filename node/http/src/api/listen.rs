@@ -117,7 +117,7 @@ impl Listening {
         let open = TaskTracker::new();
         tokio::select! {
             () = stop.cancelled() => {}
-            () = accept(&listener, &host, &open) => {}
+            () = strowger_supervisor::run("http-listener".to_owned(), || accept(&listener, &host, &open)) => {}
         }
         drop(listener);
         open.close();

@@ -4,6 +4,7 @@
 //! after their commit. Nothing is decided here. Bodies, times, connections and event readers
 //! are limited.
 
+mod actors;
 mod at_hand;
 mod audit;
 mod auth;
@@ -102,7 +103,6 @@ pub async fn serve(
     context.spawn("alarms", alarms::watch);
     context.spawn("joining-nodes", alarms::watch_newcomers);
     context.spawn("quorum", majority::watch);
-    context.spawn("rolling-statistics", board::watch);
     context.spawn("token-file", tokens::keep_file);
     if let Some(certificate) = context.certificates.https.clone() {
         context.spawn("https-certificate", move |context| {
@@ -146,17 +146,17 @@ async fn watch_clocks(context: Arc<NodeContext>) {
     }
 }
 
-/// Checks the invariants of the committed state every second. If there are many calls and
+/// Checks the invariants of the committed state after a change, at most every second. If there are many calls and
 /// agents, only the counts are checked, so that `apply` never waits long.
 async fn watch_state(context: Arc<NodeContext>) {
     let mut every = beat::every(limits::CHECK_INTERVAL);
+    let mut checked = 0;
     loop {
-        tokio::select! {
-            () = context.stop.cancelled() => return,
-            _ = every.tick() => {}
-        }
+        every.tick().await;
+        context.until(|state| state.meta.index != checked).await;
         let mut found = {
             let state = context.state.read();
+            checked = state.meta.index;
             if state.calls.len() + state.agents.len() <= limits::CHECKED_WHOLE_MAX {
                 state.check()
             } else {
@@ -272,6 +272,8 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/limits", get(spending::list))
         .route("/v1/limits/{of}", get(spending::show))
         .route("/v1/alarms/{code}/acknowledge", post(alarms::acknowledge))
+        .route("/v1/actors", get(actors::list))
+        .route("/v1/actors/{kind}/{id}/crash", post(actors::crash))
         .route("/v1/dead-letters", get(dead_letters::list))
         .route(
             "/v1/dead-letters/{selector}/resend",

@@ -4,7 +4,7 @@ use axum::Json;
 use utoipa::OpenApi;
 
 use super::{
-    alarms, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
+    actors, alarms, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
     dead_letters, faq, health, imports, ladder, leads, look_ups, mailboxes, merging, page_phone,
     pages, phones, reads, recordings, records, reports, rights, say, segments, site_check, sites,
     spending, statements, tasks, tokens, unwritten, why, workplace,
@@ -53,6 +53,8 @@ use super::{
         spending::list,
         spending::show,
         alarms::acknowledge,
+        actors::list,
+        actors::crash,
         dead_letters::list,
         dead_letters::resend,
         dead_letters::discard,

@@ -44,6 +44,7 @@ pub async fn desk(
     Query(wanted): Query<Wanted>,
 ) -> Result<Json<api::Desk>, Refused> {
     let bearer = Bearer::present()?;
+    context.desktop_seen(&bearer.sight);
     let named = wanted.agent.filter(|agent| !agent.is_empty());
     let agent = match (named, &bearer.sight) {
         (Some(agent), _) => agent,

@@ -126,7 +126,7 @@ impl KernelRelay {
             requests,
             origin: (Instant::now(), system::monotonic_ns()),
         });
-        let keeper = Keeper {
+        let mut keeper = Keeper {
             relay: Arc::clone(&relay),
             table,
             interfaces,
@@ -134,7 +134,8 @@ impl KernelRelay {
             freed,
         };
         let thread = Builder::new().name("media-kernel".to_owned());
-        Ok((relay, thread.spawn(move || keeper.run(&inbox))?))
+        let run = move || strowger_supervisor::run_blocking("media-kernel", || keeper.run(&inbox));
+        Ok((relay, thread.spawn(run)?))
     }
 
     /// Has the thread remove the program from all interfaces, and end.
@@ -176,7 +177,7 @@ struct Keeper {
 }
 
 impl Keeper {
-    fn run(mut self, inbox: &Receiver<Request>) {
+    fn run(&mut self, inbox: &Receiver<Request>) {
         for request in inbox {
             match request {
                 Request::Add(number, ends) => {

@@ -137,8 +137,8 @@ impl Endpoint {
             tasks: Mutex::default(),
         });
         let tasks = [
-            tokio::spawn(run_timers(Arc::clone(&core))),
-            tokio::spawn(keep_flows(Arc::clone(&core))),
+            strowger_supervisor::spawn("sip-timers", &core, run_timers),
+            strowger_supervisor::spawn("sip-flows", &core, keep_flows),
         ];
         core.tasks.lock().extend(tasks);
         Self { core }

@@ -235,12 +235,11 @@ impl Transport {
             None => None,
         };
         let (udp_address, socket) = udp::open(SocketAddr::new(ip, ports.udp))?;
-        let receiving = tokio::spawn(udp::run(
-            Arc::clone(self),
-            Arc::clone(receiver),
-            Arc::clone(&socket),
-            udp_address,
-        ));
+        let parts = (Arc::clone(self), Arc::clone(receiver), Arc::clone(&socket));
+        let receiving =
+            strowger_supervisor::spawn("sip-udp", &parts, move |(transport, receiver, socket)| {
+                udp::run(transport, receiver, socket, udp_address)
+            });
         let mut served = Address {
             tasks: vec![receiving],
             listeners: Vec::new(),

@@ -153,6 +153,16 @@ pub(super) async fn accept(
     transport: Arc<Transport>,
     receiver: Arc<dyn Receiver>,
     listener: Arc<TcpListener>,
+    at: (Protocol, SocketAddr),
+) {
+    let start = || accept_loop(Arc::clone(&transport), Arc::clone(&receiver), &listener, at);
+    strowger_supervisor::run("sip-listener".to_owned(), start).await;
+}
+
+async fn accept_loop(
+    transport: Arc<Transport>,
+    receiver: Arc<dyn Receiver>,
+    listener: &TcpListener,
     (protocol, local): (Protocol, SocketAddr),
 ) {
     loop {

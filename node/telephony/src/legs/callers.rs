@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::Legs;
+use strowger_actors::probe::is_reachable;
 use strowger_cluster::beat;
 use strowger_core::call::Cause;
 use strowger_core::ids::LegId;
@@ -87,6 +88,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
     let (mut questions, mut acks) = (Schedule::default(), Schedule::default());
     let mut every = beat::every(LOOK);
     loop {
+        shared.legs.until_any().await;
         every.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_quiet) {
             // This node may send nothing now, so no answer is missing.
@@ -148,7 +150,7 @@ async fn is_there(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
     let status = qualify::ask_one(shared, target, &dialog.route_set, flow).await;
     // A phone may say 503 because it is busy. Only without a connection do we say that in its place.
     let stands = || shared.endpoint().is_some_and(|one| one.stands(&flow));
-    status.is_some_and(|status| qualify::answers(status) || (status == 503 && stands()))
+    status.is_some_and(|status| is_reachable(status) || (status == 503 && stands()))
 }
 
 /// True if an answer to our question would arrive here. Without its lease this node sends nothing, and at

@@ -16,19 +16,18 @@ use super::{Entry, NodeLegs, Offer};
 const CARD_AHEAD: Duration = Duration::from_millis(150);
 
 impl NodeLegs {
-    /// True if this leg rings an agent who may have a screen: one needs a token for it. An agent who has pressed the
+    /// True if this leg rings an agent who may have a desktop open. An agent who has pressed the
     /// key to answer has seen the card.
     pub(super) fn shows_card(&self, call: &CallRow, leg: LegId) -> bool {
         let row = call.leg(leg).filter(|row| !row.answers);
         let Some(LegRole::Agent(agent)) = row.map(|row| &row.role) else {
             return false;
         };
-        let state = self.shared.state.read();
-        state.tokens.values().any(|token| {
-            token.spec.agent.as_ref() == Some(agent)
-                && token.spec.tenant == call.tenant
-                && token.is_valid(state.meta.now)
-        })
+        let agent = (call.tenant.clone(), agent.clone());
+        self.shared
+            .actors()
+            .is_some_and(|host| host.context.may_have_desktop(&agent))
+            && self.shared.state.read().agent_has_token(&agent)
     }
 
     /// Sends the INVITE when the screen has had its time.

@@ -53,6 +53,7 @@ pub async fn watch_detours(shared: Arc<Shared>) {
     let node = NodeLegs::new(Arc::clone(&shared));
     let (mut attempts, mut every) = (Schedule::default(), beat::every(LOOK));
     loop {
+        shared.legs.until_any().await;
         every.tick().await;
         let mut lost: Vec<IpAddr> = {
             let state = shared.state.read();

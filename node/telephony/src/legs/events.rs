@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_base::supervisor::Inbox;
 use strowger_cluster::beat;
 use strowger_core::call::Cause;
 use strowger_core::ids::LegId;
 use strowger_sip::leg::{By, LegEvent as SipEvent};
 use strowger_sip::token::LegToken;
+use strowger_supervisor::Inbox;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
@@ -35,6 +35,7 @@ const STORED_LOOK: Duration = Duration::from_secs(1);
 pub async fn pass_on_stored(shared: Arc<Shared>) {
     let mut every = beat::every(STORED_LOOK);
     loop {
+        shared.legs.until_any().await;
         every.tick().await;
         let Some(call_registry) = shared.call_registry() else {
             continue;

@@ -247,10 +247,7 @@ impl NodeLegs {
     /// Sends the INVITE, or reports that it is not possible.
     pub(super) fn send_invite(&self, call: &CallRow, leg: LegId) {
         if let Err(cause) = self.try_invite(call, leg) {
-            let legs = &self.shared.legs.legs;
-            legs.lock().entry(leg).or_insert_with(|| {
-                Entry::new(call.id, call.address, false, Offer::default()).into()
-            });
+            self.shared.legs.ensure(call, leg, false);
             report(&self.shared, leg, ended(cause));
         }
     }

@@ -202,6 +202,9 @@ pub async fn watch_keys(shared: Arc<Shared>) {
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut told = BTreeSet::new();
     loop {
+        if told.is_empty() {
+            shared.legs.until_any().await;
+        }
         every.tick().await;
         let unreadable = shared.legs.unreadable();
         alarm(&shared, &unreadable, &mut told);

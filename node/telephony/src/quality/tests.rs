@@ -105,7 +105,7 @@ fn counts_become_figures_of_both_directions() {
 }
 
 #[test]
-fn a_trunk_that_sounds_bad_is_an_alarm_until_it_is_good() {
+fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
     let (quality, conditions) = (Quality::default(), Conditions::default());
     let stretch = |lost: u32| Stretch {
         packets: 100,
@@ -115,7 +115,7 @@ fn a_trunk_that_sounds_bad_is_an_alarm_until_it_is_good() {
     };
     let minute = |legs: u64, lost: u32| {
         for leg in 0..legs {
-            quality.count("telco".to_owned(), LegId(leg), &stretch(lost));
+            quality.count(None, LegId(leg), &stretch(lost));
         }
         quality.judge(&conditions);
         conditions.list().len()
@@ -124,17 +124,30 @@ fn a_trunk_that_sounds_bad_is_an_alarm_until_it_is_good() {
     assert_eq!(minute(3, 100), 1);
     assert_eq!(minute(1, 100), 1, "it is still bad");
     assert_eq!(minute(4, 0), 0);
-    let [(_, phones), (kind, trunks)] = quality.scores();
-    assert_eq!(phones, ScoreCounts::default());
-    assert_eq!((kind, trunks.classes), ("trunk", [6, 0, 0, 0, 0, 4]));
+    let [(kind, phones), (_, trunks)] = quality.scores();
+    assert_eq!(trunks, ScoreCounts::default());
+    assert_eq!((kind, phones.classes), ("extension", [6, 0, 0, 0, 0, 4]));
     let [bad, good] = [100, 0].map(|lost| u64::from(stretch(lost).score()));
-    assert_eq!(trunks.sum, 6 * bad + 4 * good);
-    assert_eq!((trunks.packets, trunks.lost), (1_000, 600));
-    assert_eq!(trunks.jitter_us, 10 * 2_000);
-    let trips = (trunks.round_trips, trunks.round_trips_us);
+    assert_eq!(phones.sum, 6 * bad + 4 * good);
+    assert_eq!((phones.packets, phones.lost), (1_000, 600));
+    assert_eq!(phones.jitter_us, 10 * 2_000);
+    let trips = (phones.round_trips, phones.round_trips_us);
     assert_eq!(trips, (4, 4 * 30_000));
     minute(3, 100);
-    assert_eq!(minute(0, 0), 0, "a trunk without calls is not bad");
+    assert_eq!(minute(0, 0), 0, "no calls, no alarm");
+    let trunk: Of<TrunkName> = ("t".into(), "telco".into());
+    quality.count(Some(trunk.clone()), LegId(1), &stretch(100));
+    assert_eq!(
+        quality.judge(&conditions),
+        [(
+            trunk,
+            QualitySample {
+                legs: 1,
+                intervals: 1,
+                poor: 1
+            }
+        )]
+    );
 }
 
 #[test]

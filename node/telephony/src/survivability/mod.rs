@@ -19,8 +19,8 @@ use strowger_core::ids::LegId;
 use strowger_core::state::rules::survivability::LOCAL_INDEX;
 
 use self::log::LocalLog;
+use crate::Shared;
 use crate::alarms::wall;
-use crate::{Shared, registrant};
 
 /// After this time without a lease, REGISTER is answered from memory. An election takes less.
 const OUTAGE: Duration = Duration::from_secs(3);
@@ -37,14 +37,12 @@ pub struct Survivor {
 
 impl Survivor {
     pub(crate) fn start(main: &Arc<Shared>, local: Arc<Shared>, log: Arc<LocalLog>) -> Self {
-        main.supervisor
-            .spawn("emergency-timers", &log, LocalLog::tick);
-        main.supervisor.spawn(
+        strowger_supervisor::spawn("emergency-timers", &log, LocalLog::tick);
+        strowger_supervisor::spawn(
             "emergency-journal",
             &(Arc::clone(main), Arc::clone(&log)),
             |(main, log)| journal::run(main, log),
         );
-        local.spawn_woken("trunk-registrations", &log.wakes, registrant::keep);
         Self {
             local,
             log,

@@ -7,17 +7,18 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use serde::Serialize;
 
 use crate::access::{AuditRow, Author};
+use crate::centre::figure::Subject;
 use crate::centre::registration::{Binding, Register};
 use crate::crm::Person;
 use crate::encoding::encode_in_order;
-use crate::ids::{CallId, Extension, NodeId, RecordingId, TenantId};
+use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::limits;
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
 use crate::state::command::{Command, Given, Late, Refusal, Reply, TaskReply};
 use crate::state::engine::deadline::Deadline;
 use crate::state::engine::store::cut;
 use crate::state::rules::nodes::Leaving;
-use crate::state::{FEATURE_LEVEL, State, decode_row, encode_row};
+use crate::state::{FEATURE_LEVEL, Of, State, decode_row, encode_row};
 use crate::time::TimeMs;
 
 /// The state as readers of one node share it.
@@ -52,6 +53,14 @@ pub enum Wake {
     Recording(RecordingId),
     /// A company's own system is to be asked which customer this call is with.
     Card(CallId),
+    /// The row of this agent changed, or the registration of the agent's station.
+    Agent(Of<AgentId>),
+    /// The statistics of this queue changed.
+    Queue(Of<QueueName>),
+    /// The actor of this trunk has exited. Its plan depends only on the site and the cluster, so `apply` never sends this.
+    Trunk(Of<TrunkName>),
+    /// The registration of an extension changed that has `qualify_s` or an unresponsive contact.
+    Phone(Of<Extension>),
     /// Everything may have changed: a snapshot was installed.
     All,
 }
@@ -283,6 +292,7 @@ impl State {
     fn finish(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let calls = self.calls.changed().copied();
         self.batch.wakes.extend(calls.map(Wake::Call));
+        self.wake_actors();
         self.wake_all_watchers();
         if !self.batch.events.is_empty() {
             self.batch.wakes.push(Wake::Events);
@@ -291,6 +301,29 @@ impl State {
             self.batch.wakes.push(Wake::Deadline);
         }
         self.flush(rows)
+    }
+
+    fn wake_actors(&mut self) {
+        let mut wakes = std::mem::take(&mut self.batch.wakes);
+        wakes.extend(self.agents.changed().cloned().map(Wake::Agent));
+        for (tenant, subject) in self.figures.changed() {
+            if let Subject::Queue(name) = subject {
+                wakes.push(Wake::Queue((tenant.clone(), name.clone())));
+            }
+        }
+        for key in self.registrations.changed() {
+            let agents = self.stations.get(key).into_iter().flatten();
+            wakes.extend(agents.map(|agent| Wake::Agent((key.0.clone(), agent.clone()))));
+            let mut bindings = self
+                .registrations
+                .get(key)
+                .into_iter()
+                .flat_map(|row| &row.bindings);
+            if bindings.any(|binding| binding.is_silent) || self.has_qualify(key) {
+                wakes.push(Wake::Phone(key.clone()));
+            }
+        }
+        self.batch.wakes = wakes;
     }
 
     /// The wake-ups with which `node` takes over the calls that this entry gives it; none without such calls.

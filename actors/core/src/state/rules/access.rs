@@ -4,15 +4,26 @@
 //! nothing any more, even at a node that has not heard of that yet.
 
 use crate::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
+use crate::ids::AgentId;
 use crate::ids::TokenId;
 use crate::limits;
 use crate::site::Site;
+use crate::state::Of;
 use crate::state::command::{Refusal, Reply};
 use crate::state::event::Value;
 use crate::state::rules::nodes::Leaving;
 use crate::state::{Deadline, State};
 
 impl State {
+    /// True if the agent has a valid token, which a desktop needs.
+    pub fn agent_has_token(&self, (tenant, agent): &Of<AgentId>) -> bool {
+        self.tokens.values().any(|token| {
+            token.spec.agent.as_ref() == Some(agent)
+                && token.spec.tenant == *tenant
+                && token.is_valid(self.meta.now)
+        })
+    }
+
     /// The name under which an author's commands are noted; `None` if the token is not valid.
     pub fn author_name(&self, author: Author) -> Option<String> {
         match author {

@@ -12,6 +12,13 @@ use crate::state::event::Value;
 use crate::state::{Deadline, Of, State};
 
 impl State {
+    /// True if the site asks for OPTIONS probes of this extension, whether or not an agent works there.
+    pub fn has_qualify(&self, (tenant, extension): &Of<Extension>) -> bool {
+        self.site(tenant)
+            .and_then(|site| site.extensions.get(extension)?.qualify_s)
+            > Some(0)
+    }
+
     /// True while this phone is known not to answer.
     pub fn is_failing(&self, phone: &Of<PhoneName>) -> bool {
         self.failing.contains_key(phone)

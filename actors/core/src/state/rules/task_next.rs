@@ -16,7 +16,7 @@ use crate::centre::spending::Limit;
 use crate::crm::customer::read_customer;
 use crate::crm::task::{Attempt, CallTask, keys, read_opt_out, read_task, tasks_at};
 use crate::crm::{Task, TaskState};
-use crate::ids::{AgentId, CallId, CampaignName, Extension, TaskId, TenantId, TrunkName};
+use crate::ids::{AgentId, CallId, CampaignName, Extension, TaskId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::ports::{Rows, RowsRead, Table};
@@ -432,47 +432,53 @@ impl State {
         self.write_task(rows, Some(&before), task);
     }
 
-    /// Agents who are free, each with the progressive campaigns of which the agent may be given a call now.
-    pub fn agents_for_tasks(&self, site: &Site) -> Vec<(AgentId, Vec<CampaignName>)> {
-        let all = site.records.campaigns.iter();
-        let open: Vec<(&CampaignName, &CampaignSpec)> = all
-            .filter(|(_, spec)| spec.pace == DiallingMode::Progressive)
-            .filter(|(name, spec)| self.is_calling(site, name, spec))
-            .collect();
-        if open.is_empty() {
+    /// The progressive campaigns in which an agent takes part.
+    pub fn progressive_campaigns(
+        &self,
+        (tenant, id): &Of<AgentId>,
+    ) -> impl Iterator<Item = (&CampaignName, &CampaignSpec)> {
+        self.site(tenant).into_iter().flat_map(move |site| {
+            site.records.campaigns.iter().filter(move |(_, spec)| {
+                spec.pace == DiallingMode::Progressive
+                    && site
+                        .agents
+                        .get(id)
+                        .is_some_and(|agent| spec.invites(id, agent))
+            })
+        })
+    }
+
+    /// Those of them from which the agent may be given a call now.
+    pub fn dialable_campaigns(&self, agent: &Of<AgentId>) -> Vec<CampaignName> {
+        let is_ready = |row: &AgentRow| self.agent_state(row) == AgentState::Ready;
+        let is_free =
+            self.agents.get(agent).is_some_and(is_ready) && self.task_taker(agent, None).is_ok();
+        let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
             return Vec::new();
-        }
-        let is_free = |id: &AgentId| {
-            let key = (site.tenant.clone(), id.clone());
-            let is_ready = |agent: &AgentRow| self.agent_state(agent) == AgentState::Ready;
-            self.agents.get(&key).is_some_and(is_ready) && self.task_taker(&key, None).is_ok()
         };
-        let agents = site.agents.iter().map(|(id, spec)| {
-            let own = open.iter().filter(|(_, one)| one.invites(id, spec));
-            let own: Vec<CampaignName> = own.map(|(name, _)| (*name).clone()).collect();
-            (id, own)
-        });
-        let agents = agents.filter(|(id, own)| !own.is_empty() && is_free(id));
-        agents.map(|(id, own)| (id.clone(), own)).collect()
+        let open = self
+            .progressive_campaigns(agent)
+            .filter(|(name, spec)| self.is_calling(site, name, spec));
+        open.map(|(name, _)| name.clone()).collect()
     }
 }
 
-/// True if one of these campaigns has a task that this agent could take now, as far as the time of the tasks says.
-pub fn has_due_task(
+/// When the first task of these campaigns is due that this agent could take.
+pub fn next_task_due(
     rows: &(impl RowsRead + ?Sized),
-    tenant: &TenantId,
-    (agent, campaigns): (&AgentId, &[CampaignName]),
-    now: TimeMs,
-) -> bool {
+    (tenant, agent): &Of<AgentId>,
+    campaigns: &[CampaignName],
+) -> Option<TimeMs> {
     let promised = keys::promised(tenant, agent);
     let promised = tasks_at(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
-    let mut promised = promised.iter().filter(|task| task.due <= now);
-    promised.any(|task| campaigns.contains(&task.campaign))
-        || campaigns.iter().any(|name| {
-            let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
-            let due = first.first().and_then(|(key, _)| keys::time_of(key));
-            due.is_some_and(|due| due <= now)
-        })
+    let promised = promised
+        .iter()
+        .filter(|task| campaigns.contains(&task.campaign));
+    let listed = campaigns.iter().filter_map(|name| {
+        let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
+        keys::time_of(&first.first()?.0)
+    });
+    promised.map(|task| task.due).chain(listed).min()
 }
 
 impl CallRow {

@@ -1,0 +1,172 @@
+//! The actor of a signed-in agent: the phone probe, desktop presence, and progressive dialing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_core::centre::agent::AgentState;
+use strowger_core::centre::phone::PhoneName;
+use strowger_core::ids::AgentId;
+use strowger_core::state::command::{Command, CrmChange, Refusal, Reply, TaskChange};
+use strowger_core::state::{Of, State};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use crate::context::ActorContext;
+use crate::entity::{Entity, EntityActor, Job, Scope};
+use crate::hint::{Hint, Update};
+use crate::limits;
+use crate::probe::{Probes, Target};
+
+/// An open desktop is reported every 5 s; two reports may be lost.
+const DESKTOP_TIMEOUT: Duration = Duration::from_secs(16);
+/// The shortest time between two campaign calls of an agent, in case they fail at once.
+const DIAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay after a request that started no call, for example because the trunks were full.
+const DIAL_RETRY: Duration = Duration::from_secs(10);
+/// The same if the obstacle needs an operator, such as an extension that may not call out.
+const DIAL_RETRY_BLOCKED: Duration = Duration::from_secs(60);
+
+/// The actor of one agent.
+pub type AgentActor = EntityActor<Agent>;
+
+/// The state of an [`AgentActor`].
+pub struct Agent {
+    key: Of<AgentId>,
+    probes: Probes,
+    dialer: Option<(Arc<Notify>, Job)>,
+    started: Instant,
+    desktop_seen: Option<Instant>,
+    /// The presence that this actor has published.
+    has_desktop: Option<bool>,
+}
+
+impl Agent {
+    pub(crate) fn new(key: Of<AgentId>) -> Self {
+        Self {
+            key,
+            probes: Probes::default(),
+            dialer: None,
+            started: Instant::now(),
+            desktop_seen: None,
+            has_desktop: None,
+        }
+    }
+
+    /// The agent's fixed device and station. A station with its own `qualify_s` is probed regardless of any agent.
+    fn phones(&self, state: &State) -> Vec<Target> {
+        let (tenant, id) = &self.key;
+        let station = state
+            .agents
+            .get(&self.key)
+            .and_then(|row| row.extension.clone());
+        let station =
+            station.filter(|extension| !state.has_qualify(&(tenant.clone(), extension.clone())));
+        let phones = station
+            .map(PhoneName::Extension)
+            .into_iter()
+            .chain([PhoneName::Agent(id.clone())]);
+        phones
+            .map(|phone| Target::Phone((tenant.clone(), phone)))
+            .collect()
+    }
+
+    /// Publishes a change of presence, and returns when the desktop times out.
+    fn track_desktop(&mut self, context: &ActorContext) -> Option<Instant> {
+        let expiry = self.desktop_seen.unwrap_or(self.started) + DESKTOP_TIMEOUT;
+        let is_open = Instant::now() < expiry;
+        let is_known = !is_open || self.desktop_seen.is_some();
+        if is_known
+            && self.has_desktop.replace(is_open) != Some(is_open)
+            && context.state.read().agent_has_token(&self.key)
+        {
+            context.publish(Update::Desktop(self.key.clone(), is_open));
+        }
+        is_open.then_some(expiry)
+    }
+}
+
+impl Entity for Agent {
+    fn hint(&mut self, hint: Hint) {
+        if hint == Hint::DesktopSeen {
+            self.desktop_seen = Some(Instant::now());
+        }
+    }
+
+    fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
+        let state = scope.context.state.read();
+        let phones = self.phones(&state);
+        self.probes.reconcile(scope, &state, phones);
+        let dials = state.progressive_campaigns(&self.key).next().is_some();
+        drop(state);
+        match &self.dialer {
+            _ if !dials => self.dialer = None,
+            Some((changed, _)) => changed.notify_one(),
+            None => {
+                let changed = Arc::new(Notify::new());
+                let job =
+                    scope.spawn(|context| dial(context, self.key.clone(), Arc::clone(&changed)));
+                self.dialer = Some((changed, job));
+            }
+        }
+        self.track_desktop(&scope.context)
+    }
+}
+
+/// Requests a campaign call whenever the agent is ready and one is due. `apply` picks it, and rechecks everything.
+async fn dial(context: Arc<ActorContext>, agent: Of<AgentId>, changed: Arc<Notify>) {
+    let (effects, mut applied) = (&context.effects, context.effects.applied());
+    let is_ready = |state: &State| {
+        state
+            .agents
+            .get(&agent)
+            .is_some_and(|row| state.agent_state(row) == AgentState::Ready)
+    };
+    loop {
+        while !is_ready(&context.state.read()) {
+            changed.notified().await;
+        }
+        let permit = context.dials.acquire().await;
+        applied.mark_unchanged();
+        let campaigns = context.state.read().dialable_campaigns(&agent);
+        let due = match campaigns.is_empty() {
+            true => None,
+            false => effects.next_task_due(agent.clone(), campaigns).await,
+        };
+        let wait = due.map_or(Duration::MAX, |due| {
+            Duration::from_millis(due.since(effects.now()))
+        });
+        if !wait.is_zero() || !effects.has_lease() {
+            drop(permit);
+            // Any entry may add a task, open the calling hours or empty a queue.
+            let earliest = context.tick_after(DIAL_INTERVAL / 2);
+            let _ = timeout(wait, applied.changed()).await;
+            sleep_until(earliest).await;
+            continue;
+        }
+        let next = TaskChange::Next {
+            agent: agent.1.clone(),
+            campaign: None,
+            is_paced: true,
+        };
+        let command = Command::Crm {
+            id: String::new(),
+            tenant: agent.0.clone(),
+            change: CrmChange::Task(next),
+        };
+        let reply = context.commands.propose(&command, limits::PROPOSE).await;
+        drop(permit);
+        sleep(DIAL_INTERVAL).await;
+        let retry = match reply {
+            Ok(Reply::Refused(Refusal::Conflict(_))) => DIAL_RETRY_BLOCKED,
+            Ok(Reply::Refused(_)) => DIAL_RETRY,
+            Ok(_) | Err(_) => continue,
+        };
+        // This node may have lagged: an agent who has just become busy is not penalised.
+        let busy = async {
+            while is_ready(&context.state.read()) {
+                changed.notified().await;
+            }
+        };
+        let _ = timeout(retry, busy).await;
+    }
+}

@@ -1,0 +1,137 @@
+//! The ractor shell of a call: message dispatch, and recovery from a panic.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use ractor::{Actor, ActorProcessingErr, ActorRef};
+use strowger_core::reconcile::CallObserved;
+use strowger_supervisor::Crashes;
+use tokio::time::Instant;
+
+use super::menu::Prompted;
+use super::typing::Typed;
+use super::{CallMessage, CallStart, CallState};
+use crate::call_registry::Restarts;
+use crate::limits;
+use crate::outbox::Outbox;
+use crate::ports::LegEvent;
+
+/// The actor of one call.
+pub struct CallActor {
+    pub(crate) restarts: Restarts,
+}
+
+impl Actor for CallActor {
+    type Msg = CallMessage;
+    type State = CallState;
+    type Arguments = CallStart;
+
+    async fn pre_start(
+        &self,
+        myself: ActorRef<Self::Msg>,
+        start: CallStart,
+    ) -> Result<CallState, ActorProcessingErr> {
+        // Do nothing yet. `CallRegistry` sends the first `Look` after it has registered this actor;
+        // before that, events of its legs would not find it.
+        let mut observed = CallObserved::default();
+        if let Some(caller) = start.caller {
+            observed.legs.entry(caller).or_default();
+        }
+        Ok(CallState {
+            call: start.call,
+            context: start.context,
+            observed,
+            outbox: Outbox::default(),
+            resting: false,
+            changes: Vec::new(),
+            changing: Vec::new(),
+            unsure: None,
+            preparing: None,
+            announcing: false,
+            ready: None,
+            lingering: None,
+            started: Instant::now(),
+            epoch: None,
+            anchor: None,
+            tenure: 0,
+            resuming: false,
+            resuming_since: None,
+            typed: Typed::default(),
+            prompted: Prompted::default(),
+            row: None,
+            seen: false,
+            looks: myself.send_interval(limits::RECONCILE, || CallMessage::Look),
+            _permit: start.permit,
+        })
+    }
+
+    async fn handle(
+        &self,
+        myself: ActorRef<Self::Msg>,
+        message: CallMessage,
+        state: &mut CallState,
+    ) -> Result<(), ActorProcessingErr> {
+        // Unlike other actors, this one knows things that are in no row yet: queued leg events and uncommitted
+        // observations. So it restarts in place, and loses only the message that made it panic.
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(&myself, message, state))) {
+            // A fresh history: one broken call does not make the node unhealthy.
+            let backoff = Crashes::default().record("call-actor");
+            let restarts = *self
+                .restarts
+                .lock()
+                .entry(state.call)
+                .and_modify(|count| *count += 1)
+                .or_insert(1);
+            if restarts > limits::CALL_RESTARTS_MAX {
+                resume_unwind(panic);
+            }
+            myself.send_after(backoff, || CallMessage::Look);
+        }
+        Ok(())
+    }
+
+    async fn post_stop(
+        &self,
+        _myself: ActorRef<Self::Msg>,
+        state: &mut CallState,
+    ) -> Result<(), ActorProcessingErr> {
+        state.looks.abort();
+        state.record(None);
+        for leg in state.observed.legs.keys() {
+            state.context.legs.forget(*leg);
+        }
+        Ok(())
+    }
+}
+
+fn handle(myself: &ActorRef<CallMessage>, message: CallMessage, state: &mut CallState) {
+    // Its commit waits for that of the answer or change that follows at once.
+    let waits = matches!(message, CallMessage::Leg(_, LegEvent::Media(_)));
+    match message {
+        CallMessage::Look => {}
+        CallMessage::Crash => crate::entity::inject_panic(),
+        CallMessage::Leg(leg, event) => state.leg_event(leg, event, myself),
+        CallMessage::Admitted(leg) => {
+            state.observed.legs.entry(leg).or_default();
+        }
+        CallMessage::Proposed(tenure, result) if tenure == state.tenure => {
+            state.proposed(result, myself);
+        }
+        CallMessage::Proposed(..) => {}
+        CallMessage::Retry => state.resting = false,
+        CallMessage::Lingered => state.lingering = None,
+        CallMessage::Announce => state.announce(),
+        CallMessage::Resume => state.resuming = false,
+        CallMessage::Typed(count) => state.end_number(count),
+        CallMessage::Unanswered(count) => state.end_answer(count, myself),
+        CallMessage::Found(count, answer) => state.found(count, answer),
+    }
+    if waits {
+        return;
+    }
+    state.flush(myself);
+    let over = state.reconcile(myself);
+    state.flush(myself);
+    if over {
+        myself.stop(None);
+    }
+}

@@ -1,0 +1,44 @@
+//! Messages between the actors of different nodes. They are never stored, and may be lost.
+//!
+//! A node drops what it cannot decode, so variants can be added without a feature level. Existing ones must not change.
+
+use serde::{Deserialize, Serialize};
+use strowger_core::ids::{AgentId, CallId, NodeId, QueueName};
+use strowger_core::state::Of;
+
+use crate::placement::ActorId;
+use crate::queue::window::Window;
+use crate::trunk::health::QualitySample;
+
+/// An observation of any node, for one actor.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Hint {
+    /// The carrier has rejected an outbound call, with this status line.
+    CallRejected(CallId, String),
+    /// The carrier has accepted an outbound call.
+    CallAccepted,
+    /// The last minute of a trunk's audio on one node.
+    Quality(NodeId, QualitySample),
+    /// A desktop or another client uses the agent's token.
+    DesktopSeen,
+}
+
+/// A result that an actor pushes to all nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Update {
+    /// The rolling statistics of a queue, for wallboards and consoles.
+    Window(Of<QueueName>, Window),
+    /// A caller's wait has exceeded its target.
+    ThresholdExceeded,
+    /// Whether an agent has a desktop open.
+    Desktop(Of<AgentId>, bool),
+}
+
+/// The unit of transport.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Envelope {
+    /// To an actor.
+    Hint(ActorId, Hint),
+    /// From an actor.
+    Update(Update),
+}

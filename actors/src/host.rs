@@ -1,0 +1,219 @@
+//! The actor host of a node: it starts the agent, queue and trunk actors placed here, restarts them with backoff,
+//! and routes wake-ups and hints. An actor that is placed elsewhere stops by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_core::state::Wake;
+use strowger_supervisor::Crashes;
+use tokio::time::{Instant, sleep};
+
+use crate::agent::{Agent, AgentActor};
+use crate::call_registry::CallRegistry;
+use crate::context::ActorContext;
+use crate::entity::Message;
+use crate::hint::{Envelope, Hint, Update};
+use crate::placement::ActorId;
+use crate::queue::{Queue, QueueActor};
+use crate::registry::{Exit, Registry};
+use crate::trunk::{Trunk, TrunkActor};
+
+/// After a failover, calls get the CPU first.
+const REBALANCE_DELAY: Duration = Duration::from_millis(100);
+/// A node repeats a hint to the same actor at most this often.
+const HINT_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+struct History {
+    crashes: Crashes,
+    restarts: u32,
+    not_before: Option<Instant>,
+}
+
+/// All actors of a node.
+pub struct ActorHost {
+    /// Shared with the actors.
+    pub context: Arc<ActorContext>,
+    entities: Registry<ActorId>,
+    calls: CallRegistry,
+    history: Arc<Mutex<BTreeMap<ActorId, History>>>,
+    last_hints: Mutex<BTreeMap<ActorId, (Hint, Instant)>>,
+}
+
+impl ActorHost {
+    /// A host without actors; [`Self::run`] starts them.
+    ///
+    /// # Errors
+    /// When the supervisor cannot be started.
+    pub async fn start(
+        context: Arc<ActorContext>,
+        calls: CallRegistry,
+    ) -> Result<Arc<Self>, ractor::SpawnErr> {
+        let history = Arc::<Mutex<BTreeMap<ActorId, History>>>::default();
+        let (recorded, wakes) = (Arc::clone(&history), context.wakes.clone());
+        let entities = Registry::start(move |id: ActorId, exit| {
+            if exit == Exit::Stopped {
+                // It may have been placed here again meanwhile.
+                return wakes.send(id.into_wake());
+            }
+            tracing::error!(kind = id.kind(), id = id.name(), "an actor has crashed");
+            let mut recorded = recorded.lock();
+            let history = recorded.entry(id.clone()).or_default();
+            let backoff = history.crashes.record(&format!("{}-actor", id.kind()));
+            history.restarts += 1;
+            history.not_before = Some(Instant::now() + backoff);
+            let wakes = wakes.clone();
+            tokio::spawn(async move {
+                sleep(backoff).await;
+                wakes.send(id.into_wake());
+            });
+        })
+        .await?;
+        Ok(Arc::new(Self {
+            context,
+            entities,
+            calls,
+            history,
+            last_hints: Mutex::default(),
+        }))
+    }
+
+    /// Follows the placement. Never returns.
+    pub async fn run(self: Arc<Self>) {
+        let mut reader = self.context.wakes.entities();
+        self.rebalance().await;
+        loop {
+            for wake in reader.next().await {
+                match wake {
+                    Wake::Agent(key) => self.wake(ActorId::Agent(key)).await,
+                    Wake::Queue(key) => self.wake(ActorId::Queue(key)).await,
+                    Wake::Trunk(key) => self.wake(ActorId::Trunk(key)).await,
+                    _ => {
+                        sleep(REBALANCE_DELAY).await;
+                        self.rebalance().await;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn rebalance(&self) {
+        let mut ids = BTreeSet::from_iter(ActorId::entities(&self.context.state.read()));
+        self.context
+            .windows
+            .lock()
+            .retain(|queue, _| ids.contains(&ActorId::Queue(queue.clone())));
+        self.last_hints.lock().clear();
+        ids.extend(self.entities.keys());
+        for id in ids {
+            self.wake(id).await;
+        }
+    }
+
+    /// Wakes an actor, and starts it first if it belongs here.
+    async fn wake(&self, id: ActorId) {
+        let (context, entities) = (&self.context, &self.entities);
+        if let ActorId::Agent(key) = &id
+            && !context.may_have_desktop(key)
+            && id.node(&context.state.read()).is_none()
+        {
+            // Presence is not tracked while the agent is signed out.
+            context.accept(Update::Desktop(key.clone(), true));
+        }
+        if entities.cast(&id, Message::Wake)
+            || !context.hosts(&context.state.read(), &id)
+            || entities.contains(&id)
+        {
+            return;
+        }
+        if self
+            .history
+            .lock()
+            .get(&id)
+            .is_some_and(|history| history.not_before > Some(Instant::now()))
+        {
+            return;
+        }
+        match id.clone() {
+            ActorId::Agent(key) => {
+                entities
+                    .spawn(id.clone(), AgentActor::new(&id, context), Agent::new(key))
+                    .await
+            }
+            ActorId::Queue(key) => {
+                entities
+                    .spawn(id.clone(), QueueActor::new(&id, context), Queue::new(key))
+                    .await
+            }
+            ActorId::Trunk(key) => {
+                entities
+                    .spawn(id.clone(), TrunkActor::new(&id, context), Trunk::new(key))
+                    .await
+            }
+            ActorId::Call(_) => return,
+        };
+        entities.cast(&id, Message::Wake);
+    }
+
+    /// Sends an observation to an actor on whichever node runs it. Do not hold the state lock.
+    pub fn hint(&self, id: ActorId, hint: Hint) {
+        let is_repeat =
+            |(last, at): &(Hint, Instant)| *last == hint && at.elapsed() < HINT_INTERVAL;
+        if self.last_hints.lock().get(&id).is_some_and(is_repeat) {
+            return;
+        }
+        let Some(node) = id.node(&self.context.state.read()) else {
+            return;
+        };
+        self.last_hints
+            .lock()
+            .insert(id.clone(), (hint.clone(), Instant::now()));
+        let envelope = Envelope::Hint(id, hint);
+        match node == self.context.node {
+            true => self.receive(envelope),
+            false => self.context.effects.send(node, &envelope),
+        }
+    }
+
+    /// Takes in a message of another node.
+    pub fn receive(&self, envelope: Envelope) {
+        match envelope {
+            Envelope::Hint(id, hint) => drop(self.entities.cast(&id, Message::Hint(hint))),
+            Envelope::Update(update) => self.context.accept(update),
+        }
+    }
+
+    /// The actors that run here, with their restarts on this node.
+    pub fn list(&self) -> Vec<(ActorId, u32)> {
+        let entities = self.entities.keys().into_iter().map(|id| {
+            let restarts = self
+                .history
+                .lock()
+                .get(&id)
+                .map_or(0, |history| history.restarts);
+            (id, restarts)
+        });
+        let calls = self.calls.list().into_iter();
+        entities
+            .chain(calls.map(|(call, restarts)| (ActorId::Call(call), restarts)))
+            .collect()
+    }
+
+    /// Fault injection: makes an actor panic. False if it does not run here.
+    pub fn crash(&self, id: &ActorId) -> bool {
+        match id {
+            ActorId::Call(call) => self.calls.crash(*call),
+            ActorId::Agent(_) | ActorId::Queue(_) | ActorId::Trunk(_) => {
+                self.entities.cast(id, Message::Crash)
+            }
+        }
+    }
+
+    /// Ends every actor at once without sending anything, as if the process had died.
+    pub fn abandon(&self) {
+        self.entities.abandon();
+        self.calls.abandon();
+    }
+}

@@ -1,0 +1,171 @@
+//! The queue actor: it samples the service-level window and pushes it to the wallboards of all nodes, runs the timers
+//! of wait thresholds, and raises the alarm about overflow to a dead extension.
+
+pub mod window;
+
+use std::time::Duration;
+
+use strowger_core::call::Cause;
+use strowger_core::ids::{Extension, NodeId, QueueName};
+use strowger_core::ports::IncarnationNumber;
+use strowger_core::site::Target;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use tokio::time::Instant;
+
+use self::window::{Counters, Gauges, Sample};
+use crate::context::{ActorContext, Alarm};
+use crate::entity::{AlarmSlot, Entity, EntityActor, Job, Scope};
+use crate::hint::Update;
+
+/// A busy queue is evaluated at most this often. Only the peak of waiting callers follows every change.
+const INTERVAL_MS: u64 = 1_000;
+
+/// The actor of one queue.
+pub type QueueActor = EntityActor<Queue>;
+
+/// The state of a [`QueueActor`].
+pub struct Queue {
+    key: Of<QueueName>,
+    not_before: Instant,
+    /// The most waiting callers since the last evaluation.
+    peak: u64,
+    threshold: Option<TimeMs>,
+    overflowed: Option<u64>,
+    dead_end_alarm: AlarmSlot,
+    loading: Option<Job>,
+    /// The nodes that have got the current window.
+    informed: Vec<(NodeId, IncarnationNumber)>,
+}
+
+impl Queue {
+    pub(crate) fn new(key: Of<QueueName>) -> Self {
+        Self {
+            key,
+            not_before: Instant::now(),
+            peak: 0,
+            threshold: None,
+            overflowed: None,
+            dead_end_alarm: AlarmSlot::default(),
+            loading: None,
+            informed: Vec::new(),
+        }
+    }
+
+    fn check_overflow(&mut self, scope: &Scope, state: &State) {
+        let overflowed = Counters::of_queue(state, &self.key).tally().overflowed;
+        let has_lost_caller = self
+            .overflowed
+            .replace(overflowed)
+            .is_some_and(|before| before < overflowed);
+        if has_lost_caller || self.dead_end_alarm.is_raised() {
+            self.dead_end_alarm.set(
+                scope,
+                self.key.1.as_str(),
+                dead_end(state, &self.key).map(Alarm::QueueDeadEnd),
+            );
+        }
+    }
+
+    /// Updates and publishes the window. Returns when the next sample is due; `None` while it is being loaded.
+    fn update_window(&mut self, scope: &Scope, now: TimeMs) -> Option<TimeMs> {
+        let context = &*scope.context;
+        let Some(mut window) = context.windows.current(&self.key, now) else {
+            if self.loading.as_ref().is_none_or(Job::is_finished) {
+                self.loading = Some(scope.spawn(|context| async move {
+                    context.effects.load_windows(context.windows.clone()).await
+                }));
+            }
+            return None;
+        };
+        let is_due = window.next_sample() <= now;
+        if is_due {
+            window.push(self.sample(context, now));
+        }
+        let has_peak = window.raise_peak(std::mem::take(&mut self.peak));
+        let (next, peers) = (window.next_sample(), context.peers());
+        if is_due || has_peak || peers != self.informed {
+            self.informed = peers;
+            context.publish(Update::Window(self.key.clone(), window));
+        }
+        Some(next)
+    }
+
+    fn sample(&self, context: &ActorContext, at: TimeMs) -> Sample {
+        let sl_permille = context.effects.service_level(&context.windows, &self.key);
+        let state = context.state.read();
+        let gauges = Gauges {
+            waiting: state.waiting_count(&self.key),
+            free: u64::try_from(state.free_agents(&self.key)).unwrap_or(u64::MAX),
+            sl_permille,
+        };
+        Sample {
+            at,
+            counters: Counters::of_queue(&state, &self.key),
+            gauges: Some(gauges),
+        }
+    }
+}
+
+impl Entity for Queue {
+    fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
+        let context = &*scope.context;
+        self.peak = self.peak.max(context.state.read().waiting_count(&self.key));
+        let has_loaded = self.loading.take_if(|job| job.is_finished()).is_some()
+            && context
+                .windows
+                .current(&self.key, context.effects.now())
+                .is_some();
+        if Instant::now() < self.not_before && !has_loaded {
+            return Some(self.not_before);
+        }
+        self.not_before = Instant::now() + Duration::from_millis(INTERVAL_MS);
+        let now = context.effects.now();
+        if self.threshold.is_some_and(|at| at <= now) {
+            context.publish(Update::ThresholdExceeded);
+        }
+        self.threshold = next_threshold(&context.state.read(), &self.key, now);
+        self.check_overflow(scope, &context.state.read());
+        // A sign-in or registration clears the alarm, and neither wakes this actor.
+        let next = self
+            .update_window(scope, now)
+            .filter(|_| !self.dead_end_alarm.is_raised());
+        let next = next.unwrap_or(now.plus(INTERVAL_MS));
+        let next = self.threshold.map_or(next, |at| at.min(next));
+        Some(context.tick_after(Duration::from_millis(next.since(now))))
+    }
+
+    fn retire(&mut self, scope: &Scope) -> bool {
+        // The successor may be a node that has just started.
+        let context = &scope.context;
+        if let Some(window) = context.windows.current(&self.key, context.effects.now()) {
+            context.publish(Update::Window(self.key.clone(), window));
+        }
+        true
+    }
+}
+
+/// When the next waiting caller exceeds the target of the queue, or that of the caller's tier.
+fn next_threshold(state: &State, queue: &Of<QueueName>, now: TimeMs) -> Option<TimeMs> {
+    let site = state.site(&queue.0)?;
+    let target_ms = site.queues.get(&queue.1)?.sl_ms;
+    let thresholds = state.waiting(queue).filter_map(|call| {
+        let entered = call.visit.as_ref()?.entered_at;
+        let goal_ms = site
+            .tier_spec(call.tier.as_deref())
+            .and_then(|tier| tier.goal_ms);
+        Some([target_ms, goal_ms.unwrap_or(target_ms)].map(|ms| entered.plus(ms)))
+    });
+    thresholds.flatten().filter(|at| *at > now).min()
+}
+
+/// The unregistered extension to which an unstaffed queue sends its callers.
+fn dead_end(state: &State, queue: &Of<QueueName>) -> Option<Extension> {
+    let spec = state.site(&queue.0)?.queues.get(&queue.1)?;
+    let Some(Target::Extension(extension)) = &spec.treatment.unstaffed else {
+        return None;
+    };
+    let is_empty = state.staff(queue).unwrap_or(0) == 0;
+    let refused = state.refuses(&(queue.0.clone(), extension.clone()));
+    (is_empty && refused == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
+}

@@ -1,0 +1,141 @@
+//! The trunk actor: registration at the carrier, OPTIONS probes, and one health verdict from the calls of all nodes.
+
+pub mod health;
+
+use std::net::IpAddr;
+
+use strowger_core::ids::TrunkName;
+use strowger_core::site::Account;
+use strowger_core::state::{Of, State};
+use tokio::time::Instant;
+
+use self::health::Health;
+use crate::context::{CancellationToken, Mode};
+use crate::entity::{AlarmSlot, Entity, EntityActor, Job, Scope};
+use crate::hint::Hint;
+use crate::probe::{Probes, Target};
+
+/// The actor of one trunk.
+pub type TrunkActor = EntityActor<Trunk>;
+
+/// The desired registration of a trunk.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Registration {
+    /// The trunk.
+    pub trunk: Of<TrunkName>,
+    /// The account at the carrier.
+    pub account: Account,
+    /// The service address to register.
+    pub address: IpAddr,
+}
+
+impl Registration {
+    fn plan(state: &State, trunk: &Of<TrunkName>) -> Option<Self> {
+        Some(Self {
+            address: state.carrier_address(trunk)?,
+            account: account(state, trunk)?.clone(),
+            trunk: trunk.clone(),
+        })
+    }
+
+    /// True if the account has left the site, so that the binding must be removed. Otherwise some node refreshes it.
+    pub fn is_obsolete(&self, state: &State) -> bool {
+        account(state, &self.trunk).is_none_or(|now| {
+            now.registrar != self.account.registrar || now.user != self.account.user
+        })
+    }
+}
+
+fn account<'s>(state: &'s State, (tenant, name): &Of<TrunkName>) -> Option<&'s Account> {
+    state.site(tenant)?.trunks.get(name)?.account.as_ref()
+}
+
+struct Registering {
+    plan: Registration,
+    unregister: CancellationToken,
+    job: Job,
+}
+
+/// The state of a [`TrunkActor`].
+pub struct Trunk {
+    key: Of<TrunkName>,
+    registering: Option<Registering>,
+    probes: Probes,
+    health: Health,
+    rejection_alarm: AlarmSlot,
+    quality_alarm: AlarmSlot,
+}
+
+impl Trunk {
+    pub(crate) fn new(key: Of<TrunkName>) -> Self {
+        Self {
+            key,
+            registering: None,
+            probes: Probes::default(),
+            health: Health::default(),
+            rejection_alarm: AlarmSlot::default(),
+            quality_alarm: AlarmSlot::default(),
+        }
+    }
+
+    fn register(&mut self, scope: &Scope, state: &State, plan: Option<Registration>) {
+        if let Some(current) = &self.registering {
+            if current.plan.is_obsolete(state) {
+                current.unregister.cancel();
+            }
+            // A successor waits for the removal, because it may register the same contact.
+            let continues = match current.unregister.is_cancelled() {
+                true => !current.job.is_finished(),
+                false => plan.as_ref() == Some(&current.plan),
+            };
+            if continues {
+                return;
+            }
+        }
+        self.registering = plan.map(|plan| {
+            let unregister = CancellationToken::new();
+            let (registration, token) = (plan.clone(), unregister.clone());
+            let job = scope.spawn(|context| async move {
+                context.effects.register(registration, token).await
+            });
+            Registering {
+                plan,
+                unregister,
+                job,
+            }
+        });
+    }
+}
+
+impl Entity for Trunk {
+    fn hint(&mut self, hint: Hint) {
+        self.health.observe(hint, Instant::now());
+    }
+
+    fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
+        let state = scope.context.state.read();
+        self.register(scope, &state, Registration::plan(&state, &self.key));
+        if scope.context.mode == Mode::Emergency {
+            return None;
+        }
+        let (tenant, name) = &self.key;
+        let destinations = state.site(tenant)?.trunks.get(name)?.destinations.iter();
+        self.probes.reconcile(
+            scope,
+            &state,
+            destinations.map(|to| Target::Destination(self.key.clone(), to.what.clone())),
+        );
+        let expiry = self.health.expire(Instant::now());
+        self.rejection_alarm
+            .set(scope, name.as_str(), self.health.rejection_alarm());
+        let quality = self.health.quality_alarm(self.quality_alarm.is_raised());
+        self.quality_alarm.set(scope, name.as_str(), quality);
+        expiry
+    }
+
+    fn retire(&mut self, scope: &Scope) -> bool {
+        self.probes = Probes::default();
+        self.register(scope, &scope.context.state.read(), None);
+        self.registering.is_none()
+    }
+}

@@ -1,0 +1,27 @@
+//! Lets background jobs sleep until the replicated state gives them work.
+
+use std::time::Duration;
+
+use crate::{Cluster, beat};
+
+/// Under load, a sleeping job reevaluates its condition at most this often.
+const RECHECK: Duration = Duration::from_millis(500);
+
+impl Cluster {
+    /// Waits until `condition` holds. It must depend on the replicated state alone.
+    pub async fn until(&self, condition: impl Fn() -> bool) {
+        let mut applied = self.applied();
+        loop {
+            applied.mark_unchanged();
+            if condition() {
+                return;
+            }
+            let earliest = beat::within(RECHECK);
+            if applied.changed().await.is_err() {
+                // The node is shutting down.
+                std::future::pending::<()>().await;
+            }
+            tokio::time::sleep_until(earliest).await;
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The actors of all nodes: the list, and fault injection.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use futures_util::future::join_all;
+use strowger_actors::placement::ActorId;
+use strowger_api as api;
+use strowger_base::peer::ActorRequest;
+use strowger_context::committing::note;
+use strowger_core::ids::NodeId;
+use strowger_core::state::command::Refusal;
+
+use super::NodeContext;
+use super::answer::Refused;
+
+/// A slower node is shown as unknown.
+const TIMEOUT: Duration = Duration::from_millis(800);
+
+/// The actors of the cluster: trunks, queues, signed-in agents, then live calls.
+#[utoipa::path(get, path = "/v1/actors", responses((status = 200, body = [api::Actor])))]
+pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Actor>> {
+    let nodes: Vec<NodeId> = context
+        .state
+        .read()
+        .nodes
+        .values()
+        .filter(|row| row.up)
+        .map(|row| row.id)
+        .collect();
+    let responses = join_all(
+        nodes
+            .iter()
+            .map(|node| request(&context, *node, ActorRequest::List)),
+    )
+    .await;
+    let (mut actors, mut running, mut responded) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    for (node, response) in nodes.into_iter().zip(responses) {
+        responded.extend(response.is_some().then_some(node));
+        for (id, restarts) in response.unwrap_or_default() {
+            running.insert(id.clone());
+            actors.push((id, Some(node), "running", Some(restarts)));
+        }
+    }
+    for (id, node) in placement(&context)
+        .into_iter()
+        .filter(|(id, _)| !running.contains(id))
+    {
+        let is_known = node.is_none_or(|node| responded.contains(&node));
+        actors.push((
+            id,
+            node,
+            if is_known { "starting" } else { "unknown" },
+            None,
+        ));
+    }
+    actors.sort();
+    let actors = actors
+        .into_iter()
+        .map(|(id, node, state, restarts)| api::Actor {
+            kind: id.kind().to_owned(),
+            id: id.name(),
+            node: node.map(|node| node.to_string()),
+            state: state.to_owned(),
+            restarts,
+        });
+    Json(actors.collect())
+}
+
+/// Fault injection: makes an actor panic, to rehearse its restart and the alarm. Returns its `node`.
+#[utoipa::path(post, path = "/v1/actors/{kind}/{id}/crash", params(("kind" = String, Path), ("id" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn crash(
+    State(context): State<Arc<NodeContext>>,
+    Path((kind, name)): Path<(String, String)>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let found = placement(&context)
+        .into_iter()
+        .find(|(id, _)| id.kind() == kind && id.name() == name);
+    let Some((id, Some(node))) = found else {
+        return Err(Refused::not_found(format!("{kind} actor {name}")));
+    };
+    note(&context).await?;
+    if request(&context, node, ActorRequest::Crash(id))
+        .await
+        .is_none_or(|crashed| crashed.is_empty())
+    {
+        let why = format!("{node} did not confirm the crash; check `strowger actor list`");
+        return Err(Refused::by_state(&Refusal::Conflict(why)));
+    }
+    Ok(Json(serde_json::json!({ "node": node.to_string() })))
+}
+
+/// The actors that should exist, each with its node.
+fn placement(context: &NodeContext) -> Vec<(ActorId, Option<NodeId>)> {
+    let state = context.state.read();
+    let all = ActorId::entities(&state)
+        .into_iter()
+        .chain(state.calls.keys().copied().map(ActorId::Call));
+    all.map(|id| (id.clone(), id.node(&state))).collect()
+}
+
+async fn request(
+    context: &NodeContext,
+    node: NodeId,
+    request: ActorRequest,
+) -> Option<Vec<(ActorId, u32)>> {
+    match node.0 == context.cluster.node() {
+        true => Some(request.execute(context.gauges.actors()?)),
+        false => request.send(&context.cluster, node.0, TIMEOUT).await,
+    }
+}

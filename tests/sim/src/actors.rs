@@ -1,0 +1,167 @@
+//! Agent, queue and trunk actors in the simulation: their effects, injected panics, and the placement property.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use strowger_actors::context::{Alarm, BoxFuture, CancellationToken, Effects};
+use strowger_actors::hint::Envelope;
+use strowger_actors::placement::ActorId;
+use strowger_actors::queue::window::{Counters, Windows};
+use strowger_actors::trunk::Registration;
+use strowger_actors::wake::WakeHub;
+use strowger_core::call::LegTarget;
+use strowger_core::centre::trunk::Reach;
+use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
+use strowger_core::state::rules::task_next::next_task_due;
+use strowger_core::state::{Of, SharedState, State};
+use strowger_core::time::TimeMs;
+use tokio::sync::watch;
+
+use crate::node::Lived;
+use crate::world::{Event, World};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// The effects of one incarnation's actors.
+pub struct SimEffects {
+    pub lived: Lived,
+    pub state: SharedState,
+    pub wakes: WakeHub,
+}
+
+impl Effects for SimEffects {
+    fn has_lease(&self) -> bool {
+        let (mut world, node) = (self.lived.sim.world(), self.lived.node);
+        world.life(node, self.lived.life).is_some()
+            && !world.is_frozen(node)
+            && world.has_lease(node)
+    }
+
+    fn now(&self) -> TimeMs {
+        TimeMs(self.lived.sim.world().clock(self.lived.node))
+    }
+
+    fn applied(&self) -> watch::Receiver<u64> {
+        self.wakes.events()
+    }
+
+    fn send(&self, node: NodeId, envelope: &Envelope) {
+        let mut world = self.lived.sim.world();
+        if world.is_open(self.lived.node, node.0) {
+            let delay = world.travel();
+            world.after(delay, Event::Actors(node.0, Box::new(envelope.clone())));
+            self.lived.sim.stirred.notify_one();
+        }
+    }
+
+    fn set_alarm(&self, name: &str, alarm: &Alarm, is_active: bool) {
+        self.lived
+            .sim
+            .world()
+            .note(&format!("alarm {alarm:?} of {name}: {is_active}"));
+    }
+
+    /// While there are faults, one probe in ten is lost.
+    fn send_options(&self, _: Vec<(IpAddr, LegTarget)>) -> BoxFuture<'_, u16> {
+        let mut world = self.lived.sim.world();
+        let (status, ms) = if !world.calm && world.chance.once_in(100) {
+            (408, 1_500)
+        } else {
+            (200, 5)
+        };
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+            status
+        })
+    }
+
+    /// Simulated carriers know us by address, so there is nothing to send.
+    fn register(&self, _: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
+        Box::pin(unregister.cancelled_owned())
+    }
+
+    fn next_task_due(
+        &self,
+        agent: Of<AgentId>,
+        campaigns: Vec<CampaignName>,
+    ) -> BoxFuture<'_, Option<TimeMs>> {
+        let world = self.lived.sim.world();
+        // A run must come to rest.
+        let node = world.nodes.get(&self.lived.node).filter(|_| !world.calm);
+        Box::pin(std::future::ready(
+            node.and_then(|node| next_task_due(&node.disk, &agent, &campaigns)),
+        ))
+    }
+
+    fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let now = self.now();
+            for id in ActorId::entities(&self.state.read()) {
+                if let ActorId::Queue(queue) = id {
+                    windows.rebuild(
+                        queue,
+                        (now..now.plus(DAY_MS), Counters::default()),
+                        Vec::new(),
+                        now,
+                    );
+                }
+            }
+        })
+    }
+
+    /// No wallboard reads it here.
+    fn service_level(&self, _: &Windows, _: &Of<QueueName>) -> Option<u64> {
+        None
+    }
+}
+
+impl World {
+    /// Delivers a message between actors. A frozen node loses it.
+    pub fn reach_actors(&self, node: u64, envelope: Envelope) {
+        let node = self.nodes.get(&node).filter(|node| !node.frozen);
+        if let Some(host) = node.and_then(|node| node.life.as_ref()?.actors.as_ref()) {
+            host.receive(envelope);
+        }
+    }
+
+    /// Makes one actor of a node panic.
+    pub fn crash_actor(&mut self, node: u64) -> Option<()> {
+        let host = self.nodes.get(&node)?.life.as_ref()?.actors.clone()?;
+        let (id, _) = self.chance.pick(&host.list())?.clone();
+        self.note(&format!("the actor of {} {} panics", id.kind(), id.name()));
+        host.crash(&id).then_some(())
+    }
+
+    /// At rest, each actor runs exactly once, on its node, and has done its work. Returns the violation.
+    pub fn check_actors(&self, state: &State) -> Option<String> {
+        let entities = ActorId::entities(state);
+        for (number, node) in &self.nodes {
+            let host = node.life.as_ref()?.actors.as_ref()?;
+            let running: Vec<ActorId> = host.list().into_iter().map(|(id, _)| id).collect();
+            if !running.iter().eq(entities
+                .iter()
+                .filter(|id| id.node(state) == Some(NodeId(*number))))
+            {
+                return Some(format!("node {number} runs {running:?}"));
+            }
+            let is_done = |id: &ActorId| match id {
+                ActorId::Queue(queue) => host
+                    .context
+                    .windows
+                    .current(queue, state.meta.now)
+                    .is_some_and(|window| window.trend().next().is_some()),
+                ActorId::Trunk(trunk) => state.trunks.get(trunk).is_none_or(|row| {
+                    row.destinations
+                        .values()
+                        .all(|to| !to.checked || to.reach == Reach::Up)
+                }),
+                ActorId::Agent(_) => state.failing.is_empty(),
+                ActorId::Call(_) => true,
+            };
+            if let Some(id) = entities.iter().find(|id| !is_done(id)) {
+                return Some(format!("node {number} lacks the results of {id:?}"));
+            }
+        }
+        None
+    }
+}
