@@ -7,6 +7,7 @@ pub mod codec;
 pub mod countries;
 pub mod misread;
 pub mod srtp;
+mod tls;
 
 /// The built-in record kind that holds a customer's contact history.
 pub const CONTACT_KIND: &str = "contact";

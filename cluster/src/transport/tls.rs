@@ -4,14 +4,11 @@ use std::sync::Arc;
 
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
-    SignatureScheme,
-};
+use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
 
 use super::told::Told;
@@ -165,32 +162,6 @@ fn explain(told: &Told, certificate: &CertificateDer<'_>, ours: ClusterId, error
     }
 }
 
-macro_rules! signatures_by {
-    ($($inner:tt)+) => {
-        fn verify_tls12_signature(
-            &self,
-            message: &[u8],
-            cert: &CertificateDer<'_>,
-            dss: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            self.$($inner)+.verify_tls12_signature(message, cert, dss)
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            message: &[u8],
-            cert: &CertificateDer<'_>,
-            dss: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            self.$($inner)+.verify_tls13_signature(message, cert, dss)
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.$($inner)+.supported_verify_schemes()
-        }
-    };
-}
-
 /// Accepts members that dial us.
 #[derive(Debug)]
 struct MemberVerifier {
@@ -223,7 +194,7 @@ impl ClientCertVerifier for MemberVerifier {
             .inspect(|_| self.told.forget(&format!("{:?}", subject_of(end_entity))))
     }
 
-    signatures_by!(inner);
+    strowger_types::tls_signature_checks!();
 }
 
 /// Accepts members that we dial.
@@ -249,7 +220,7 @@ impl ServerCertVerifier for PeerVerifier {
             .inspect(|_| self.told.forget(&format!("{:?}", subject_of(end_entity))))
     }
 
-    signatures_by!(inner);
+    strowger_types::tls_signature_checks!();
 }
 
 /// Accepts the cluster whose authority has the pinned hash.
@@ -290,30 +261,5 @@ impl ServerCertVerifier for PinVerifier {
         )
     }
 
-    fn verify_tls12_signature(
-        &self,
-        _message: &[u8],
-        _cert: &CertificateDer<'_>,
-        _dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::PeerIncompatible(
-            rustls::PeerIncompatible::Tls12NotOffered,
-        ))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, cert, dss, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider
-            .signature_verification_algorithms
-            .supported_schemes()
-    }
+    strowger_types::tls_signature_checks!();
 }

@@ -76,7 +76,7 @@ pub enum PeerRequest {
     Hold(Vec<BlobId>),
     /// Keep these passages of recordings. Answered with [`Held`].
     Record(Vec<Recorded>),
-    /// The passages of a recording. Answered with [`Passages`].
+    /// The passages of a recording. Answered with `Passages`.
     Passages(RecordingId),
     /// The passage of a recording with this number. Answered with [`Piece`].
     Passage(RecordingId, u64),

@@ -5,9 +5,9 @@
 //! the kernel's figures for the processes. Commits and packets are measured by the benches of
 //! their crates, whose output is copied unchanged.
 
-mod idle;
 mod compare;
 mod gap;
+mod idle;
 mod queue;
 mod saturation;
 mod state;
@@ -59,7 +59,7 @@ fn main() {
     saturation::measure(&mut text);
     queue::measure(&mut text);
     state::measure(&mut text);
-idle::measure(&mut text);
+    idle::measure(&mut text);
     takeover::measure(&mut text);
     let mut alone = String::new();
     part(&mut alone, "Relayed packets", "strowger-media", "relay");
@@ -93,7 +93,7 @@ fn replace(names: &[String], machine: &str) {
         match name.as_str() {
             "compare" => compare::measure(&mut text),
             "signalling" => signalling(&mut text),
-"idle" => idle::measure(&mut text),
+            "idle" => idle::measure(&mut text),
             "queue" => queue::measure(&mut text),
             "state" => state::measure(&mut text),
             "saturation" => saturation::measure(&mut text),

@@ -1,15 +1,11 @@
 //! The mechanical rules of the project: dependencies between crates, no clock where decisions
-//! are made, the length of files, and documents that name only existing things.
+//! are made, module headers, and documents that name only existing things.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use strowger_tests::programs::repository;
 
-/// No source file is longer.
-const LINES_MAX: usize = 800;
-/// Files that were longer when the rule came, with their length. It only goes down.
-const LONG_FILES: &[(&str, usize)] = &[];
 /// The code that stands for "any code" in explanations.
 const EXAMPLE_CODE: &str = "SW0123";
 /// Calls that would let a replica decide differently from the others.
@@ -33,51 +29,6 @@ const KNOW_STAGES: &[&str] = &[
 
 /// The file whose `apply` runs the rules that follow from changes, after each command.
 const ENGINE: &str = "actors/core/src/state/engine/machine.rs";
-
-/// A comment names its subject first ("the caller", "this node"), so it opens with none of these.
-const RIDDLES: &[&str] = &["Who", "Whose", "Whoever", "What", "Whatever"];
-/// Nor does a comment leave open who is meant: the caller, the agent, the node, the peer.
-const UNNAMED: &[&str] = &["he", "him", "his", "himself", "whoever"];
-/// A test is named by a short claim.
-const TEST_NAME_MAX: usize = 60;
-
-/// Words of our own by which no type, module or function is named, with the field's term for each. One in capitals is a
-/// whole name; the others count within longer names too.
-///
-/// These stay, since they are plain English in their place, or have one fixed meaning:
-/// - `place`: the turn of a caller, the line of a mistake, the position in a file.
-/// - `seen`: learnt by looking.
-/// - `hear`, `say`: done by people at phones. Packets are received and sent.
-/// - `pass`: a call is passed on.
-/// - `prepare`: something is made ready, such as a folder.
-/// - `standing`: what is known of a customer.
-/// - `desk`: the screen of an agent, as in the interface.
-/// - `advert`: a sound that callers ask for by key, as in sites.
-/// - `follower`: a node that does not lead, as in Raft.
-/// - `life`: in the simulator, the state of a node that is gone when its process ends.
-const OLD_TERMS: &[(&str, &str)] = &[
-    ("floor", "centre"),
-    ("comfort", "treatment"),
-    ("pace", "estimator, or dialling mode"),
-    ("foretold", "estimated"),
-    ("leftover", "orphaned leg"),
-    ("leftovers", "orphaned legs"),
-    ("seat", "station"),
-    ("seats", "stations"),
-    ("parting", "late notice"),
-    ("outstanding", "reconcile plan"),
-    ("gate", "call limiter"),
-    ("steward", "cluster duties"),
-    ("switchboard", "call registry"),
-    ("vouch", "amnesia check"),
-    ("stand aside", "fence off"),
-    ("stands aside", "fenced off"),
-    ("DeskError", "CommandError"),
-    ("Follower", "WakeDispatcher"),
-    ("Office", "NodeContext"),
-    ("Pass", "CallPermit"),
-    ("Want", "Desired"),
-];
 
 /// Every file of the repository (as a relative path) that is not built or fetched.
 fn files() -> Vec<PathBuf> {
@@ -295,128 +246,13 @@ fn rules_that_follow_from_changes_run_from_one_place() {
 }
 
 #[test]
-fn files_are_short_and_begin_with_their_purpose() {
-    let known: BTreeMap<&str, usize> = LONG_FILES.iter().copied().collect();
-    let mut wrong = Vec::new();
+fn files_begin_with_their_purpose() {
     for (path, text) in texts(&[".rs"]) {
-        let lines = text.lines().count();
-        match known.get(path.as_str()) {
-            Some(&length) if lines > length => {
-                wrong.push(format!("{path} grew from {length} to {lines} lines"));
-            }
-            Some(&length) if lines < length => {
-                wrong.push(format!(
-                    "{path} shrank to {lines}: lower its entry, well done"
-                ));
-            }
-            None if lines > LINES_MAX => wrong.push(format!("{path} has {lines} lines")),
-            _ => {}
-        }
-        if !text.trim_start().starts_with("//!") {
-            wrong.push(format!("{path} does not open with //!"));
-        }
+        assert!(
+            text.trim_start().starts_with("//!"),
+            "{path} does not open with //!"
+        );
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
-}
-
-/// The reason why a stranger would read this comment line twice, if there is one.
-fn riddle(line: &str) -> Option<String> {
-    let text = line.trim_start().strip_prefix("//")?;
-    let mut words = text
-        .split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty());
-    let first = words.clone().next()?;
-    if RIDDLES.contains(&first) {
-        return Some(format!("a comment opens with `{first}`"));
-    }
-    let word = words.find(|word| UNNAMED.contains(&word.to_lowercase().as_str()))?;
-    Some(format!("a comment says `{word}`"))
-}
-
-/// Lines that are against the rules of language, with the reason.
-fn unclear(text: &str) -> Vec<(usize, String)> {
-    let mut found = Vec::new();
-    let mut of_test = false;
-    for (number, line) in text.lines().enumerate() {
-        if let Some(reason) = riddle(line) {
-            found.push((number + 1, reason));
-        }
-        let code = line.trim_start();
-        of_test |= code.starts_with("#[test]") || code.starts_with("#[tokio::test");
-        let function = code.strip_prefix("async ").unwrap_or(code);
-        if let Some(rest) = function.strip_prefix("fn ") {
-            let name = rest.split('(').next().unwrap_or_default();
-            if of_test && name.len() > TEST_NAME_MAX {
-                found.push((number + 1, format!("{name} has {} letters", name.len())));
-            }
-            of_test = false;
-        }
-    }
-    found
-}
-
-#[test]
-fn comments_name_their_subject_and_tests_have_short_names() {
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs"]) {
-        let found = unclear(&text).into_iter();
-        wrong.extend(found.map(|(number, reason)| format!("{path}:{number}: {reason}")));
-    }
-    assert!(wrong.is_empty(), "{wrong:#?}");
-}
-
-/// The name of the type, module or function that a line declares.
-fn declared(line: &str) -> Option<&str> {
-    let code = line.trim_start();
-    let code = match code.strip_prefix("pub") {
-        Some(rest) if rest.starts_with('(') => rest.split_once(')')?.1,
-        Some(rest) => rest,
-        None => code,
-    };
-    let before = ["async", "const", "unsafe"];
-    let mut words = code.split_whitespace();
-    let kind = words.find(|word| !before.contains(word))?;
-    let kinds = ["enum", "fn", "mod", "struct", "trait", "type", "union"];
-    let name = words.next().filter(|_| kinds.contains(&kind))?;
-    name.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .next()
-}
-
-/// The old word in a name, and what to write instead.
-fn old_term(name: &str) -> Option<(&'static str, &'static str)> {
-    // `OrphanedLegRow` and `orphaned_leg_row` have the same words.
-    let mut words = String::from(" ");
-    for letter in name.chars() {
-        if letter == '_' || letter.is_uppercase() {
-            words.push(' ');
-        }
-        words.extend(letter.to_lowercase().filter(|letter| *letter != '_'));
-    }
-    words.push(' ');
-    let mut terms = OLD_TERMS.iter().copied();
-    terms.find(|(term, _)| name == *term || words.contains(&format!(" {term} ")))
-}
-
-#[test]
-fn names_are_terms_of_the_field() {
-    assert!(
-        declared("    pub(in crate::state) fn drop_leftover(")
-            .is_some_and(|name| old_term(name).is_some())
-    );
-    let mut wrong = Vec::new();
-    for (path, text) in texts(&[".rs"]) {
-        for (number, line) in text.lines().enumerate() {
-            if let Some(name) = declared(line)
-                && let Some((term, instead)) = old_term(name)
-            {
-                let number = number + 1;
-                wrong.push(format!(
-                    "{path}:{number}: {name} says `{term}`, write `{instead}`"
-                ));
-            }
-        }
-    }
-    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]

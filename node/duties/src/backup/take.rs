@@ -4,16 +4,15 @@ use std::fs::File;
 use std::io::{IsTerminal, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use rustls_pki_types::{CertificateDer, ServerName};
+use rustls_pki_types::CertificateDer;
 use serde::de::DeserializeOwned;
 use strowger_api::ErrorBody;
 use strowger_cluster::copy::RowsFile;
 use strowger_core::centre::host::{Disk, KeptBackup};
 use strowger_core::ids::RecordingId;
-use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
+use tokio::net::unix::pipe;
 
 use super::manifest::{FORMAT, FileHash, Manifest};
 use super::series;
@@ -200,9 +199,6 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-trait Stream: AsyncRead + tokio::io::AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + tokio::io::AsyncWrite + Unpin + Send> Stream for T {}
-
 fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
     let what = format!("the node does not answer: {why}");
     let fault = Fault::new(
@@ -216,32 +212,58 @@ fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
     }
 }
 
-/// A connection to the interface of the node: plain on loopback, TLS elsewhere.
-async fn connect(
+/// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
+async fn request(
     config: &NodeConfig,
     identity: &strowger_cluster::identity::Identity,
-) -> Result<Box<dyn Stream>, Fault> {
+    token: &str,
+    with_recordings: bool,
+) -> Result<ureq::Body, Fault> {
     let address = std::net::SocketAddr::new(config.listen.address, config.listen.api);
-    let stream = TcpStream::connect(address).await;
-    let stream = stream.map_err(|error| unreachable(config, error))?;
-    if config.listen.address.is_loopback() {
-        return Ok(Box::new(stream));
+    let scheme = if address.ip().is_loopback() {
+        "http"
+    } else {
+        "https"
+    };
+    let agent =
+        crate::look_up::http::agent(&[CertificateDer::from(identity.authority_certificate())]);
+    let query = if with_recordings {
+        "?recordings=true"
+    } else {
+        ""
+    };
+    let request = agent
+        .get(format!("{scheme}://{address}/v1/backup{query}"))
+        .header("Authorization", format!("Bearer {token}"));
+    // The timeouts of ureq would also limit the download, which may take hours.
+    let (sender, response) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || drop(sender.send(request.call())));
+    let Ok(Ok(response)) = tokio::time::timeout(limits::BACKUP_STALL_MAX, response).await else {
+        return Err(unreachable(config, "the request timed out"));
+    };
+    let (head, mut body) = response
+        .map_err(|error| unreachable(config, error))?
+        .into_parts();
+    if head.status.is_success() {
+        return Ok(body);
     }
-    let failed = |error: &dyn std::fmt::Display| unreachable(config, error);
-    let mut roots = rustls::RootCertStore::empty();
-    let authority = CertificateDer::from(identity.authority_certificate().to_vec());
-    roots.add(authority).map_err(|error| failed(&error))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let tls = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| failed(&error))?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let name = ServerName::try_from(identity.certificate_name());
-    let name = name.map_err(|error| failed(&error))?;
-    let connector = tokio_rustls::TlsConnector::from(Arc::new(tls));
-    let secured = connector.connect(name, stream).await;
-    Ok(Box::new(secured.map_err(|error| failed(&error))?))
+    let ErrorBody { error } = body
+        .read_json()
+        .map_err(|_| unreachable(config, head.status))?;
+    let message = format!("{}: {}", error.code, error.what);
+    Err(Fault::of(
+        code::BACKUP_FAILED,
+        &message,
+        error.next.unwrap_or_default(),
+    ))
+}
+
+/// Makes a body readable with a stall timeout. A broken download ends early, and so lacks its final frame.
+fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
+    let (sender, receiver) = pipe::pipe()?;
+    let mut sender = File::from(sender.into_blocking_fd()?);
+    std::thread::spawn(move || std::io::copy(&mut body.into_reader(), &mut sender));
+    Ok(receiver)
 }
 
 /// Requests the backup and writes it into `folder`, except for the manifest.
@@ -252,50 +274,8 @@ async fn receive(
     folder: &Path,
     with_recordings: bool,
 ) -> Result<(Manifest, LeftOut), Fault> {
-    let mut stream = connect(config, identity).await?;
-    // With HTTP/1.0 the body ends with the connection (RFC 9112 §6.3), so there are no chunks to
-    // decode.
-    let query = if with_recordings {
-        "?recordings=true"
-    } else {
-        ""
-    };
-    let asked = format!("GET /v1/backup{query} HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
-    let sent = stream.write_all(asked.as_bytes()).await;
-    sent.map_err(|error| unreachable(config, error))?;
-    let mut stream = BufReader::with_capacity(1 << 20, stream);
-    let mut status = String::new();
-    let mut line = String::new();
-    loop {
-        line.clear();
-        let mut bounded = (&mut stream).take(16 << 10);
-        let reading = bounded.read_line(&mut line);
-        match tokio::time::timeout(limits::BACKUP_STALL_MAX, reading).await {
-            Ok(Ok(length)) if length > 0 => {}
-            _ => return Err(unreachable(config, "it hung up")),
-        }
-        if status.is_empty() {
-            status.clone_from(&line);
-        }
-        if line == "\r\n" {
-            break;
-        }
-    }
-    if status.split(' ').nth(1) != Some("200") {
-        let mut body = Vec::new();
-        let _ = stream.take(64 << 10).read_to_end(&mut body).await;
-        return Err(match serde_json::from_slice::<ErrorBody>(&body) {
-            Ok(ErrorBody { error }) => {
-                let message = format!("{}: {}", error.code, error.what);
-                Fault::of(
-                    code::BACKUP_FAILED,
-                    &message,
-                    error.next.unwrap_or_default(),
-                )
-            }
-            Err(_) => unreachable(config, status.trim()),
-        });
-    }
+    let body = request(config, identity, token, with_recordings).await?;
+    let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
     let taken = write_frames(&mut stream, folder).await;
     taken.map_err(|why| {
         let next = "look into the node's log, and try again";

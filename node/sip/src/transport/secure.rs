@@ -6,15 +6,12 @@
 
 use super::Receiver;
 use super::connections::Proof;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, WebPkiServerVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::server::ResolvesServerCert;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore,
-    ServerConfig, SignatureScheme,
-};
+use rustls::{CertificateError, ClientConfig, DistinguishedName, RootCertStore, ServerConfig};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -59,10 +56,9 @@ pub(super) async fn accept(
     expected: &[TlsClient],
     stream: TcpStream,
 ) -> std::io::Result<server::TlsStream<TcpStream>> {
-    let asking = expected.first().and_then(|first| {
+    let asking = expected.first().and_then(|_| {
         let certificate = Arc::clone(&usual.config().cert_resolver);
         let asked = Asked {
-            judge: Arc::clone(&first.judge),
             authorities: authorities_of(expected),
         };
         acceptor_with(certificate, Some(Arc::new(asked)))
@@ -188,7 +184,6 @@ impl TlsClient {
 /// the address of a far end may show those of their makers.
 #[derive(Debug)]
 struct Asked {
-    judge: Arc<Known>,
     authorities: Vec<DistinguishedName>,
 }
 
@@ -210,29 +205,7 @@ impl ClientCertVerifier for Asked {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let judge = &self.judge;
-        judge.verify_tls12_signature(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let judge = &self.judge;
-        judge.verify_tls13_signature(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.judge.supported_verify_schemes()
-    }
+    strowger_types::tls_signature_checks!();
 }
 
 /// Accepts certificates that are known one by one, and otherwise judges as usual.
@@ -270,29 +243,7 @@ impl ServerCertVerifier for Known {
         usual.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.usual
-            .verify_tls12_signature(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.usual
-            .verify_tls13_signature(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
-    }
+    strowger_types::tls_signature_checks!();
 }
 
 /// Connects over TLS, and says whether the server at `remote` has proved who it is. `None` if it has not.

@@ -1,7 +1,4 @@
-//! A small HTTP/1.1 client: enough to request JSON from our own nodes on loopback.
-//!
-//! One connection for each request, closed by the node (RFC 9112 §6.3). No redirects and no
-//! chunked bodies: our interface does not send them to such a client.
+//! The API client of the demo, for its own nodes on loopback.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,10 +6,8 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use strowger_api::{ErrorBody, Problem};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
-/// Bytes read of a response. A longer one is cut off, and then refused as incomplete.
+/// Bytes read of a response. A longer one is an error.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
 /// One node's interface.
@@ -109,30 +104,32 @@ impl Api {
         let body = body.unwrap_or_default();
         // The first start of a node makes the file.
         let token = std::fs::read_to_string(&self.token_file).unwrap_or_default();
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\n\
-             Content-Type: application/json\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-            self.address,
-            token.trim(),
-            body.len()
-        );
-        let exchange = async {
-            let mut stream = TcpStream::connect(self.address).await?;
-            stream.write_all(head.as_bytes()).await?;
-            stream.write_all(&body).await?;
-            let mut bytes = Vec::new();
-            stream
-                .take(ANSWER_BYTES_MAX)
-                .read_to_end(&mut bytes)
-                .await?;
-            Ok::<_, std::io::Error>(bytes)
+        let request = ureq::http::Request::builder()
+            .method(method)
+            .uri(self.url() + path)
+            .header("Authorization", format!("Bearer {}", token.trim()))
+            .header("Content-Type", "application/json")
+            .body(body);
+        let exchange = move || -> Result<Answer, ureq::Error> {
+            let agent = strowger_base::look_up::http::agent(&[]);
+            let mut response = agent.run(
+                agent
+                    .configure_request(request?)
+                    .timeout_global(Some(patience))
+                    .build(),
+            )?;
+            let body = response
+                .body_mut()
+                .with_config()
+                .limit(ANSWER_BYTES_MAX)
+                .read_to_vec()?;
+            Ok(Answer {
+                status: response.status().as_u16(),
+                body,
+            })
         };
-        let unreachable = |why: String| AskError::Unreachable(self.address, why);
-        let bytes = tokio::time::timeout(patience, exchange)
-            .await
-            .map_err(|_| unreachable("no answer in time".to_owned()))?
-            .map_err(|error| unreachable(error.to_string()))?;
-        parse(&bytes).ok_or_else(|| unreachable("it hung up".to_owned()))
+        let response = strowger_supervisor::blocking(exchange).await;
+        response.map_err(|error| AskError::Unreachable(self.address, error.to_string()))
     }
 
     fn decode<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, AskError> {
@@ -148,44 +145,11 @@ impl Api {
     }
 }
 
-/// Parses a response; `None` if it is incomplete.
-fn parse(bytes: &[u8]) -> Option<Answer> {
-    let end = bytes.windows(4).position(|four| four == b"\r\n\r\n")?;
-    let (head, rest) = bytes.split_at(end);
-    let head = std::str::from_utf8(head).ok()?;
-    let mut lines = head.split("\r\n");
-    let status = lines.next()?.split(' ').nth(1)?.parse().ok()?;
-    let length = lines.find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case("content-length")
-            .then(|| value.trim().parse::<usize>().ok())?
-    });
-    let body = rest.get(4..)?;
-    let body = match length {
-        Some(length) => body.get(..length)?,
-        None => body,
-    };
-    Some(Answer {
-        status,
-        body: body.to_vec(),
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    #[test]
-    fn answers_are_taken_apart_and_cut_ones_are_noticed() {
-        let whole = b"HTTP/1.1 409 Conflict\r\ncontent-length: 2\r\n\r\n{}";
-        let answer = parse(whole).expect("whole");
-        assert_eq!((answer.status, answer.body.as_slice()), (409, &b"{}"[..]));
-        for cut in [0, 12, 30, whole.len() - 1] {
-            assert!(parse(&whole[..cut]).is_none(), "cut at {cut}");
-        }
-        let open = parse(b"HTTP/1.1 200 OK\r\n\r\nxyz").expect("until the end");
-        assert_eq!(open.body, b"xyz");
-    }
+    use super::*;
 
     #[tokio::test]
     async fn a_refusal_keeps_its_code() {
@@ -216,6 +180,6 @@ mod tests {
         );
         let asked = server.await.expect("served");
         assert!(asked.starts_with("GET /v1/nodes HTTP/1.1\r\n"), "{asked}");
-        assert!(asked.contains("Authorization: Bearer secret\r\n"));
+        assert!(asked.contains("authorization: Bearer secret\r\n"));
     }
 }
