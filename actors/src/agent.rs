@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::phone::PhoneName;
+use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::AgentId;
+use strowger_core::pbx::phone::PhoneName;
 use strowger_core::state::command::{Command, CrmChange, Refusal, Reply, TaskChange};
 use strowger_core::state::{Of, State};
 use tokio::sync::Notify;

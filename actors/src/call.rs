@@ -7,11 +7,11 @@
 
 mod actor;
 mod announcing;
+mod dtmf;
 mod ending;
 mod hearing;
-mod menu;
+mod ivr;
 mod recording;
-mod typing;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,20 +19,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
+use strowger_core::call::reconcile::{
+    Audio, CallObserved, Effect, Phase, reconcile_plan, whispered,
+};
 use strowger_core::call::{CallRow, Cause, LegRow, Observed};
 use strowger_core::ids::{CallId, LegId, NodeId};
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::{Announcement, Key};
 use strowger_core::ports::RequestId;
-use strowger_core::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan, whispered};
-use strowger_core::script::MenuAnswer;
 use strowger_core::state::SharedState;
 use strowger_core::state::command::{Command, Observation, Refusal, Reply};
 use tokio::time::Instant;
 use tracing::warn;
 
 pub use self::actor::CallActor;
-use self::menu::Prompted;
-use self::typing::Typed;
+use self::dtmf::Typed;
+use self::ivr::Prompted;
 use crate::call_limiter::CallPermit;
 use crate::command_client::{CommandClient, CommandError};
 use crate::limits;

@@ -7,20 +7,20 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::Duration;
 
+use strowger_core::call::quality::LegQuality;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{CallRow, Cause, Codec};
 use strowger_core::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
 use strowger_core::ivr::speech::Key;
-use strowger_core::mailbox::Spoken;
-use strowger_core::quality::LegQuality;
-use strowger_core::reconcile::Audio;
+use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::recording::Tape;
-use strowger_core::script::MenuAnswer;
-use strowger_core::script::question::Question;
-use strowger_core::script::secret::SecretQuestion;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::command::Observation;
-use strowger_core::state::rules::join::OtherLeg;
-use strowger_core::state::rules::transfer::TransferReport;
+use strowger_core::voicemail::mailbox::Spoken;
 
 /// An event of a leg. Events reach the actor of the call in the order in which they happened.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::call::LegTarget;
-use strowger_core::centre::phone::PhoneName;
-use strowger_core::centre::registration::Binding;
-use strowger_core::centre::trunk::Reach;
 use strowger_core::ids::{Extension, NodeId, TrunkName};
+use strowger_core::pbx::phone::PhoneName;
+use strowger_core::pbx::registration::Binding;
 use strowger_core::state::command::{Command, DestinationSeen, PhoneSeen};
 use strowger_core::state::{Of, State, Wake};
 use strowger_core::time::TimeMs;
+use strowger_core::trunk::Reach;
 use tokio::sync::{Notify, watch};
 
 use crate::context::ActorContext;

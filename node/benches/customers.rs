@@ -14,12 +14,12 @@ use rand::{RngExt, SeedableRng};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::{Cluster, ClusterConfig, identity};
 use strowger_core::crm::Profile;
+use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::ids::{CustomerId, NodeId, TenantId};
 use strowger_core::limits::IMPORT_ROWS;
 use strowger_core::number::E164;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply, SiteApply};
 use strowger_core::state::engine::machine::{ExchangeMachine, WakeSink};
-use strowger_core::state::rules::customers::customers_with;
 use strowger_core::state::{SharedState, Wake};
 use strowger_kit::site;
 

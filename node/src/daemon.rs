@@ -14,44 +14,47 @@ use std::time::Duration;
 use async_trait::async_trait;
 use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
+use strowger_actors::wake::WakeHub;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::{Cluster, ClusterConfig, FencedOff, Liveness, Role, Timing};
-use strowger_context::sign_of_life;
+use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{LegId, NodeId, RecordingId};
 use strowger_core::ports::Machine;
-use strowger_core::quality::LiveQuality;
 use strowger_core::site::Site;
 use strowger_core::state::engine::machine::is_own_affair;
 use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_crm::{connector, segmentation, sync};
+use strowger_http::api;
+use strowger_lookup::LookUps;
 use strowger_media::EngineConfig;
+use strowger_notifications::{voicemail, webhooks};
+use strowger_platform::alarms::{self, Conditions};
+use strowger_platform::blobs::{BlobSource, Blobs};
+use strowger_platform::certificate::{Certificate, Certificates};
+use strowger_platform::config::NodeConfig;
+use strowger_platform::disk::{self, DiskWatch};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::runtime::{self, SideRuntime};
+use strowger_platform::secrets::Vault;
+use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
+use strowger_reporting::reports;
+use strowger_service::page_phone::WebPorts;
+use strowger_service::{Gauges, NodeContext, liveness, provisioning};
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::ladder::Carried;
 use strowger_sip::transport::{Network, OwnCertificate, RateLimits};
+use strowger_speech::sounds::Sounds;
+use strowger_speech::tts::{self, Voices};
+use strowger_statistics::mos::ScoreCounts;
+use strowger_telephony::audio::quality;
+use strowger_telephony::failover::{addresses, host_status};
+use strowger_telephony::trunk::tls;
+use strowger_telephony::{Parts, SipPorts, Telephony};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 
-use crate::alarms::{self, Conditions};
-use crate::api::page_phone::WebPorts;
-use crate::api::{self, Gauges, NodeContext};
-use crate::blobs::Blobs;
-use crate::certificate::{Certificate, Certificates};
-use crate::config::NodeConfig;
-use crate::disk::DiskWatch;
-use crate::fault::{Fault, code};
-use crate::look_up::LookUps;
-use crate::peer::PeerService;
-use crate::runtime::{self, SideRuntime};
-use crate::secrets::Vault;
-use crate::telephony::quality::{self, ScoreCounts};
-use crate::telephony::sound::{BlobSource, Sounds};
-use crate::telephony::wake::WakeHub;
-use crate::telephony::{Parts, SipPorts, Telephony, addresses, host, secure};
-use crate::voice::{self, Voices};
-use crate::{
-    campaigns, copying, descriptors, disk, founding, limits, logging, mail, notify, own_crm,
-    provisioning, reports, rights, sorting, webhooks,
-};
+use crate::peer_service::PeerService;
 
 /// Longest wait for the cluster part to stop.
 const CLOSING: Duration = Duration::from_millis(1_500);
@@ -158,7 +161,7 @@ impl Gauges for Calls {
     }
 
     async fn networks_told(&self) {
-        host::told(self.0.shared()).await;
+        host_status::told(self.0.shared()).await;
     }
 
     async fn answering(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
@@ -248,7 +251,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
         hangups,
         |(), mut hangups| async move {
             while hangups.recv().await.is_some() {
-                notify::reload(logging::reopen);
+                systemd::reload(logging::reopen);
             }
         },
     );
@@ -270,7 +273,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
         why = node.removed(&config) => Some(why),
     };
     tracing::info!("ending");
-    notify::ending();
+    systemd::ending();
     tokio::select! {
         () = node.end() => tracing::info!("ended"),
         () = signals.told() => tracing::warn!("ended at once"),
@@ -284,7 +287,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
 
 impl Node {
     async fn start(config: &NodeConfig) -> Result<Self, Fault> {
-        let (identity, vault) = founding::load(config)?;
+        let (identity, vault) = bootstrap::load(config)?;
         let vault = Arc::new(vault);
         let state = SharedState::default();
         let wakes = WakeHub::default();
@@ -309,9 +312,9 @@ impl Node {
             let why = FencedOff::StateDiffers { index };
             return Err(Fault::of(code::START, &why, "look into the log"));
         }
-        crate::demo::note_pid(&config.file);
+        strowger_tools::demo::note_pid(&config.file);
         let blobs = Blobs::new(&config.data);
-        let authority = founding::pem(identity.authority_certificate());
+        let authority = bootstrap::pem(identity.authority_certificate());
         let own = certificate_of_sip(config, identity.clone(), state.clone())?;
         let certificates = Certificates {
             https: certificate(config, identity)?,
@@ -326,7 +329,7 @@ impl Node {
         strowger_supervisor::spawn("crash-alarms", &conditions, alarms::report_crashes);
         let checked = (Arc::clone(&voices), state.clone(), conditions.clone());
         strowger_supervisor::spawn("tts-check", &checked, |(voices, state, conditions)| {
-            voice::check::keep(voices, state, conditions)
+            tts::check::run(voices, state, conditions)
         });
         let cards_wanted = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
@@ -389,20 +392,20 @@ impl Node {
         if let Some(archive) = archive {
             context.archive.get_or_init(|| archive);
         }
-        let cards = own_crm::cards::Cards {
+        let cards = connector::screen_pop::Cards {
             node: NodeId(config.id),
             state: context.state.clone(),
             commands: context.commands.clone(),
             look_ups: Arc::clone(&telephony.shared().look_ups),
         };
         strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
-            own_crm::cards::keep(cards, cards_wanted.clone())
+            connector::screen_pop::run(cards, cards_wanted.clone())
         });
         descriptors::tell(&context.conditions);
         context.spawn("sip-certificate", move |context| {
             Arc::clone(&own).keep(context.conditions.clone())
         });
-        context.phone_files.set_ports(provisioning::Ports {
+        context.phone_files.set_ports(strowger_site::phones::Ports {
             files: config.listen.provisioning,
             sip: config.listen.sip_udp,
             tls: config.listen.sip_tls,
@@ -415,7 +418,7 @@ impl Node {
         context.spawn("prompt-repair", move |context| {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
         });
-        context.spawn("heartbeat", sign_of_life::keep);
+        context.spawn("heartbeat", liveness::run);
         let side = SideRuntime::new("office")?;
         let api = begin_office(&context, config, side.handle()).await?;
         Ok(Self {
@@ -433,7 +436,7 @@ impl Node {
         while !self.tell_status() {
             // Only a command of the operator helps then, and the operator still waits for the start.
             if !is_started && self.context.is_hindered() {
-                notify::ready();
+                systemd::ready();
                 is_started = true;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -452,7 +455,12 @@ impl Node {
         };
         let (id, api) = (config.id, api_address(config));
         let incarnation = self.cluster.incarnation();
-        tracing::info!(node = id, incarnation, version = crate::VERSION, "ready");
+        tracing::info!(
+            node = id,
+            incarnation,
+            version = strowger_platform::VERSION,
+            "ready"
+        );
         // Under a service manager nobody may read standard output: ignore errors, the log has the
         // line too.
         let line = format!(
@@ -461,17 +469,17 @@ impl Node {
         );
         let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
         let _ = std::io::Write::flush(&mut std::io::stdout());
-        notify::ready();
+        systemd::ready();
     }
 
     /// Shows the service manager whether the node serves, and why not. Returns whether it does.
     fn tell_status(&self) -> bool {
         let why = self.context.unready();
         if why.is_empty() {
-            notify::status("serves");
+            systemd::status("serves");
             return true;
         }
-        notify::status(&format!("not ready: {}", why.join(", ")));
+        systemd::status(&format!("not ready: {}", why.join(", ")));
         false
     }
 
@@ -501,7 +509,7 @@ impl Node {
                 written.clone_from(&urls);
                 let data = config.data.clone();
                 // The disk may hang. If it is full, commands learn of the other nodes by themselves.
-                tokio::task::spawn_blocking(move || founding::write_nodes(&data, &urls));
+                tokio::task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
             }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
             self.tell_status();
@@ -594,27 +602,27 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
         provisioning::serve(context, address)
     });
     context.spawn("archiver", move |context| {
-        strowger_duties::archiver::run(context, data.clone())
+        strowger_backup::archiver::run(context, data.clone())
     });
     let smtp = config.mail.clone();
     context.spawn("voicemail-mail", move |context| {
-        mail::keep(context, smtp.clone())
+        voicemail::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
     context.spawn("alarm-mail", move |context| {
-        mail::alarms::run(context, smtp.clone())
+        strowger_notifications::alarms::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
     context.spawn("reports", move |context| {
-        reports::keep(context, smtp.clone())
+        reports::run(context, smtp.clone())
     });
-    context.spawn("crm-sync", copying::keep);
-    context.spawn("segmentation", sorting::keep);
-    context.spawn("campaigns", campaigns::keep);
-    context.spawn("erasure-search", rights::search::keep);
-    context.spawn("erasure-wipe", rights::wiping::keep);
-    context.spawn("webhooks", webhooks::keep);
-    context.spawn("crm-writes", own_crm::writing::keep);
+    context.spawn("crm-sync", sync::run);
+    context.spawn("segmentation", segmentation::run);
+    context.spawn("campaigns", strowger_outbound::run);
+    context.spawn("erasure-search", strowger_gdpr::search::run);
+    context.spawn("erasure-wipe", strowger_gdpr::wipe::run);
+    context.spawn("webhooks", webhooks::run);
+    context.spawn("crm-writes", connector::write_back::run);
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.
@@ -634,7 +642,7 @@ fn certificate_of_sip(
     identity: Identity,
     state: SharedState,
 ) -> Result<Arc<Certificate>, Fault> {
-    let names = move || secure::names(&state.read());
+    let names = move || tls::names(&state.read());
     let made = Certificate::for_sip(identity, names, config.tls.clone());
     made.map_err(|error| Fault::of(code::START, &error, "look into the log"))
 }
@@ -649,7 +657,7 @@ async fn close(cluster: Cluster) {
 
 /// Opens the cluster part and the store, on a thread that may block.
 async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fault> {
-    let mut settings = ClusterConfig::new(&config.data, founding::cluster_address(config));
+    let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(config));
     settings.moved.clone_from(&config.moved);
     // If several nodes share few processors, as in a demonstration, their timers run late.
     if std::thread::available_parallelism().is_ok_and(|processors| processors.get() < 4) {
@@ -676,7 +684,7 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
                 .map(|net| Network::new(net.addr(), net.prefix_len()))
                 .collect(),
         },
-        product: format!("Strowger/{}", crate::VERSION),
+        product: format!("Strowger/{}", strowger_platform::VERSION),
         connections_max: descriptors::shares().sip,
         byes_wait: true,
         ladder_bytes: match config.log.ladder {

@@ -8,11 +8,11 @@ use serde::de::DeserializeOwned;
 use strowger_core::encoding;
 use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
-
-use crate::peer::{Held, Passages, PeerRequest, PeerStatus, Piece, SipMessages};
-use crate::secrets::Hashes;
-use crate::telephony::checkpoint::{Checkpoint, WithKeys};
-use crate::telephony::forward::Forward;
+use strowger_platform::peer::{Held, PeerRequest, PeerStatus, Piece, SipMessages};
+use strowger_platform::secrets::Hashes;
+use strowger_recording::chunk::Passages;
+use strowger_telephony::failover::checkpoint::{Checkpoint, WithKeys};
+use strowger_telephony::failover::peer_relay::Forward;
 
 fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, what: &str) -> Listing {
     listing.of::<T>(what, encoding::encode, |bytes| encoding::decode(bytes).ok())

@@ -4,13 +4,15 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use strowger_node::backup::{self, BackupOptions, RestoreOptions};
-use strowger_node::config::NodeConfig;
-use strowger_node::demo::{self, DemoOptions};
-use strowger_node::fault::{Exit, Fault, code};
-use strowger_node::migrate::{self, MigrateOptions};
-use strowger_node::setup::{self, MoveOptions, SetupOptions};
-use strowger_node::{daemon, doctor, logging, notify, recover};
+use strowger_backup::migrate::{self, MigrateOptions};
+use strowger_backup::{BackupOptions, RestoreOptions};
+use strowger_node::daemon;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::fault::{Exit, Fault, code};
+use strowger_platform::{doctor, logging, systemd};
+use strowger_tools::demo::{self, DemoOptions};
+use strowger_tools::recover;
+use strowger_tools::setup::{self, MoveOptions, SetupOptions};
 use tikv_jemallocator::Jemalloc;
 
 /// RocksDB uses it as well. Its memtables come and go by tens of megabytes, and glibc's
@@ -98,8 +100,8 @@ fn main() -> ExitCode {
         Verb::Move(options) => setup::relocate(&options),
         Verb::Run { config } => run(&config),
         Verb::Doctor { data, output } => doctor::run(&data, output),
-        Verb::Backup(options) => backup::backup(&options),
-        Verb::Restore(options) => backup::restore(&options),
+        Verb::Backup(options) => strowger_backup::backup(&options),
+        Verb::Restore(options) => strowger_backup::restore(&options),
         Verb::Migrate(options) => migrate::migrate(&options),
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Demo(options) => demo::run(&options),
@@ -108,7 +110,7 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(fault) => {
             eprintln!("{fault}");
-            notify::status(&fault.to_string());
+            systemd::status(&fault.to_string());
             tracing::error!(code = %fault.code, %fault, "not done");
             ExitCode::from(fault.exit as u8)
         }

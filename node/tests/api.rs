@@ -33,22 +33,23 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use futures_util::StreamExt;
 use serde_json::{Value, json};
+use strowger_actors::wake::WakeHub;
 use strowger_cluster::{Cluster, ClusterConfig};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::Proposer;
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_node::api::{self, Gauges, NodeContext};
-use strowger_node::blobs::Blobs;
-use strowger_node::certificate::Certificates;
-use strowger_node::config::NodeConfig;
-use strowger_node::founding;
-use strowger_node::look_up::LookUps;
-use strowger_node::peer::PeerService;
-use strowger_node::telephony::sound::{BlobSource, Sounds};
-use strowger_node::telephony::wake::WakeHub;
-use strowger_node::voice::Voices;
+use strowger_http::api;
+use strowger_lookup::LookUps;
+use strowger_node::peer_service::PeerService;
+use strowger_platform::blobs::{BlobSource, Blobs};
+use strowger_platform::bootstrap;
+use strowger_platform::certificate::Certificates;
+use strowger_platform::config::NodeConfig;
+use strowger_service::{Gauges, NodeContext};
+use strowger_speech::sounds::Sounds;
+use strowger_speech::tts::Voices;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
@@ -113,13 +114,13 @@ async fn bench() -> Bench {
     );
     let config = NodeConfig::parse(&folder.path().join("node.toml"), &text, std::iter::empty());
     let config = config.expect("valid");
-    founding::init(&config, "bench").expect("founded");
-    let (_, vault) = founding::load(&config).expect("loaded");
+    bootstrap::init(&config, "bench").expect("founded");
+    let (_, vault) = bootstrap::load(&config).expect("loaded");
     let token = vault.admin_token(0);
     let state = SharedState::default();
     let wakes = WakeHub::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
-    let settings = ClusterConfig::new(&config.data, founding::cluster_address(&config));
+    let settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));
     let cluster = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let cluster = cluster.await.expect("no panic").expect("opened");
     let blobs = Blobs::new(&config.data);
@@ -148,7 +149,7 @@ async fn bench() -> Bench {
     let has_room = Arc::new(AtomicBool::new(true));
     let (vault, conditions) = (
         Arc::new(vault),
-        strowger_node::alarms::Conditions::default(),
+        strowger_platform::alarms::Conditions::default(),
     );
     let look_ups = LookUps::new(
         cluster.clone(),
@@ -765,7 +766,7 @@ async fn busy_task_does_not_take_its_pause_for_a_lost_majority() {
     let mut lost = std::pin::pin!(bench.context.majority_lost());
     assert!(futures_util::poll!(&mut lost).is_pending());
     // So long a task may need to encode a large change, and meanwhile it does not look.
-    std::thread::sleep(strowger_node::limits::MAJORITY_WAIT * 2);
+    std::thread::sleep(strowger_platform::limits::MAJORITY_WAIT * 2);
     assert!(futures_util::poll!(&mut lost).is_pending());
     bench.context.stop.cancel();
 }

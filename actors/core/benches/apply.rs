@@ -7,11 +7,11 @@
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
+use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::Cause;
 use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::ports::{Meta, Proposal, RequestId};
 use strowger_core::site::{ExtensionSpec, NumberSpec, QueueSpec, Strategy, Target};
-use strowger_core::skill::SkillRule;
 use strowger_core::state::command::{Command, Observation};
 use strowger_core::state::encode_row;
 use strowger_core::state::engine::machine::encode_command;

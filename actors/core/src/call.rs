@@ -4,10 +4,17 @@
 //! saw. Rows never hold what is local to a node (ports, transactions, packets).
 
 mod caller;
+pub mod cdr;
 mod flow;
 mod forward;
-mod stranger;
-mod visit;
+mod guest;
+pub mod quality;
+mod queue_entry;
+pub mod reconcile;
+pub mod rules;
+pub mod segment;
+pub mod stage;
+pub mod stages;
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -16,33 +23,29 @@ use serde::{Deserialize, Serialize};
 pub use self::caller::{Caller, Shown};
 pub use self::flow::{FlowRef, LegTarget, Transport};
 pub use self::forward::{Forward, Forwarded, Forwarder, Why};
-pub use self::stranger::{AckProof, Stranger};
-pub use self::visit::{Exit, ExitCause, Offer, PassedOver, Visit};
-use crate::call_state::CallState;
-use crate::centre::counted::Counted;
-use crate::centre::hindrance::Hindrance;
+pub use self::guest::{AckProof, Stranger};
+pub use self::queue_entry::{Exit, ExitCause, Offer, PassedOver, Visit};
+use crate::acd::monitoring::Listener;
+use crate::acd::survey::Survey;
+use crate::acd::wait_reason::Hindrance;
+use crate::call::quality::LegQuality;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::segment::Segment;
+use crate::call::stage::{Bridged, Dialling, Stage};
 pub use crate::codec::Codec;
-use crate::crm::{CallTask, CallerCard};
+use crate::crm::CallerCard;
+use crate::desktop::notes::Summary;
 use crate::ids::{
     AgentId, BlobId, CallId, CaseId, ClientName, CustomerId, Extension, LegId, NodeId, TenantId,
     TrunkName,
 };
-use crate::ivr::report::Report;
-use crate::quality::LegQuality;
-use crate::reconcile::{Audio, CallObserved};
+use crate::ivr::flow::MenuVisit;
+use crate::outbound::task::CallTask;
+use crate::pbx::ring_group::GroupRing;
+use crate::pbx::transfer::Transfer;
 use crate::recording::Recording;
-use crate::script::MenuVisit;
-use crate::segment::Segment;
 use crate::srtp::MediaKind;
-use crate::state::rules::listening::Listener;
-use crate::state::rules::ring_group::GroupRing;
-use crate::state::rules::transfer::Transfer;
-pub use crate::state::stages::{
-    Arriving, Bridged, Collecting, Conference, Confiding, Consulting, Dialling, Entering, Fetching,
-    Guided, Hearing, Leaving, Offering, Parked, Prompting, Replaying, Ringing, Saying, Telling,
-};
-use crate::summary::Summary;
-use crate::survey::Survey;
+use crate::statistics::counted::Counted;
 use crate::time::TimeMs;
 
 /// Why a call is over, as figures and records count it.
@@ -397,57 +400,6 @@ pub enum Confirmation {
     Refused,
 }
 
-/// The stage that a call has reached. What each means stands in its file in `state/stages`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stage {
-    /// Phones of the dialled party ring.
-    Ringing(Ringing),
-    /// In a queue with music; `visit.offers` says which agents are being rung.
-    Waiting,
-    /// Two parties hear each other.
-    Bridged(Bridged),
-    /// A tone says that there is no call to take up.
-    Confirming(Confirmation),
-    /// Over; legs are being cleared.
-    Clearing,
-    /// The caller hears an announcement, once; then the call ends.
-    Telling(Telling),
-    /// The customer of a callback is dialled; there is no caller's leg yet.
-    Dialling(Dialling),
-    /// A callback rings at an agent; the customer is dialled when the agent has answered.
-    Offering(Offering),
-    /// An extension is called so that it can begin a call.
-    Prompting(Prompting),
-    /// The caller is about to take up another call.
-    Fetching(Fetching),
-    /// A party hears music at a parking place until somebody takes it up.
-    Parked(Parked),
-    /// A party is on hold while the other one asks a third.
-    Consulting(Consulting),
-    /// Several parties hear each other.
-    Conference(Conference),
-    /// Somebody is to be let into a conference room.
-    Entering(Entering),
-    /// The caller hears a recording.
-    Replaying(Replaying),
-    /// The caller is in a menu or flow.
-    Guided(Box<Guided>),
-    /// The caller hears a text.
-    Saying(Saying),
-    /// The caller leaves a message in a mailbox.
-    Leaving(Leaving),
-    /// The caller hears the messages of a mailbox.
-    Collecting(Collecting),
-    /// An agent hears the message of a customer who is then called back.
-    Hearing(Hearing),
-    /// A phone that has dialled a feature code hears what holds now.
-    Reporting(Report),
-    /// One of two parties types secret digits.
-    Confiding(Confiding),
-    /// The caller is answered, and enters a queue with the ACK.
-    Arriving(Arriving),
-}
-
 /// A live call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRow {
@@ -705,19 +657,19 @@ impl CallRow {
     pub fn calls_back(&self) -> bool {
         let is_callback = matches!(
             self.stage,
-            Stage::Dialling(_) | Stage::Offering(_) | Stage::Hearing(_)
+            Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
         );
         is_callback || self.is_prompting()
     }
 
     /// True while phones ring of the extension that is to call: there is no caller's leg yet.
     pub fn is_prompting(&self) -> bool {
-        matches!(self.stage, Stage::Prompting(_))
+        matches!(self.stage, Stage::Originating(_))
     }
 
     /// True if these phones are asked to answer by themselves.
     pub fn asks_to_answer(&self) -> bool {
-        matches!(&self.stage, Stage::Prompting(prompting) if prompting.auto_answer)
+        matches!(&self.stage, Stage::Originating(prompting) if prompting.auto_answer)
     }
 
     /// True if the exchange has called the caller, who did not dial, and who has not talked yet.
@@ -760,10 +712,5 @@ impl CallRow {
             ..CallObserved::default()
         };
         self.audio(leg, &observed)
-    }
-
-    /// Its state, as lists name it.
-    pub fn state(&self) -> CallState {
-        self.stage.step().state(self)
     }
 }

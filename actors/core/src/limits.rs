@@ -2,11 +2,11 @@
 
 mod campaigns;
 mod crm;
-mod rights;
+mod erasure;
 
 pub use self::campaigns::*;
 pub use self::crm::*;
-pub use self::rights::*;
+pub use self::erasure::*;
 
 /// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
 pub const PAUSE_REASONS_COUNTED: usize = 32;

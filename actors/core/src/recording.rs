@@ -5,20 +5,24 @@
 //! files of the nodes, sealed with a key that only the row has. So with the row the sound is gone, and the
 //! nodes delete the files later.
 
+pub mod archive;
+pub mod rules;
+pub mod stages;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::call::reconcile::{Audio, CallObserved, Phase};
 use crate::call::{CallRow, LegRole, LegRow};
-use crate::centre::archive::ArchiveObject;
 use crate::ids::{
     AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId,
 };
 use crate::limits;
-use crate::mailbox::Spoken;
-use crate::reconcile::{Audio, CallObserved, Phase};
+use crate::recording::archive::ArchiveObject;
 use crate::site::RecordRule;
 use crate::time::TimeMs;
+use crate::voicemail::mailbox::Spoken;
 
 /// The announcement that a call is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

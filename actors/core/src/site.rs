@@ -6,27 +6,27 @@ mod callback;
 mod campaign;
 mod cases;
 mod client;
-mod codes;
-mod copy;
+mod conference;
+mod crm_connector;
+mod crm_sync;
+mod desktop;
+mod encryption;
+mod feature_codes;
+mod ivr;
 mod kinds;
 mod limit;
-mod look_up;
-mod mailbox;
-mod own_crm;
+mod lookup;
+mod nat;
 mod privacy;
-mod public;
 mod realm;
 mod recording;
 mod report;
 mod ring_group;
-mod room;
-mod script;
-mod secret;
-mod secure;
-mod standing;
+mod secure_dtmf;
+mod segmentation;
 mod trunk;
+mod voicemail;
 mod webhook;
-mod workplace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -37,36 +37,35 @@ use serde::{Deserialize, Serialize};
 pub use self::callback::{Callback, RungFirst};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit};
-pub use self::codes::Codes;
-pub use self::copy::{CopyFrom, CopySpec};
-pub use self::kinds::RecordsSpec;
-pub(crate) use self::limit::is_unambiguous;
-pub use self::limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
-pub use self::look_up::{AnswersFrom, LookUpSpec};
-pub use self::mailbox::{MailboxOwner, MailboxSpec, Mailboxes};
-pub use self::own_crm::{CallsTo, CrmSpec};
-pub use self::privacy::{Privacy, Shows};
-pub use self::public::Public;
-pub use self::recording::{RecordRule, Recordings};
-pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-pub use self::ring_group::{RingGroupSpec, RingOrder, endless_groups};
-pub use self::room::{RoomSpec, own_room};
-pub use self::script::{
+pub use self::conference::{RoomSpec, own_room};
+pub use self::crm_connector::{CallsTo, CrmSpec};
+pub use self::crm_sync::{CopyFrom, CopySpec};
+pub use self::desktop::{
+    FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule, WorkplaceSpec,
+};
+pub use self::encryption::Secure;
+pub use self::feature_codes::Codes;
+pub use self::ivr::{
     AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward, Prompt, RecordStep,
     RecordingOwner, Script, endless_way,
 };
-pub use self::secret::{SecretCheck, SecretLookUp, SecretSpec};
-pub use self::secure::Secure;
-pub use self::standing::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
+pub use self::kinds::RecordsSpec;
+pub(crate) use self::limit::is_unambiguous;
+pub use self::limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
+pub use self::lookup::{AnswersFrom, LookUpSpec};
+pub use self::nat::Public;
+pub use self::privacy::{Privacy, Shows};
+pub use self::recording::{RecordRule, Recordings};
+pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+pub use self::ring_group::{RingGroupSpec, RingOrder, endless_groups};
+pub use self::secure_dtmf::{SecretCheck, SecretLookUp, SecretSpec};
+pub use self::segmentation::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::trunk::{
     Account, CallerId, Choice, DialAs, FromAs, KeysAs, RouteSpec, TrunkAuth, TrunkSpec, uri_at,
 };
+pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
 pub use self::webhook::WebhookSpec;
-pub use self::workplace::{
-    FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule, WorkplaceSpec,
-};
-use crate::centre::figure::Formula;
-use crate::hours::HoursSpec;
+use crate::acd::skill::SkillRule;
 use crate::ids::{
     AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName, HoursName,
     LookUpName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId,
@@ -74,8 +73,9 @@ use crate::ids::{
 };
 use crate::ivr::speech::{Key, Language};
 use crate::limits;
-use crate::parking::ParkSpec;
-use crate::skill::SkillRule;
+use crate::pbx::business_hours::HoursSpec;
+use crate::pbx::parking::ParkSpec;
+use crate::statistics::tally::Formula;
 
 /// How calls follow when a service address gets another holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -670,7 +670,7 @@ pub struct Site {
     pub spoken: BTreeMap<SpeechId, BlobId>,
     /// Words in which values of its texts are said, by language, such as `de`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub own_words: BTreeMap<String, crate::ivr::own_words::OwnWords>,
+    pub own_words: BTreeMap<String, crate::ivr::prompt_set::OwnWords>,
     /// Where flows look something up, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub look_ups: BTreeMap<LookUpName, LookUpSpec>,

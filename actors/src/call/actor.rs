@@ -3,12 +3,12 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use strowger_core::reconcile::CallObserved;
+use strowger_core::call::reconcile::CallObserved;
 use strowger_supervisor::Crashes;
 use tokio::time::Instant;
 
-use super::menu::Prompted;
-use super::typing::Typed;
+use super::dtmf::Typed;
+use super::ivr::Prompted;
 use super::{CallMessage, CallStart, CallState};
 use crate::call_registry::Restarts;
 use crate::limits;

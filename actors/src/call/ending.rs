@@ -1,12 +1,12 @@
 //! Ends of legs that need not wait for a commit, and legs that go on in another call.
 
 use ractor::ActorRef;
+use strowger_core::call::reconcile::Phase;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow, Observed};
 use strowger_core::ids::LegId;
-use strowger_core::reconcile::Phase;
+use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::state::State;
 use strowger_core::state::command::Observation;
-use strowger_core::state::rules::transfer::TransferReport;
 
 use super::{CallMessage, CallState};
 use crate::limits;

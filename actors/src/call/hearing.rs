@@ -2,8 +2,8 @@
 //! have proved nothing, or nothing but an address: the row has to say when something has come from them.
 
 use strowger_core::call::CallRow;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::LegId;
-use strowger_core::reconcile::Audio;
 use strowger_core::state::command::Observation;
 
 use super::CallState;

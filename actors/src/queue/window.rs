@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use strowger_core::centre::figure::{Subject, Tally};
 use strowger_core::ids::QueueName;
 use strowger_core::state::{Of, State};
+use strowger_core::statistics::tally::{Subject, Tally};
 use strowger_core::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;

@@ -18,21 +18,20 @@ use strowger_actors::command_client::CommandClient;
 use strowger_actors::ports::{Answer, LegEvent};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{Caller, Cause, Codec, Disposition};
-use strowger_core::cdr::CdrRow;
 use strowger_core::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
 use strowger_core::ivr::speech::Key;
 use strowger_core::ports::{
     Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
 };
-use strowger_core::reconcile::Audio;
 use strowger_core::state::command::{Action, CallArrived, Command, Reply, SiteApply};
-use strowger_core::state::rules::join::OtherLeg;
 use strowger_core::state::{SharedState, Wake, WakeSink, decode_row};
 use strowger_kit::rows::Copy;
 use strowger_kit::site;
 use tokio::sync::mpsc;
-
 use told::{KNOWN, Told};
 
 /// Commits at once, except while the test says that there is no majority.

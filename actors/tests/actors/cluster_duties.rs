@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use strowger_actors::cluster_duties::{ClusterDuties, Membership};
 use strowger_actors::command_client::CommandClient;
+use strowger_actors::membership::{ClusterDuties, Membership};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
 use strowger_core::state::command::Command;

@@ -9,8 +9,8 @@ use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::command_client::{CommandClient, CommandError};
 use strowger_actors::limits::ARRIVAL;
 use strowger_actors::withdrawal::Withdrawal;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Caller, Desired, LegRow, Observed};
-use strowger_core::cdr::CdrRow;
 use strowger_core::ids::{CallId, Extension, NodeId};
 use strowger_core::ports::{
     Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,

@@ -2,10 +2,10 @@
 //! replaced and then checked with our own fault tests.
 
 pub mod backlog;
+mod commit_notify;
 pub mod log;
 pub mod machine;
 pub mod network;
-mod news;
 pub mod size;
 pub mod snapshot;
 #[cfg(test)]

@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
 use super::backlog::{Answers, Spare};
+use super::commit_notify::News;
 use super::log::LogStore;
-use super::news::News;
 use super::snapshot::{SnapshotRows, encode_chunk};
 use super::{Data, Entry, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;

@@ -6,13 +6,5 @@
 //! | [`metrics`] | figures for Prometheus |
 
 pub mod api;
+pub mod limits;
 pub mod metrics;
-
-use strowger_base::{
-    certificate, descriptors, directory, fault, fields, figures, founding, limits, look_up, marks,
-    memory, numbering, peer, privacy, recordings, scores, secrets, voice, workplace,
-};
-use strowger_context::provisioning;
-use strowger_duties::{backup, copying, own_crm, records, reports, rights, statements};
-use strowger_site::{self as site, walk};
-use strowger_summary::{looking, sight, view};

@@ -6,13 +6,12 @@ use std::fmt::{Display, Write};
 use strowger_api as api;
 use strowger_cluster::ClusterFigures;
 use strowger_cluster::commits::BOUNDS_MS;
-use strowger_core::centre::case_sum::CaseSumRow;
-use strowger_core::centre::condition::Severity;
-use strowger_core::centre::figure::{WAIT_CLASSES, wait_bound_ms};
-
-use crate::look_up::LookUpCounts;
-use crate::memory::Memory;
-use crate::scores::{SCORE_BOUNDS, ScoreCounts};
+use strowger_core::crm::case_sum::CaseSumRow;
+use strowger_core::operations::condition::Severity;
+use strowger_core::statistics::tally::{WAIT_CLASSES, wait_bound_ms};
+use strowger_lookup::LookUpCounts;
+use strowger_platform::memory::Memory;
+use strowger_statistics::mos::{SCORE_BOUNDS, ScoreCounts};
 
 /// The values that the metrics show.
 #[derive(Debug)]

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crossbeam_channel::Sender;
 use strowger_types::srtp::Rollover;
 
-use crate::browser::BrowserMedia;
 use crate::clip::Clip;
 use crate::event::LegStats;
 use crate::jitter::JitterBuffer;
@@ -13,6 +12,7 @@ use crate::leg::Leg;
 use crate::mix::Mix;
 use crate::srtp::Protection;
 use crate::types::{Digit, LegKey, LegMedia, PlayToken, Repeat};
+use crate::webrtc::BrowserMedia;
 
 /// One command to a worker.
 pub(crate) enum Command {

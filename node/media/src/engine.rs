@@ -19,14 +19,13 @@ use crossbeam_channel::{Sender, TrySendError, bounded};
 use parking_lot::Mutex;
 use strowger_types::srtp::{Rollover, SrtpKeys};
 
-use crate::browser::BrowserMedia;
 use crate::clip::{Clip, SAMPLE_RATE};
 use crate::command::{Command, Playback};
+use crate::ebpf::KernelRelay;
 use crate::error::{MediaError, OpenError, StartError};
 use crate::event::{EventReceiver, LegStats, Totals};
 use crate::g711::Law;
 use crate::jitter::JitterBuffer;
-use crate::kernel::KernelRelay;
 use crate::leg::Leg;
 use crate::limits;
 use crate::mix::Mix;
@@ -38,6 +37,7 @@ use crate::tone::Tone;
 use crate::types::{
     Codec, Digit, EngineConfig, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Repeat,
 };
+use crate::webrtc::BrowserMedia;
 use crate::worker::{self, WorkerTotals};
 
 /// The RTP engine. Clones share it; it stops with [`Engine::stop`] or the last clone.

@@ -23,32 +23,32 @@
 //! | [`recorder`] | the sound of legs on two channels, in passages of 1.4 seconds |
 //! | `rtp`, `clock` | wire format of packets, and their timestamps |
 //! | [`srtp`] | encryption of packets |
-//! | [`browser`] | browsers as far ends: the way to them, and their keys |
+//! | [`webrtc`] | browsers as far ends: the way to them, and their keys |
 //! | `coder` | their sound: `g711`, `g722`, `opus`, and `half_band` between the first two |
 //! | `kernel` | the kernel relays the ordinary packets of talks, also for a moment after this process has died |
-//! | `socket` | system calls; with `kernel::system` the only unsafe code |
+//! | `socket` | system calls; with `ebpf::system` the only unsafe code |
 //! | [`simulated`] | engine and recorder on the time of a test |
 //!
 //! RFC 3550 (RTP, RTCP), RFC 3551 (payload types), RFC 4733 (telephone events), RFC 4961
 //! (symmetric RTP), RFC 3389 (comfort noise), RFC 3711 and RFC 7714 (SRTP), RFC 7587 (Opus), ITU-T G.711,
 //! G.722 and T.38 (fax); for browsers RFC 8445 (ICE) and RFC 5764 (DTLS-SRTP).
 
-pub mod browser;
 pub mod clip;
 mod clock;
 mod coder;
 mod command;
 mod compressed;
 mod dtmf;
+mod ebpf;
 pub mod engine;
 pub mod error;
 pub mod event;
 mod g711;
 mod g722;
 mod half_band;
+mod inband_dtmf;
 mod jitter;
-mod kernel;
-mod key_tone;
+mod latching;
 mod leg;
 pub mod limits;
 #[cfg(test)]
@@ -58,7 +58,6 @@ mod noise;
 pub mod ogg_opus;
 mod opus;
 mod outgoing;
-mod pin;
 mod player;
 mod ports;
 mod receive;
@@ -75,9 +74,9 @@ pub mod srtp;
 pub mod tone;
 pub mod types;
 pub mod wav;
+pub mod webrtc;
 mod worker;
 
-pub use browser::BrowserMedia;
 pub use clip::Clip;
 pub use engine::Engine;
 pub use error::{MediaError, OpenError, StartError};
@@ -93,3 +92,5 @@ pub use types::{
     Repeat,
 };
 pub use wav::ClipError;
+
+pub use self::webrtc::BrowserMedia;

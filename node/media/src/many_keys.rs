@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::coder::Encoder;
 use crate::dtmf::{DigitReceiver, DigitSender, Frame};
-use crate::key_tone::{self, KeyEar};
+use crate::inband_dtmf::{self, KeyEar};
 use crate::limits;
 use crate::outgoing::{Outgoing, Relayed};
 use crate::rtp::Packet;
@@ -240,7 +240,7 @@ fn sound_of(presses: &[Press]) -> Vec<u8> {
         let whole = usize::try_from(length + press.pause_ms * PER_MS).expect("short");
         let from = sound.len();
         sound.resize(from + whole, 0);
-        key_tone::write(press.digit, 0, length, &mut encoder, &mut sound[from..]);
+        inband_dtmf::write(press.digit, 0, length, &mut encoder, &mut sound[from..]);
     }
     sound
 }

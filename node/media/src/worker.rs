@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 
 use crate::command::Command;
+use crate::ebpf::KernelRelay;
 use crate::event::{Event, LegStats, Totals};
-use crate::kernel::KernelRelay;
 use crate::leg::{Leg, Rules, Sound};
 use crate::limits;
 use crate::player::Player;

@@ -6,13 +6,13 @@ use strowger_core::ids::{AgentId, CampaignName, TrunkName};
 use strowger_core::limits::TASK_TEXT_BYTES;
 use strowger_core::site::{CampaignSpec, Retry, Site};
 use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
-use crate::{figures, limits};
+use crate::limits;
 
 type CampaignKey = SiteKey<CampaignSpec>;
 
@@ -372,7 +372,7 @@ impl Reading<'_> {
     fn day(&self, text: &At<String>) -> Result<TimeMs, Fault> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
-        let day = figures::moment(&text.value, &zone).filter(|_| is_day);
+        let day = strowger_statistics::moment(&text.value, &zone).filter(|_| is_day);
         day.ok_or_else(|| wrong(text, "a day", "write such as \"2026-09-01\""))
     }
 }

@@ -3,13 +3,13 @@
 
 use strowger_core::ids::TrunkName;
 use strowger_core::site::{Choice, DialAs, TrunkAuth, TrunkSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 use strowger_sip::message::{Scheme, Uri};
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, Reading, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 pub(super) const ACCOUNT: &[TrunkKey] = &[

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use strowger_core::codec::Codec;
 use strowger_core::ids::TrunkName;
 use strowger_core::site::{Account, DialAs, KeysAs, TrunkAuth};
+use strowger_platform::fault::Fault;
 
-use super::{SiteRead, read};
-use crate::fault::Fault;
+use super::SiteRead;
+use crate::read;
 
 /// A site in Berlin with a trunk that has these lines.
 fn site(trunk: &str) -> Result<SiteRead, Fault> {

@@ -1,17 +1,17 @@
 //! Kinds of case as a site file declares them, with their steps, fields and owners.
 
-use strowger_core::crm::case::{CaseOwner, CaseStep, Term, built_in};
-use strowger_core::crm::{CaseSpec, case};
+use strowger_core::crm::CaseSpec;
+use strowger_core::crm::case::{self, CaseOwner, CaseStep, Term, built_in};
 use strowger_core::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
 use strowger_core::limits as core_limits;
 use strowger_core::site::Site;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{few, identifier, title, whole_field};
 use super::read::{Part, Reading, duplicate, referred, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type CaseKey = SiteKey<CaseSpec>;

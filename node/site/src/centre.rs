@@ -3,18 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strowger_core::acd::skill::{LEVEL_MAX, SkillRule};
 use strowger_core::crm::case::CaseOwner;
 use strowger_core::ids::{AgentId, QueueName, SkillName, TeamName};
 use strowger_core::limits as core_limits;
 use strowger_core::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep};
-use strowger_core::skill::{LEVEL_MAX, SkillRule};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::device::contact_of;
 use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check, fill};
 use super::read::{Part, Reading, checked, duplicate, named, names, referred, spoken};
 use super::{client, recording, tables, treatment, words, workplace};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 /// Names that are defined, and names that are used and still to be checked.

@@ -2,13 +2,13 @@
 
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::site::{ClientSpec, NumberSpec, QueueSpec, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{NumberKey, QueueKey, SiteKey, fill};
 use super::read::{Part, Reading, duplicate, named, referred};
 use super::workplace::page;
 use super::{tables, words};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;

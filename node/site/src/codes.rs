@@ -1,11 +1,11 @@
 //! The codes that phones dial, as a site may change them.
 
 use strowger_core::site::Codes;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, wrong};
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 type CodeKey = SiteKey<Codes>;
 

@@ -3,14 +3,14 @@
 use axum::http::Uri;
 use strowger_core::ids::CopyName;
 use strowger_core::site::{CopyFrom, CopySpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::carrier::password;
 use super::keys::{SiteKey, fill};
 use super::look_up::{authority_words, certificates, check_address, is_open};
 use super::read::{Part, Reading, duplicate, named, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type CopyKey = SiteKey<CopySpec>;

@@ -2,12 +2,12 @@
 
 use strowger_core::countries;
 use strowger_core::site::Numbering;
+use strowger_platform::fault::Fault;
+use strowger_platform::toml_reader::At;
 
 use super::emergency;
 use super::keys::WholeKey;
 use super::read::wrong;
-use crate::document::At;
-use crate::fault::Fault;
 
 /// Digits of a country code, area code or prefix at most.
 const CODE_DIGITS_MAX: usize = 8;

@@ -4,19 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SiteReport, SiteTopic};
-use strowger_core::hours::HoursSpec;
 use strowger_core::ids::{
     ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName,
     ReportName, TrunkName, WebhookName,
 };
+use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::site::{
     AgentSpec, AskedDigits, CallerId, ClientSpec, Closed, DialAs, ExtensionSpec, FlowSpec,
     FlowStep, MailboxOwner, MenuSpec, NumberSpec, Onward, QueueSpec, ReportSpec, RingGroupSpec,
     RingOrder, Script, Secure, Site, Target, TrunkSpec, WebhookSpec,
 };
+use strowger_dialplan::numbering;
 
-use super::{campaign, doubts, hours, kinds, limit, own_crm, range, standing, words};
-use crate::numbering;
+use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
+use crate::warnings;
 
 /// Agents named with a queue; the others are counted.
 const AGENTS_NAMED: usize = 8;
@@ -65,7 +66,7 @@ pub fn report(site: &Site) -> SiteReport {
             })
             .collect(),
         missing: missing(site),
-        warnings: doubts::warnings(site),
+        warnings: warnings::warnings(site),
     }
 }
 

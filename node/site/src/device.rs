@@ -3,9 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
+use strowger_platform::fault::Fault;
+use strowger_platform::toml_reader::At;
+
 use super::read::wrong;
-use crate::document::At;
-use crate::fault::Fault;
 
 /// The URI of the device of `id`: `{id}` in `contact` stands for it. `place` is that of the key.
 pub(super) fn contact_of(contact: &str, id: &str, place: Option<&String>) -> Result<String, Fault> {

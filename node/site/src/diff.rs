@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use strowger_core::crm::FieldSpec;
 use strowger_core::ids::{AgentId, Extension, QueueName, WebhookName};
-use strowger_core::provisioning::PhoneSpec;
+use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::{
     PauseSpec, Public, RateSpec, RouteSpec, SegmentSpec, Site, ValueSpec, WorkplaceSpec,
 };

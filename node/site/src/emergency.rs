@@ -1,15 +1,15 @@
 //! Emergency numbers: those of the tenant's country, and those the site adds. Nothing else may have
 //! them, because phones that dial one reach the emergency service.
 
-use strowger_core::route::emergency_service;
+use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::site::Site;
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::WholeKey;
 use super::read::wrong;
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
-use crate::numbering;
 
 /// Digits of an emergency number at most.
 const DIGITS_MAX: usize = 8;

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
 
-use crate::{language, limits};
+use crate::language;
+use crate::limits;
 
 /// The files that a site's text names, read from its folder. One that is missing or too large is left
 /// out: the reader of the site reports it with its line.

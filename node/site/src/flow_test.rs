@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::HoursName;
-use strowger_core::script::MenuAnswer;
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::site::{Script, Target};
+use strowger_platform::fault::{Fault, code};
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, wrong};
-use crate::fault::{Fault, code};
 use crate::walk::{Asked, Walker, are_keys, walk};
 
 type TestKey = SiteKey<FlowTest>;

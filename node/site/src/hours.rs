@@ -7,18 +7,17 @@
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use strowger_base::opening::day;
-pub use strowger_base::opening::{spans_of, times, times_of_day};
-use strowger_core::hours::{DAY_MIN, Day, HoursSpec, Span};
 use strowger_core::ids::HoursName;
+use strowger_core::pbx::business_hours::{DAY_MIN, Day, HoursSpec, Span};
 use strowger_core::site::Closed;
+use strowger_dialplan::business_hours::day;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{HoursKey, NameKey, NumberKey, check, fill};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::treatment::language;
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[

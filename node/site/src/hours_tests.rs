@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use crate::read;
 use jiff::civil::Date;
-use strowger_core::hours::{HoursSpec, OpenTimes};
 use strowger_core::ids::HoursName;
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_core::site::{Closed, Site, Target};
 use strowger_core::time::TimeMs;
-
-use super::hours::{times, times_of_day};
-use super::read;
-use crate::fault::Fault;
+use strowger_dialplan::business_hours::{times, times_of_day};
+use strowger_platform::fault::Fault;
 
 const HEAD: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\
     [tenant]\nname = \"demo\"\ndomain = \"demo.invalid\"\ntimezone = \"Europe/Berlin\"\n\

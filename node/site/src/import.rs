@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{ExtensionSpec, Site, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::{read, slips, users};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 /// The site after an import.

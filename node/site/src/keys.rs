@@ -5,22 +5,22 @@
 use std::ops::RangeInclusive;
 
 use strowger_api::{SITE_FILE_KEYS, SITE_SPOKEN};
-use strowger_core::centre::figure::Formula;
-use strowger_core::hours::HoursSpec;
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::speech::Language;
-use strowger_core::parking::ParkSpec;
+use strowger_core::pbx::business_hours::HoursSpec;
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{
     AgentSpec, DiallingMode, ExtensionSpec, FromAs, KeysAs, Listening, NumberSpec, OutcomeRule,
     PauseSpec, Provisioning, Public, QueueSpec, RecordRule, RelaxStep, ReportBy, ReportEvery,
     ReportFormat, ReportOf, RingOrder, RouteSpec, RungFirst, Secure, Shows, Site, Strategy,
     TakeoverMode, TrunkAuth, TrunkSpec,
 };
+use strowger_core::statistics::tally::Formula;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::read::{Part, Reading, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 /// One key of a section that describes an `S`.
 pub(super) struct SiteKey<S: 'static> {

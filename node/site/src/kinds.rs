@@ -2,16 +2,16 @@
 
 use strowger_api::customer_column;
 use strowger_core::crm::formula::is_word;
-use strowger_core::crm::record::built_in;
-use strowger_core::crm::{FieldForm, FieldSpec, KindSpec, customer, record};
+use strowger_core::crm::record::{self, built_in};
+use strowger_core::crm::{FieldForm, FieldSpec, KindSpec, customer};
 use strowger_core::ids::KindName;
 use strowger_core::site::Site;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill, told};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type FieldKey = SiteKey<FieldSpec>;

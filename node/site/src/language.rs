@@ -8,18 +8,18 @@ use std::rc::Rc;
 
 use strowger_api::SITE_WORD_SOUND;
 use strowger_core::ids::BlobId;
-use strowger_core::ivr::own_words::{OwnWord, OwnWords};
+use strowger_core::ivr::prompt_set::{OwnWord, OwnWords};
 use strowger_core::ivr::speech::Language;
 use strowger_core::ivr::value::ValueKind;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+use strowger_speech::lexicon::{self, Folder, Lexicon, WordsError};
+use strowger_speech::system_prompts::NOT_SPOKEN;
+use strowger_speech::tts::Utterance;
 
 use super::keys::{NameKey, check};
 use super::read::{Part, Reading, duplicate, wrong};
-use crate::document::At;
-use crate::fault::{Fault, code};
-use crate::lexicon::{self, Folder, Lexicon, WordsError};
 use crate::limits;
-use crate::speech::NOT_SPOKEN;
-use crate::voice::Utterance;
 
 pub(super) const LANGUAGE: &[NameKey] = &[
     NameKey::apart(
@@ -228,8 +228,8 @@ mod tests {
     use strowger_core::site::{FlowStep, Site};
 
     use super::super::{SiteRead, read, tests::wav};
-    use crate::fault::Fault;
-    use crate::speech::in_writing_at;
+    use strowger_platform::fault::Fault;
+    use strowger_speech::system_prompts::in_writing_at;
 
     const SITE: &str = r#"[cluster]
 service_addresses = ["192.0.2.1"]

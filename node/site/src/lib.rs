@@ -15,7 +15,6 @@ mod crm;
 pub mod describe;
 mod device;
 pub mod diff;
-pub mod doubts;
 pub mod emergency;
 pub mod files;
 mod flow_test;
@@ -27,6 +26,7 @@ mod keys;
 mod kinds;
 mod language;
 pub mod limit;
+pub mod limits;
 mod look_up;
 mod mailbox;
 pub mod mistakes;
@@ -41,12 +41,14 @@ mod provisioning;
 mod public;
 pub mod range;
 mod read;
+pub mod record_kind;
 mod recording;
 pub mod reference;
 mod report;
 mod ring_group;
 mod room;
 mod say;
+pub mod screen_pop_url;
 mod script;
 mod secret;
 mod secure;
@@ -60,6 +62,7 @@ mod treatment;
 mod trunk;
 pub mod users;
 pub mod walk;
+pub mod warnings;
 mod webhook;
 mod whole;
 mod words;
@@ -67,17 +70,13 @@ mod workplace;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_base::{
-    directory, document, fault, figures, kind, lexicon, limits, mail_server, numbering, outside,
-    speech, voice,
-};
 use strowger_core::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
 use strowger_core::site::Site;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{Codes, Section, Source};
+use strowger_speech::tts::of_site::{Speaks, Unheard};
 
-use self::document::{Codes, Section, Source};
-use self::fault::{Fault, code};
 use self::mistakes::Mistakes;
-use self::voice::of_site::{Speaks, Unheard};
 
 /// A site as read from its files.
 #[derive(Clone, Debug)]

@@ -6,20 +6,20 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::centre::usage::ISLANDS;
 use strowger_core::countries::{self, Dialled};
-use strowger_core::route::beyond;
+use strowger_core::pbx::dial_plan::beyond;
+use strowger_core::security::usage::ISLANDS;
 use strowger_core::site::{
     ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec,
 };
 use strowger_core::time::TimeMs;
+use strowger_dialplan::numbering;
+use strowger_platform::fault::Fault;
+use strowger_platform::toml_reader::At;
 
 use super::keys::{ExtensionKey, SiteKey, TrunkKey, WholeKey, fill};
 use super::read::{Part, Reading, duplicate, wrong};
 use super::{describe, premium, range, words};
-use crate::document::At;
-use crate::fault::Fault;
-use crate::numbering;
 
 /// The greatest limit of calls or minutes.
 const COUNT_MAX: u64 = 1_000_000_000;

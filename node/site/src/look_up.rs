@@ -3,18 +3,18 @@
 use std::net::IpAddr;
 
 use axum::http::Uri;
-use strowger_base::look_up::authorities;
-use strowger_base::look_up::http::KEY;
 use strowger_core::ids::LookUpName;
 use strowger_core::limits::LOOK_UP_FIELDS;
 use strowger_core::site::{AnswersFrom, LookUpSpec};
+use strowger_lookup::http::KEY;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::http_client::authorities;
+use strowger_platform::toml_reader::At;
 
 use super::carrier::password;
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, checked, duplicate, named, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type LookUpKey = SiteKey<LookUpSpec>;

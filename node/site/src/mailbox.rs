@@ -2,13 +2,14 @@
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{Callback, MailboxOwner, MailboxSpec};
+use strowger_platform::fault::Fault;
+use strowger_platform::mail_server;
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, WholeKey, fill};
 use super::read::{Part, Reading, duplicate, names, wrong};
 use super::{range, words};
-use crate::document::At;
-use crate::fault::Fault;
-use crate::{limits, mail_server};
+use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
 

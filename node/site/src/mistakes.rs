@@ -1,6 +1,7 @@
 //! The mistakes of a site file. Reading goes on after a mistake, so that all are told at once.
 
-use crate::fault::{Fault, code};
+use strowger_platform::fault::{Fault, code};
+
 use crate::limits;
 
 /// The mistakes of a site file: one or more.

@@ -2,11 +2,13 @@
 
 use std::str::FromStr;
 
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{At, nearest};
+
 use super::read::Part;
 use super::{range, slips};
-use crate::document::{At, nearest};
-use crate::fault::{Fault, code};
-use crate::{limits, numbering};
+use crate::limits;
 
 pub(super) fn names(text: &At<String>) -> Result<Vec<String>, Fault> {
     slips::refuse(text)?;

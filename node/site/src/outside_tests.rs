@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{Closed, Site, Target};
+use strowger_platform::fault::Fault;
 
-use super::{SiteRead, describe, read};
-use crate::fault::Fault;
+use super::{SiteRead, describe};
+use crate::read;
 
 /// A site in Berlin beside an old exchange with the numbers 1001 to 1020 and 4000 to 4009.
 fn site(rest: &str) -> Result<SiteRead, Fault> {

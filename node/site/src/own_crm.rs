@@ -4,6 +4,9 @@
 use strowger_api::CustomerColumns;
 use strowger_core::ids::{CrmName, LookUpName};
 use strowger_core::site::{AnswersFrom, CallsTo, CrmSpec};
+use strowger_platform::egress::signing_key;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{At, nearest};
 
 use super::carrier::password;
 use super::keys::{SiteKey, fill};
@@ -11,11 +14,8 @@ use super::look_up::{authority_words, certificates, check_address};
 use super::read::{Part, Reading, duplicate, named, referred};
 use super::webhook::{check_url, refusal};
 use super::words;
-use crate::document::{At, nearest};
-use crate::fault::{Fault, code};
-use crate::kind::customer_kind;
 use crate::limits;
-use crate::outside::signing_key;
+use crate::record_kind::customer_kind;
 
 type CrmKey = SiteKey<CrmSpec>;
 

@@ -1,13 +1,13 @@
 //! Parking places of a site file.
 
 use strowger_core::ids::Extension;
-use strowger_core::parking::ParkSpec;
+use strowger_core::pbx::parking::ParkSpec;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::emergency;
 use super::keys::{ParkKey, fill};
 use super::read::{Part, Reading, checked, duplicate, names};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[

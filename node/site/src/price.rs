@@ -1,13 +1,13 @@
 //! The agreement with a client company: the service level, and the prices. Its monthly statements are made by it.
 
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::limit::{amount, money};
 use super::read::{Part, Reading, referred, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;

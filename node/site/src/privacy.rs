@@ -1,10 +1,10 @@
 //! How much of people outside each role is shown, as a site file says it.
 
 use strowger_core::site::Privacy;
+use strowger_platform::fault::Fault;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading};
-use crate::fault::Fault;
 
 type PrivacyKey = SiteKey<Privacy>;
 

@@ -4,13 +4,13 @@
 use strowger_core::ids::BlobId;
 use strowger_core::limits::PHONE_LAMPS;
 use strowger_core::site::{PhoneModel, Provisioning, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{NameKey, ProvisioningKey, fill};
 use super::read::{Part, Reading, duplicate, named, wrong};
 use super::sources::network;
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
 use crate::phones::{Settings, lamp, template};
@@ -154,7 +154,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use strowger_core::ids::{Extension, Mac};
-    use strowger_core::provisioning::PhoneSpec;
+    use strowger_core::pbx::provisioning::PhoneSpec;
     use strowger_core::site::Site;
 
     use super::super::{diff, read};

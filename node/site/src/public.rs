@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 
 use strowger_core::site::Public;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{PublicKey, fill};
 use super::read::{Part, Reading, parsed, wrong};
 use super::sources::network;
 use super::whole::unusable;
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 pub(super) const PUBLIC: &[PublicKey] = &[
     PublicKey::text(

@@ -6,8 +6,11 @@ use std::rc::Rc;
 
 use strowger_core::ids::{BlobId, Extension, SpeechId, TenantId};
 use strowger_core::ivr::value::ValueKind;
-use strowger_core::route::emergency_service;
+use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::site::{Closed, ExtensionSpec, NumberSpec, Script, Site, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{At, Section};
+use strowger_speech::tts::of_site::Speaks;
 
 use super::centre::Named;
 use super::device::contact_of;
@@ -21,10 +24,7 @@ use super::{
     SiteRead, client, crm, emergency, hours, import, language, limit, mailbox, recording, say,
     script, secure, slips, tables, users, words, workplace,
 };
-use crate::document::{At, Section};
-use crate::fault::{Fault, code};
 use crate::limits;
-use crate::voice::of_site::Speaks;
 
 pub(super) type Part<'d, 't> = Section<'d, 't>;
 

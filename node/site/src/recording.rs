@@ -2,12 +2,12 @@
 
 use strowger_core::ivr::speech::Key;
 use strowger_core::site::{QueueSpec, Site};
+use strowger_platform::fault::{Fault, code};
 
 use super::keys::{AgentKey, NumberKey, QueueKey, WholeKey};
 use super::read::Part;
 use super::treatment::key_of;
 use super::words;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 const EXAMPLE: &str = "\"on-demand\"";

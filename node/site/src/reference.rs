@@ -1,8 +1,8 @@
 //! The reference of the site file, made from the tables of its keys.
 
 use strowger_core::crm::{CaseSpec, FieldSpec, KindSpec};
-use strowger_core::hours::HoursSpec;
-use strowger_core::parking::ParkSpec;
+use strowger_core::pbx::business_hours::HoursSpec;
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{
     AgentSpec, CampaignSpec, ClientSpec, Codes, CopySpec, CrmSpec, ExtensionSpec, FlowSpec,
     GuideSpec, GuideStep, LookUpSpec, MailboxOwner, MailboxSpec, MenuSpec, NumberSpec, PauseSpec,

@@ -2,12 +2,13 @@
 
 use strowger_core::ids::ReportName;
 use strowger_core::site::{ReportBy, ReportEvery, ReportOf, ReportSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, checked, duplicate, named, wrong};
 use super::words;
-use crate::fault::{Fault, code};
-use crate::{limits, mail_server};
+use crate::limits;
 
 type ReportKey = SiteKey<ReportSpec>;
 

@@ -3,12 +3,12 @@
 use strowger_core::ids::GroupName;
 use strowger_core::limits::RING_GROUP_MEMBERS;
 use strowger_core::site::{NumberSpec, RingGroupSpec, Target, endless_groups};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, duplicate, named, names, numbered, referred};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 type GroupKey = SiteKey<RingGroupSpec>;
 

@@ -3,12 +3,12 @@
 use strowger_core::ids::Extension;
 use strowger_core::limits::CONFERENCE_PARTIES;
 use strowger_core::site::RoomSpec;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, duplicate, numbered, wrong};
 use super::{emergency, import, slips, words};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type RoomKey = SiteKey<RoomSpec>;

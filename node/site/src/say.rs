@@ -7,15 +7,15 @@ use strowger_core::ivr::text::{TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::site::{Prompt, Script, Site};
 use strowger_media::Clip;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{At, nearest};
+use strowger_speech::tts::{Utterance, is_voice};
 
 use super::keys::WholeKey;
 use super::read::{Reading, check_name, wrong};
 use super::sound::check_room;
 use super::words;
-use crate::document::{At, nearest};
-use crate::fault::{Fault, code};
 use crate::limits;
-use crate::voice::{Utterance, is_voice};
 
 pub(super) const VOICE: WholeKey = WholeKey::text(
     "voice",

@@ -9,20 +9,20 @@ mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::{FlowName, HoursName, LookUpName, MenuName};
+use strowger_core::ivr::flow::lookup::{CALLER, names_in};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
-use strowger_core::script::question::{CALLER, names_in};
 use strowger_core::site::{
     AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward, Prompt, RecordingOwner,
     Script, Target, endless_way,
 };
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::{At, nearest};
 
 use self::values::{steps, values_set, values_used};
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, checked, duplicate, name_of, named, referred, wrong};
 use super::{say, secret, words};
-use crate::document::{At, nearest};
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type MenuKey = SiteKey<MenuSpec>;

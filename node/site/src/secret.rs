@@ -1,17 +1,17 @@
 //! Secret digits in a site file: what callers type in a flow or a talk so that nobody hears, records or stores it.
 
 use strowger_core::ids::LookUpName;
+use strowger_core::ivr::flow::lookup::{CALLER, CUSTOMER, names_in};
+use strowger_core::ivr::flow::secure_dtmf::DIGITS;
 use strowger_core::limits::SECRET_CHECK_MS;
-use strowger_core::script::question::{CALLER, CUSTOMER, names_in};
-use strowger_core::script::secret::DIGITS;
 use strowger_core::site::{AnswersFrom, AskedDigits, SecretCheck, SecretLookUp, SecretSpec, Site};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::script::digits_of;
 use super::{codes, look_up, words};
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type SecretKey = SiteKey<SecretSpec>;

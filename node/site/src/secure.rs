@@ -4,6 +4,8 @@
 use std::net::Ipv6Addr;
 
 use strowger_core::site::{Secure, TrunkSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Protocol;
 
@@ -11,8 +13,6 @@ use super::keys::{ExtensionKey, TrunkKey, WholeKey, one_of};
 use super::look_up::{authority_words, certificates};
 use super::read::{Part, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(

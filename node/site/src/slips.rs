@@ -4,8 +4,8 @@
 //! Names such as `b000` or `12b` are right, so a letter counts as a slip only if it stands behind a digit,
 //! looks like one, and so does everything else. A part behind `_` or `.` is a name of its own: `1_O20`.
 
-use crate::document::At;
-use crate::fault::{Fault, code};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 /// Digits of a telephone number: with so many, a letter at the beginning is no name either.
 const NUMBER_DIGITS: usize = 7;

@@ -6,10 +6,10 @@
 use strowger_api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
 use strowger_media::Clip;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::read::Reading;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 /// Refuses a sound for which there is no room beside the others of the site.

@@ -7,12 +7,12 @@ use ipnet::IpNet;
 use strowger_core::ids::Extension;
 use strowger_core::site::{Public, Site, TrunkSpec};
 use strowger_core::state::State;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::TrunkKey;
 use super::read::{Part, wrong};
 use super::{range, words};
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 /// The longest prefixes of public networks that count as wide, IPv4 and IPv6: more than 256 addresses, and more
 /// than one line.

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use strowger_core::crm::formula::{self, Formula, Names, Type};
-use strowger_core::crm::standing::{Given, SEGMENTS};
+use strowger_core::crm::segmentation::{Given, SEGMENTS};
 use strowger_core::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{identifier, title};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
 
 type TierKey = SiteKey<Tier>;

@@ -2,10 +2,10 @@
 
 use strowger_core::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
 use strowger_core::site::{Script, Target};
+use strowger_platform::fault::Fault;
+use strowger_platform::toml_reader::At;
 
 use super::read::{Reading, referred};
-use crate::document::At;
-use crate::fault::Fault;
 
 impl Reading<'_> {
     /// The target of a number, menu or flow.

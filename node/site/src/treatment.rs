@@ -1,16 +1,16 @@
 //! Queue treatment in a site file: announcements, marketing messages, keys
 //! and callbacks.
 
+use strowger_core::acd::rules::treatment::overflow_loop;
 use strowger_core::ids::QueueName;
 use strowger_core::ivr::speech::{Key, Language};
 use strowger_core::site::{Callback, QueueSpec};
-use strowger_core::state::rules::treatment::overflow_loop;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{QueueKey, one_of};
 use super::read::{Part, Reading, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 /// The treatment of waiting callers, and the ways out.
 pub(super) const TREATMENT: &[QueueKey] = &[

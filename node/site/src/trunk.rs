@@ -2,16 +2,17 @@
 
 use strowger_core::codec::Codec;
 use strowger_core::ids::TrunkName;
-use strowger_core::route::emergency_service;
+use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::site::{CallerId, Choice, RouteSpec, Target, TrunkSpec};
+use strowger_dialplan::directory::way_out;
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{RouteKey, TrunkKey, fill, one_of};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::{carrier, secure, slips, sources, tables, words};
-use crate::directory::way_out;
-use crate::document::At;
-use crate::fault::{Fault, code};
-use crate::{limits, numbering};
+use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::apart("name", "\"carrier\"", "its name").needed(),

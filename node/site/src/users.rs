@@ -5,15 +5,15 @@
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{CallerId, ExtensionSpec};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::ExtensionKey;
 use super::read::{Reading, spoken, wrong};
 use super::words;
-use crate::directory::Directory;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
-use crate::numbering::{self, Subscriber};
 
 /// The name of an extension as a key of the site file.
 pub(super) const NAME: ExtensionKey = ExtensionKey::own(

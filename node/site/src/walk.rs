@@ -2,15 +2,14 @@
 
 use strowger_api as api;
 use strowger_core::ids::RecordingId;
+use strowger_core::ivr::flow::dtmf::{Answering, Given};
+use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::record::{Take, Taken};
+use strowger_core::ivr::flow::secure_dtmf::{Judged, SecretDigits, SecretQuestion};
+use strowger_core::ivr::flow::{Expects, IsOpen, MenuAnswer, Next, ScriptRun};
 use strowger_core::ivr::speech::Key;
-use strowger_core::script::answering::{Answering, Given};
-use strowger_core::script::question::Question;
-use strowger_core::script::secret::{Judged, SecretDigits, SecretQuestion};
-use strowger_core::script::taking::{Take, Taken};
-use strowger_core::script::{Expects, IsOpen, MenuAnswer, Next, ScriptRun};
 use strowger_core::site::{Script, Site};
-
-use crate::speech::in_writing_at;
+use strowger_speech::system_prompts::in_writing_at;
 
 /// The menu or flow with this name. `menu:` or `flow:` may stand before it; a menu is found first.
 pub fn named(site: &Site, name: &str) -> Option<Script> {

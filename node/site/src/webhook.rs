@@ -5,16 +5,16 @@ use std::net::IpAddr;
 use axum::http::Uri;
 use strowger_core::ids::WebhookName;
 use strowger_core::site::WebhookSpec;
+use strowger_platform::egress::{is_inside, signing_key};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::carrier::password;
 use super::keys::{SiteKey, fill};
 use super::look_up::{authority_words, certificates};
 use super::read::{Part, Reading, duplicate, named, wrong};
 use super::words;
-use crate::document::At;
-use crate::fault::{Fault, code};
 use crate::limits;
-use crate::outside::{is_inside, signing_key};
 
 type WebhookKey = SiteKey<WebhookSpec>;
 

@@ -4,11 +4,11 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use strowger_core::site::{DigestAlgorithm, Site};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{WholeKey, one_of};
 use super::read::{duplicate, parsed, wrong};
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 pub(super) const LISTENING: WholeKey = WholeKey::word(
     "listening",

@@ -3,17 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use strowger_base::workplace::pop;
+use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ids::{BlobId, KindName};
 use strowger_core::site::{FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule};
-use strowger_core::summary::NONE_GIVEN;
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
 use super::read::{Part, Reading, duplicate, named, referred, spoken, wrong};
 use super::{SiteRead, words};
-use crate::document::At;
-use crate::fault::{Fault, code};
-use crate::{limits, numbering};
+use crate::limits;
+use crate::screen_pop_url;
 
 type GuideKey = SiteKey<GuideSpec>;
 type GuideStepKey = SiteKey<GuideStep>;
@@ -170,7 +171,7 @@ pub(super) const POP: QueueKey = QueueKey::text(
 
 /// The address of a page that agents' screens can open.
 pub(super) fn page(text: At<String>) -> Result<String, Fault> {
-    let why = match pop::check(&text.value) {
+    let why = match screen_pop_url::check(&text.value) {
         Err(why) => why,
         Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
         Ok(()) => return Ok(text.value),

@@ -11,20 +11,22 @@ use strowger_actors::placement::ActorId;
 use strowger_actors::probe;
 use strowger_actors::queue::window::{Span, Windows};
 use strowger_actors::trunk::Registration;
-use strowger_base::figures::recent::{Recent, Talks};
+use strowger_actors::wake::WakeHub;
 use strowger_core::call::LegTarget;
 use strowger_core::encoding;
 use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
+use strowger_core::outbound::rules::dialer::next_task_due;
 use strowger_core::state::Of;
-use strowger_core::state::rules::task_next::next_task_due;
 use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Severity, wall};
+use strowger_platform::fault::{code, printable};
+use strowger_statistics::rolling::{Rolling, Talks};
 use tokio::sync::watch;
 use tracing::debug;
 
-use crate::alarms::{Severity, wall};
-use crate::fault::{code, printable};
-use crate::wake::WakeHub;
-use crate::{Shared, qualify, registrant};
+use crate::Shared;
+use crate::signalling::options;
+use crate::trunk::registration;
 
 /// The first byte of a message between actors.
 const TAG: u8 = b'A';
@@ -142,7 +144,7 @@ impl Effects for NodeEffects {
     }
 
     fn send_options(&self, contacts: Vec<(IpAddr, LegTarget)>) -> BoxFuture<'_, u16> {
-        Box::pin(async move { qualify::ask(&self.shared, &contacts).await })
+        Box::pin(async move { options::ask(&self.shared, &contacts).await })
     }
 
     fn register(
@@ -150,7 +152,7 @@ impl Effects for NodeEffects {
         registration: Registration,
         unregister: CancellationToken,
     ) -> BoxFuture<'_, ()> {
-        Box::pin(registrant::run(
+        Box::pin(registration::run(
             &self.shared,
             &self.wakes,
             registration,
@@ -171,7 +173,7 @@ impl Effects for NodeEffects {
 
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            Recent(windows)
+            Rolling(windows)
                 .load_missing(&self.shared.state, &self.shared.cluster, self.now())
                 .await
         })
@@ -179,7 +181,7 @@ impl Effects for NodeEffects {
 
     fn service_level(&self, windows: &Windows, queue: &Of<QueueName>) -> Option<u64> {
         let (now, state) = (self.now(), self.shared.state.read());
-        Recent(windows.clone())
+        Rolling(windows.clone())
             .service(
                 &state,
                 std::slice::from_ref(queue),

@@ -4,32 +4,32 @@
 //! at [`run`], which may call methods of the leg. Call actors use [`NodeLegs`], which never
 //! waits. An event for a call whose actor is just being started is stored until the actor runs.
 
-mod ahead;
-mod callers;
-mod card;
-mod change;
-mod coming_back;
+mod audio_status;
+mod caller_probes;
+mod connected_party;
 mod declined;
-mod detours;
-mod display;
+pub(super) mod dtmf;
 mod ending;
 mod events;
+mod fast_resume;
 mod fax;
-mod foresight;
-mod heard;
-pub(super) mod keys;
-mod listening;
+mod feature_code;
+mod optional_srtp;
 mod outgoing;
 mod play;
+mod prewarm;
+mod reconnect;
 mod record;
 mod redirect;
 mod refer;
+mod renegotiation;
 mod replay;
-mod reporting;
+mod rerouting;
 mod resume;
-pub(super) mod secure;
-mod speak;
-mod strict;
+mod screen_pop;
+pub(super) mod srtp;
+mod tcp_fallback;
+mod tts;
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -39,52 +39,52 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_actors::ports::{Answer, Connecting, KeysFor, LegEvent, Legs, LookingUp};
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::rules::connected_party::ShownParty;
 use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_core::mailbox::Spoken;
-use strowger_core::reconcile::Audio;
+use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
+use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::recording::Tape;
-use strowger_core::script::question::Question;
-use strowger_core::script::secret::SecretQuestion;
-use strowger_core::state::rules::display::ShownParty;
-use strowger_core::state::rules::transfer::TransferReport;
+use strowger_core::voicemail::mailbox::Spoken;
 use strowger_media::{Engine, PlayToken};
+use strowger_platform::rate_limit::Bucket;
+use strowger_platform::secrets::Vault;
 use strowger_sip::endpoint::retry_after;
 use strowger_sip::leg::Leg;
 use strowger_sip::message::{HeaderName, ReasonValue};
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
-pub(super) use self::ahead::talks_connected;
-pub use self::callers::watch_callers;
-pub(super) use self::change::ask_for_call;
-pub use self::detours::watch_detours;
+pub(super) use self::audio_status::comes_from;
+pub use self::caller_probes::watch_callers;
 pub use self::events::{pass_on_stored, run};
-pub use self::foresight::foresee;
-pub(super) use self::heard::comes_from;
+pub(super) use self::fast_resume::talks_connected;
 pub(super) use self::outgoing::{flow_of, flows_to, is_trunk_host, route_of};
-pub use self::secure::watch_keys;
+pub use self::prewarm::foresee;
+pub(super) use self::renegotiation::ask_for_call;
+pub use self::rerouting::watch_detours;
+pub use self::srtp::watch_keys;
 use super::Shared;
-use super::admission::Places;
-use super::bucket::Bucket;
-use super::checkpoint::{Checkpoint, KeptInvite};
-use super::extensions::{Ports, Unconfirmed};
-use super::far_end::{Contact, FarEnd};
-use super::late_notice::{self, LateNotice};
-use super::quality::LegSound;
-use super::security;
-use super::session::{Offer, Session, SessionError};
-use super::sound::key_of;
-use super::strangers::{Place, Refused};
-use crate::secrets::Vault;
+use crate::audio::allowed_hosts::{Contact, FarEnd};
+use crate::audio::playback::key_of;
+use crate::audio::quality::LegSound;
+use crate::audio::session::{Offer, Session, SessionError};
+use crate::audio::srtp_policy;
+use crate::failover::checkpoint::{Checkpoint, KeptInvite};
+use crate::security::extension_limits::{Ports, Unconfirmed};
+use crate::security::guests::{Place, Refused};
+use crate::signalling::admission::Places;
+use crate::signalling::late_notice::{self, LateNotice};
 
 /// The legs of this node.
 #[derive(Default)]
 pub struct LegTable {
     /// Entries are large. In a box they stay where they are when the table grows.
     legs: Mutex<HashMap<LegId, Box<Entry>>>,
-    foresight: foresight::Foresight,
-    connected: ahead::Connected,
+    foresight: prewarm::Prewarm,
+    connected: fast_resume::Connected,
     /// Legs whose far end sent a BYE that is not answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
     /// Counts the sounds played on this node. A resumed leg goes on with this count, so that the
@@ -93,7 +93,7 @@ pub struct LegTable {
     /// Events dropped because too many of their leg were waiting.
     pub reports_dropped: AtomicU64,
     /// Phones that had no encryption where the site wants it.
-    open: strict::OpenPhones,
+    open: optional_srtp::OpenPhones,
     /// When the log last said that a leg has no audio, and of how many it has not said so since.
     without_audio: Mutex<(Option<Instant>, u64)>,
     added: tokio::sync::Notify,
@@ -130,7 +130,7 @@ pub(super) struct Entry {
     /// Anything has come from the far end: sound, a key, or a report about our sound.
     is_heard_of: bool,
     /// How its sound is encrypted.
-    secured: secure::Secured,
+    secured: srtp::Secured,
     /// True for music that does not play yet: its file may still have to come to this node.
     missing: bool,
     ended: bool,
@@ -155,9 +155,9 @@ pub(super) struct Entry {
     /// For a call to a host with further addresses that were not tried: the address it went to.
     other_than: Option<SocketAddr>,
     /// The phone, if our offer to it has two forms.
-    insists: Option<strict::Phone>,
+    insists: Option<optional_srtp::Phone>,
     /// How the far end sends its keys.
-    keys_sent: keys::KeysSent,
+    keys_sent: dtmf::KeysSent,
     /// Changes that concern the other far end too.
     common: fax::Common,
     /// Changes of the session and transfers that the far end asked for lately.
@@ -165,7 +165,7 @@ pub(super) struct Entry {
     /// When this node took the leg up from another one.
     resumed_at: Option<Instant>,
     /// It was resumed before the actor of its call ran.
-    ahead: Option<ahead::Ahead>,
+    ahead: Option<fast_resume::Ahead>,
     /// The far end may have hung up during an outage or when its node died, and nobody heard it.
     doubted: bool,
     /// When the far end was asked last whether it knows the call, and the Call-IDs under which its
@@ -287,7 +287,7 @@ impl Entry {
             mixed: false,
             sound: LegSound::default(),
             is_heard_of: false,
-            secured: secure::Secured::default(),
+            secured: srtp::Secured::default(),
             missing: false,
             ended: false,
             refused: None,
@@ -300,7 +300,7 @@ impl Entry {
             ports: None,
             other_than: None,
             insists: None,
-            keys_sent: keys::KeysSent::default(),
+            keys_sent: dtmf::KeysSent::default(),
             common: fax::Common::default(),
             changes: Bucket::default(),
             resumed_at: None,
@@ -499,11 +499,11 @@ pub(super) fn accept(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), Sessi
 
 /// The far end of an outgoing leg answered.
 fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
-    strict::note(shared, leg);
+    optional_srtp::note(shared, leg);
     let taken = match sdp {
         Some(sdp) => {
             let taken = accept(shared, leg, sdp);
-            taken.map_err(|why| (security::cause_of(&why), why.to_string()))
+            taken.map_err(|why| (srtp_policy::cause_of(&why), why.to_string()))
         }
         None => {
             let why = String::from("the answer carries no description");
@@ -635,7 +635,7 @@ impl Legs for NodeLegs {
                 }
             }
             Err(why) => {
-                let cause = security::cause_of(&why);
+                let cause = srtp_policy::cause_of(&why);
                 self.shared.legs.note_no_audio(leg, &why);
                 self.shared
                     .legs
@@ -646,8 +646,8 @@ impl Legs for NodeLegs {
     }
 
     fn answer(&self, leg: LegId) {
-        display::tell(&self.shared, leg);
-        display::tell_room(&self.shared, leg);
+        connected_party::tell(&self.shared, leg);
+        connected_party::tell_room(&self.shared, leg);
         let answer = self.shared.legs.with(leg, |entry| {
             entry.answered = true;
             // After a takeover the caller is answered again, and may have sent an ACK already.
@@ -734,7 +734,7 @@ impl Legs for NodeLegs {
     }
 
     fn keys_are_for(&self, leg: LegId, keys: &str, party: KeysFor) {
-        keys::settle(&self.shared, leg, keys, party);
+        dtmf::settle(&self.shared, leg, keys, party);
     }
 
     fn lasts(&self, sound: BlobId) -> Duration {
@@ -768,7 +768,7 @@ impl Legs for NodeLegs {
     }
 
     fn show_listener(&self, leg: LegId) {
-        display::tell(&self.shared, leg);
+        connected_party::tell(&self.shared, leg);
     }
 
     fn look_up(&self, tenant: &TenantId, question: &Question) -> LookingUp {

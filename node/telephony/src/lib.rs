@@ -1,137 +1,20 @@
-//! Telephony on this node: phones and trunks on one side, committed rows on the other.
+//! Telephony on this node: it turns SIP and RTP into commands, and carries out the effects of actors.
 //!
-//! | module | what it does |
-//! |---|---|
-//! | [`handler`] | takes requests and messages for other nodes from the SIP endpoint |
-//! | [`auth`] | determines who sent a request: by digest, by source address, or a stranger |
-//! | [`carrier`] | calls to and from carriers: accounts, registered addresses, forms of numbers |
-//! | [`house`] | tells phones of the house from the far end of a trunk whose network they are in |
-//! | [`registrant`] | keeps our registrations at carriers |
-//! | [`names`] | addresses of the hosts that trunks name |
-//! | [`caller`] | the caller's number and name, as received and as shown to far ends |
-//! | [`auto_answer`] | asks phones to answer by themselves |
-//! | [`diversion`] | who forwarded a call, as far ends are told |
-//! | [`logins`] | slows down and reports wrong passwords |
-//! | [`page_phone`] | the login of an agent's page that is a phone |
-//! | [`bans`] | holds back sources that guess passwords, on every node |
-//! | [`unacknowledged`] | calls that may be forged: no ACK follows our answer |
-//! | [`unanswered`] | reports phones that are asked for their password and do not answer |
-//! | [`unknown`] | alarms about phones whose extension the site does not have |
-//! | [`extensions`] | limits how much one extension may begin |
-//! | [`strangers`] | limits the calls of callers who have proved nothing |
-//! | [`proving`] | lets them prove that they are where they call from |
-//! | [`refusals`] | alarms about carriers that refuse calls, or whose calls are refused |
-//! | [`lost_callers`] | alarms about callers whom nobody can answer |
-//! | [`no_account`] | an alarm about calls from addresses of no trunk that are asked for a password |
-//! | [`phones_gone`] | an alarm when many phones lose their registration together |
-//! | [`pushed_out`] | an alarm when somebody else ends the registration of a phone |
-//! | [`bucket`] | leaky buckets for these limits |
-//! | [`registrar`] | REGISTER |
-//! | [`subscriptions`] | SUBSCRIBE: phones want to know what a colleague's phone does |
-//! | [`lamps`] | tells them, so that they light their lamps |
-//! | [`admission`] | a new INVITE becomes a call, or is refused |
-//! | [`legs`] | signalling and media for the call actors |
-//! | [`mod@info`] | INFO requests: key presses, and messages between the two ends |
-//! | [`public`] | one public address in front of all service addresses |
-//! | [`late_notice`] | tells agents who answered too late that the caller has left |
-//! | [`replaces`] | the leg that a Replaces header names |
-//! | [`reports`] | events of SIP legs, bounded for each leg |
-//! | [`faces`] | the service address of a far end's own family, IPv4 or IPv6 |
-//! | [`far_end`] | the hosts with which a leg may exchange audio |
-//! | [`secure`] | TLS to carriers, and the web pages that may be phones |
-//! | [`session`] | SDP offers and answers, and the RTP of one leg |
-//! | [`terms`] | what the site says about the sound of a leg |
-//! | [`security`] | whether that sound is encrypted, and which messages may carry its keys |
-//! | [`checkpoint`] | the part of a leg from which another node resumes it |
-//! | [`orphaned_legs`] | ends the orphaned legs of calls that were lost with their node |
-//! | [`known`] | tells the transports which phones and trunks strangers must not crowd out |
-//! | [`qualify`] | asks phones and trunks whether they are there |
-//! | [`silence`] | asks far ends that send no audio whether they are still there |
-//! | [`quality`] | how calls sound, and alarms about parties who are not heard |
-//! | [`probes`] | an alarm when the service address of another node does not answer |
-//! | [`no_route`] | an alarm when this machine has no route to a carrier that calls |
-//! | [`soundless`] | an alarm when talk after talk has no sound in either direction |
-//! | [`sound`] | prompts and music, and events of the RTP engine |
-//! | [`speech`] | announcements, put together from recorded words |
-//! | [`addresses`] | binds the service addresses that this node holds |
-//! | [`interface`] | puts service addresses on the machine's interfaces |
-//! | [`transports`] | the ports and protocols of SIP on this node |
-//! | `neighbours` | the frames that announce an address to a network |
-//! | `rivals` | other machines that use a service address of this node |
-//! | [`stale`] | lets phones notice that their connection died with another node |
-//! | [`ways`] | finds the registrations of a phone that is in a call |
-//! | [`host`] | reports this machine's networks and disk to the other nodes |
-//! | [`cluster_duties`] | node up and down, ticks, no SIP without a lease |
-//! | [`survivability`] | emergency calls without quorum |
-//! | [`forward`] | SIP messages between nodes |
-//!
-//! Nothing here decides what becomes of a call.
+//! Nothing here decides how a call is routed.
 
 mod actors;
-pub mod addresses;
-pub mod admission;
-pub mod again;
-pub mod auth;
-pub mod auto_answer;
-pub mod bans;
-pub mod caller;
-pub mod carrier;
-pub mod checkpoint;
-pub mod cluster_duties;
-pub mod diversion;
-pub mod extensions;
-pub mod faces;
-pub mod far_end;
-pub mod forward;
-pub mod handler;
-pub mod host;
-pub mod house;
-pub mod info;
-pub mod interface;
-pub mod known;
-pub mod lamps;
-pub mod late_notice;
+pub mod audio;
+pub mod failover;
 pub mod legs;
-pub mod logins;
-pub mod lost_callers;
-pub mod names;
-mod neighbours;
-pub mod no_account;
-pub mod no_route;
-pub mod orphaned_legs;
-pub mod phones_gone;
-pub mod probes;
-pub mod proving;
-pub mod public;
-pub mod pushed_out;
-pub mod qualify;
-pub mod quality;
-pub mod refusals;
-pub mod registrant;
+pub mod limits;
+pub mod network;
+pub mod presence;
 pub mod registrar;
-pub mod replaces;
-pub mod reports;
-mod rivals;
-pub mod secure;
 pub mod security;
-pub mod session;
-pub mod silence;
-pub mod sound;
-pub mod soundless;
-pub mod stale;
-pub mod strangers;
-pub mod subscriptions;
+pub mod signalling;
 pub mod survivability;
 mod tasks;
-pub mod terms;
-pub mod transports;
-pub mod unacknowledged;
-pub mod unanswered;
-pub mod unknown;
-pub mod ways;
-
-#[cfg(test)]
-use strowger_site as site;
+pub mod trunk;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -142,41 +25,43 @@ use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::host::ActorHost;
-pub use strowger_actors::wake;
+use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
-use strowger_base::{
-    alarms, backup_note, directory, disk, fault, limits, look_up, networks, notify, numbering,
-    opening, outside, party, phone_login, privacy, recordings, scores, secrets, sounds, voice,
-};
-pub use strowger_base::{bucket, page_login as page_phone, speech};
 use strowger_cluster::Cluster;
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::ports::SharedProposer;
 use strowger_core::state::SharedState;
+use strowger_dialplan::directory::Directories;
+use strowger_lookup::LookUps;
 use strowger_media::{Engine, EngineConfig, Recorder};
+use strowger_platform::alarms::Conditions;
+use strowger_platform::disk::DiskWatch;
+use strowger_platform::object_store::Archive;
+use strowger_platform::secrets::Vault;
+use strowger_recording::catalog::Catalog;
+use strowger_recording::replication;
+use strowger_recording::writer::{self, Recordings};
 use strowger_sip::digest::Verifier;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
+use strowger_speech::sounds::Sounds;
+use strowger_speech::system_prompts::Speech;
+use strowger_speech::tts::Voices;
 use tokio::sync::mpsc;
 use tracing::info;
 
-use self::alarms::Conditions;
-use self::directory::Directories;
-use self::disk::DiskWatch;
-use self::handler::SipHandler;
 use self::legs::LegTable;
-use self::look_up::LookUps;
-use self::recordings::archive::Archive;
-use self::recordings::catalog::Catalog;
-use self::recordings::copies;
-use self::recordings::keep::{self, Recordings};
-use self::secrets::Vault;
-use self::sound::Sounds;
-use self::speech::Speech;
+pub use self::network::transports::SipPorts;
+use self::signalling::handler::SipHandler;
 use self::survivability::Survivor;
 use self::survivability::log::LocalLog;
-pub use self::transports::SipPorts;
-use self::voice::Voices;
-use self::wake::WakeHub;
+use crate::audio::{playback, quality, rtp_timeout};
+use crate::failover::{interface, membership, orphaned_legs, peer_relay};
+use crate::registrar::{displaced, ignored_challenge, mass_expiry, unknown_extension};
+use crate::security::{bans, extension_limits, failed_logins, guests, return_routability};
+use crate::signalling::leg_events;
+use crate::trunk::{
+    dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source,
+};
 
 /// Everything that telephony needs at its start.
 pub struct Parts {
@@ -205,7 +90,7 @@ pub struct Parts {
     /// SIP ports bound on every service address.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
-    pub shown: secure::Shown,
+    pub shown: tls::Shown,
     /// The disk of the node's data.
     pub disk: Arc<DiskWatch>,
     /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
@@ -253,52 +138,52 @@ pub struct Shared {
     /// Replay protection of digest answers.
     pub verifier: Verifier,
     /// Failed logins.
-    pub logins: logins::Logins,
+    pub logins: failed_logins::Logins,
     /// Sources that guess passwords or search for accounts.
     pub suspects: bans::Suspects,
     /// Phones that do not answer when they are asked for their password.
-    pub unanswered: unanswered::Unanswered,
+    pub unanswered: ignored_challenge::Unanswered,
     /// Phones whose extension the site does not have.
-    pub unknown: unknown::Unknown,
+    pub unknown: unknown_extension::Unknown,
     /// Calls of callers who have proved nothing.
-    pub strangers: strangers::Strangers,
+    pub strangers: guests::Guests,
     /// Lets them prove where they are.
-    pub proving: proving::Proving,
+    pub proving: return_routability::Proving,
     /// Answers to calls over trunks that nobody has acknowledged.
-    pub unacknowledged: unacknowledged::Unacknowledged,
+    pub unacknowledged: missing_ack::Unacknowledged,
     /// The routes to carriers that are to be checked.
-    pub routes: no_route::Routes,
+    pub routes: route_check::Routes,
     /// Calls refused by carriers, and to them.
-    pub refusals: refusals::Refusals,
+    pub refusals: rejections::Rejections,
     /// Callers whom nobody can answer.
-    pub lost_callers: lost_callers::LostCallers,
+    pub lost_callers: unknown_did::LostCallers,
     /// Callers from addresses of no trunk who gave no account.
-    pub no_account: no_account::NoAccount,
+    pub no_account: unknown_source::NoAccount,
     /// Phones that have lost their registration.
-    pub phones_gone: phones_gone::PhonesGone,
+    pub phones_gone: mass_expiry::PhonesGone,
     /// Phones whose registration was ended from another host.
-    pub pushed_out: pushed_out::PushedOut,
+    pub pushed_out: displaced::PushedOut,
     /// The limits of each extension.
-    pub extensions: extensions::Extensions,
+    pub extensions: extension_limits::Extensions,
     /// Numbers and devices of a site, indexed for the look-ups of each call.
     pub directories: Directories,
     /// Addresses of the hosts that trunks name.
-    pub names: Arc<names::Names>,
+    pub names: Arc<dns::DnsCache>,
     /// Answers what flows look up.
     pub look_ups: Arc<LookUps>,
     /// SIP ports.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
-    pub shown: secure::Shown,
+    pub shown: tls::Shown,
     /// The legs of this node.
     pub legs: LegTable,
     /// Legs whose far ends send no audio.
-    pub silent: silence::Silent,
+    pub silent: rtp_timeout::Silent,
     /// How calls sound.
     pub quality: quality::Quality,
     /// Events of SIP legs. The sender may not wait, so the channel has no bound of its own: the
     /// events of each leg are bounded, and so is the number of legs.
-    pub reports: mpsc::UnboundedSender<reports::Report>,
+    pub reports: mpsc::UnboundedSender<leg_events::Report>,
     /// Orphaned legs whose far ends have given a final answer. The rows bound their number.
     pub released: mpsc::Sender<LegId>,
     /// Orphaned legs that this node has told, as long as their rows exist.
@@ -323,7 +208,7 @@ pub struct Shared {
     pub catalog: Catalog,
     /// Set together with the call actors.
     actors: std::sync::OnceLock<Arc<ActorHost>>,
-    register_cseqs: registrant::SequenceNumbers,
+    register_cseqs: registration::SequenceNumbers,
 }
 
 impl Shared {
@@ -351,7 +236,7 @@ impl Shared {
         &self,
         (source, is_there): (IpAddr, bool),
         address: IpAddr,
-    ) -> Result<Option<strangers::Place>, strangers::Refused> {
+    ) -> Result<Option<guests::Place>, guests::Refused> {
         if self.trusts(source) {
             return Ok(None);
         }
@@ -409,14 +294,14 @@ impl Telephony {
             Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
         let (conditions, wakes) = (&parts.conditions, &parts.wakes);
-        let recorder = keep::begin(
+        let recorder = writer::begin(
             &engine,
             recordings.clone(),
             catalog.clone(),
             conditions,
             wakes.deletions(),
         )?;
-        copies::begin(
+        replication::begin(
             catalog.clone(),
             recordings.clone(),
             parts.state.clone(),
@@ -453,27 +338,27 @@ impl Telephony {
                 arriving: Arrivals::default(),
                 registering: Arrivals::default(),
                 verifier: Verifier::new(),
-                logins: logins::Logins::default(),
+                logins: failed_logins::Logins::default(),
                 suspects: bans::Suspects::default(),
-                unanswered: unanswered::Unanswered::default(),
-                unknown: unknown::Unknown::default(),
-                strangers: strangers::Strangers::new(port_pairs, pairs_max),
-                proving: proving::Proving::default(),
-                unacknowledged: unacknowledged::Unacknowledged::default(),
-                routes: no_route::Routes::default(),
-                refusals: refusals::Refusals::default(),
-                lost_callers: lost_callers::LostCallers::default(),
-                no_account: no_account::NoAccount::default(),
-                phones_gone: phones_gone::PhonesGone::default(),
-                pushed_out: pushed_out::PushedOut::default(),
-                extensions: extensions::Extensions::new(port_pairs.min(pairs_max)),
+                unanswered: ignored_challenge::Unanswered::default(),
+                unknown: unknown_extension::Unknown::default(),
+                strangers: guests::Guests::new(port_pairs, pairs_max),
+                proving: return_routability::Proving::default(),
+                unacknowledged: missing_ack::Unacknowledged::default(),
+                routes: route_check::Routes::default(),
+                refusals: rejections::Rejections::default(),
+                lost_callers: unknown_did::LostCallers::default(),
+                no_account: unknown_source::NoAccount::default(),
+                phones_gone: mass_expiry::PhonesGone::default(),
+                pushed_out: displaced::PushedOut::default(),
+                extensions: extension_limits::Extensions::new(port_pairs.min(pairs_max)),
                 directories: Directories::default(),
                 names: Arc::clone(&names),
                 look_ups: look_ups.clone(),
                 ports: parts.ports,
                 shown: parts.shown.clone(),
                 legs: LegTable::default(),
-                silent: silence::Silent::default(),
+                silent: rtp_timeout::Silent::default(),
                 quality: quality::Quality::default(),
                 reports,
                 released: released.clone(),
@@ -487,7 +372,7 @@ impl Telephony {
                 is_local,
                 survivor: std::sync::OnceLock::new(),
                 actors: std::sync::OnceLock::new(),
-                register_cseqs: registrant::SequenceNumbers::default(),
+                register_cseqs: registration::SequenceNumbers::default(),
             });
             strowger_supervisor::spawn_consumer(
                 &shared.task_name("leg-events"),
@@ -504,9 +389,9 @@ impl Telephony {
         start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
         let _ = shared.survivor.set(Survivor::start(&shared, local, log));
         start_calls(&shared, endpoint, parts.wakes.clone()).await?;
-        sound::pump(Arc::clone(&shared), media_events);
+        playback::pump(Arc::clone(&shared), media_events);
         strowger_supervisor::spawn_consumer("leg-release", &shared, answers, orphaned_legs::report);
-        cluster_duties::start(&shared, wakes, parts.witness);
+        membership::start(&shared, wakes, parts.witness);
         tasks::start(&shared, wakes, parts.name_servers);
         Ok(Self { shared })
     }
@@ -532,7 +417,7 @@ impl Telephony {
 
     /// Takes in a message from another node. False when it is not a telephony message.
     pub fn take_in(&self, body: &[u8]) -> bool {
-        forward::take_in(&self.shared, body) || actors::receive(&self.shared, body)
+        peer_relay::take_in(&self.shared, body) || actors::receive(&self.shared, body)
     }
 
     /// Closes every socket.

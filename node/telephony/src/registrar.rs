@@ -1,14 +1,20 @@
 //! REGISTER: authenticated, committed, then answered with the list of bindings (RFC 3261
 //! §10.3).
 
+pub mod bindings;
+pub mod displaced;
+pub mod ignored_challenge;
+pub mod mass_expiry;
+pub mod unknown_extension;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_core::call::FlowRef;
-use strowger_core::centre::registration::{Binding, ContactWish, Register};
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::limits;
+use strowger_core::pbx::registration::{Binding, ContactWish, Register};
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::state::{Of, State};
 use strowger_core::time::TimeMs;
@@ -20,12 +26,14 @@ use strowger_sip::registrar::{
 };
 use strowger_sip::transport::{Flow, Protocol};
 
-use super::auth::LoggedIn;
-use super::extensions::Begins;
-use super::pushed_out::{self, Registrant};
-use super::transports::transport_of;
-use super::{Shared, admission, auth, known, legs};
+use super::{Shared, legs};
 use crate::limits::{PHONE_EXPIRES_S, TCP_EXPIRES_S};
+use crate::network::transports::transport_of;
+use crate::registrar::displaced::Registrant;
+use crate::security::auth::{self, LoggedIn};
+use crate::security::extension_limits::Begins;
+use crate::security::known_peers;
+use crate::signalling::admission;
 use crate::survivability::REGISTRATION_S;
 
 /// Longest name of a host (RFC 1035 §2.3.4).
@@ -191,7 +199,7 @@ async fn register(
     let Some(arrival) = shared.registering.enter(claim, Instant::now()) else {
         return busy(incoming);
     };
-    let before = pushed_out::phones_of(&store.state.read(), &own);
+    let before = displaced::phones_of(&store.state.read(), &own);
     let reply = store.commands.propose(&command, DEADLINE).await;
     arrival.committed(Instant::now());
     match reply {
@@ -202,11 +210,11 @@ async fn register(
                 host: source,
                 call_id,
             };
-            pushed_out::look(shared, &own, (&before, &bindings), by, now);
+            displaced::look(shared, &own, (&before, &bindings), by, now);
             let own = bindings.iter().filter(|binding| binding.call_id == call_id);
             let left = own.map(|binding| binding.expires_at.since(now)).max();
             if let Some((left, endpoint)) = left.zip(shared.endpoint()) {
-                endpoint.keep(&flow, known::kept_for(left));
+                endpoint.keep(&flow, known_peers::kept_for(left));
             }
             let bindings: Vec<_> = bindings
                 .iter()

@@ -3,11 +3,14 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::wake::WakeHub;
-use crate::{
-    Shared, addresses, bans, host, known, lamps, legs, logins, names, no_route, orphaned_legs,
-    probes, quality, refusals, silence, sound, soundless,
-};
+use strowger_actors::wake::WakeHub;
+
+use crate::audio::{no_audio_alarm, playback, quality, rtp_timeout};
+use crate::failover::{address_probes, addresses, host_status, orphaned_legs};
+use crate::presence::blf_mwi;
+use crate::security::{bans, failed_logins, known_peers};
+use crate::trunk::{dns, rejections, route_check};
+use crate::{Shared, legs};
 
 impl Shared {
     /// Tasks of the instance that carries emergency calls without quorum have names of their own.
@@ -42,26 +45,26 @@ impl Shared {
 
 pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<SocketAddr>) {
     shared.spawn_woken("dns", wakes, move |shared, wakes| {
-        names::keep(shared, wakes, name_servers.clone())
+        dns::run(shared, wakes, name_servers.clone())
     });
-    shared.spawn_woken("service-addresses", wakes, addresses::keep);
-    shared.spawn_woken("orphaned-legs", wakes, orphaned_legs::keep);
-    shared.spawn_woken("blf", wakes, lamps::keep);
-    shared.spawn_woken("bans", wakes, bans::keep);
-    shared.spawn("prompts", sound::keep);
-    shared.spawn("host-status", host::keep);
-    shared.spawn("rtp-timeout", silence::keep);
+    shared.spawn_woken("service-addresses", wakes, addresses::run);
+    shared.spawn_woken("orphaned-legs", wakes, orphaned_legs::run);
+    shared.spawn_woken("blf", wakes, blf_mwi::run);
+    shared.spawn_woken("bans", wakes, bans::run);
+    shared.spawn("prompts", playback::run);
+    shared.spawn("host-status", host_status::run);
+    shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);
     shared.spawn("dialog-rerouting", legs::watch_detours);
     shared.spawn("failover-preparation", legs::foresee);
     shared.spawn("srtp-keys", legs::watch_keys);
-    shared.spawn("call-quality", quality::keep);
-    shared.spawn("address-probes", probes::keep);
-    shared.spawn("route-checks", no_route::keep);
-    shared.spawn("one-way-audio", soundless::keep);
-    shared.spawn("call-rejections", refusals::keep);
-    shared.spawn("known-peers", known::keep);
-    shared.spawn("failed-logins", logins::report);
+    shared.spawn("call-quality", quality::run);
+    shared.spawn("address-probes", address_probes::run);
+    shared.spawn("route-checks", route_check::run);
+    shared.spawn("one-way-audio", no_audio_alarm::run);
+    shared.spawn("call-rejections", rejections::run);
+    shared.spawn("known-peers", known_peers::run);
+    shared.spawn("failed-logins", failed_logins::report);
     shared.spawn("address-retry", addresses::reconsider);
     shared.spawn("address-conflicts", addresses::judge);
 }

@@ -5,13 +5,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::access::{Author, Role};
 use strowger_core::call::{Caller, Cause, Codec, LegRole};
 use strowger_core::ids::{CallId, LegId, NodeId, QueueName};
+use strowger_core::security::access::{Author, Role};
 use strowger_core::state::command::{CallArrived, Command, Given, Observation, Reply};
-use strowger_node::api::operations::{Grant, OPERATIONS, Operation};
-use strowger_node::sight::Sight;
-use strowger_node::telephony::auto_answer;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::operations::{Grant, OPERATIONS, Operation};
+use strowger_telephony::signalling::auto_answer;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{Bench, Reader, SITE, bench, text_at, upload};
@@ -202,19 +202,23 @@ fn request(operation: &Operation) -> (String, Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_role_may_use_what_the_table_says() {
     let bench = Bench::with_site().await;
-    let limited = Sight::Queues([QueueName::from("main")].into());
+    let limited = AccessScope::Queues([QueueName::from("main")].into());
     let tokens = [
         (
             json!({"role": "supervisor"}),
             Role::Supervisor,
-            Sight::Everything,
+            AccessScope::Everything,
         ),
         (
             json!({"role": "supervisor", "queues": ["main"]}),
             Role::Supervisor,
             limited.clone(),
         ),
-        (json!({"role": "reader"}), Role::Reader, Sight::Everything),
+        (
+            json!({"role": "reader"}),
+            Role::Reader,
+            AccessScope::Everything,
+        ),
         (
             json!({"role": "reader", "queues": ["main"]}),
             Role::Reader,
@@ -223,23 +227,27 @@ async fn every_role_may_use_what_the_table_says() {
         (
             json!({"role": "agent", "agent": "a1"}),
             Role::Agent,
-            Sight::Agent("a1".into()),
+            AccessScope::Agent("a1".into()),
         ),
         // Last, since it renews the admin token.
-        (json!({"role": "admin"}), Role::Admin, Sight::Everything),
+        (
+            json!({"role": "admin"}),
+            Role::Admin,
+            AccessScope::Everything,
+        ),
     ];
     let mut refused = 0;
-    for (wish, role, sight) in tokens {
+    for (wish, role, scope) in tokens {
         let token = bench.token(wish.clone()).await;
         // A backup is no text.
         let is_text = |one: &&Operation| role != Role::Admin || one.name != "backup";
         for operation in OPERATIONS.iter().filter(is_text) {
             // Metrics are open on this machine, and the customer is none of a live call.
             let is_open = operation.path == "/metrics";
-            let is_hidden = operation.name == "customer show" && sight != Sight::Everything;
+            let is_hidden = operation.name == "customer show" && scope != AccessScope::Everything;
             let (path, body) = request(operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
-            let permitted = is_open || (operation.permits(role, &sight) && !is_hidden);
+            let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);
             let what = format!("{wish} {} {path} {:?}", operation.method, operation.command);
             if permitted {
                 assert!(![401, 403].contains(&status), "{what}: {status} {code}");

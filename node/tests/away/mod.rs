@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use strowger_core::call::{FlowRef, LegRole, Transport};
-use strowger_core::centre::registration::{ContactWish, Register};
 use strowger_core::ids::NodeId;
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::state::command::{Command, Reply};
-use strowger_node::telephony::ways;
+use strowger_telephony::registrar::bindings;
 
 use super::{Bench, SITE, bench, upload};
 
@@ -74,7 +74,7 @@ async fn caller_waits_for_a_lost_phone_that_has_no_mailbox() {
         let call = bench.call_to(extension).await;
         let leg = bench.leg(call, |role| matches!(role, LegRole::Extension(_)));
         let state = bench.context.state.read();
-        let found = ways::is_awaited(&state, &state.calls[&call], leg);
+        let found = bindings::is_awaited(&state, &state.calls[&call], leg);
         assert_eq!(found, is_awaited, "{extension}");
     }
     bench.context.stop.cancel();

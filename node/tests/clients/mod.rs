@@ -1,12 +1,13 @@
 //! An exchange whose agents serve two companies, and a token of one of them.
 
 use serde_json::{Value, json};
-use strowger_core::access::Role;
 use strowger_core::ids::{CallId, ClientName};
 use strowger_core::ivr::speech::Language;
-use strowger_node::api::operations::OPERATIONS;
-use strowger_node::sight::Sight;
-use strowger_node::statements::{self, Month, Reader};
+use strowger_core::security::access::Role;
+use strowger_reporting::statements::{self, Reader};
+use strowger_service::access_scope::AccessScope;
+use strowger_service::billing::Month;
+use strowger_service::operations::OPERATIONS;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -171,7 +172,7 @@ async fn a_client_sees_nothing_of_the_others() {
     let bench = Bench::for_two("", &[]).await;
     let [foreign, own] = bench.calls_of_two().await;
     let client = ClientName::from("acme");
-    let sight = Sight::of_client(&bench.context.state.read(), &client);
+    let scope = AccessScope::of_client(&bench.context.state.read(), &client);
     let token = bench
         .token(json!({"role": "reader", "client": "acme"}))
         .await;
@@ -186,7 +187,7 @@ async fn a_client_sees_nothing_of_the_others() {
         }
         let path = path_to(operation.path, true, own);
         let (status, _, text) = bench.ask_as(Some(&token), "GET", &path, None).await;
-        if !operation.permits(Role::Reader, &sight) {
+        if !operation.permits(Role::Reader, &scope) {
             assert_eq!(status, 403, "{path}: {text}");
             continue;
         }

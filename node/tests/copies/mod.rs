@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_core::ids::CopyName;
-use strowger_node::copying;
+use strowger_crm::sync;
 
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
@@ -76,7 +76,7 @@ impl Bench {
     /// Has the table copied that is due `days` from now. Returns how it stands then.
     async fn copied(&self, days: u64, told: &mut BTreeSet<CopyName>) -> Value {
         let now = self.context.state.read().meta.now.plus(days * DAY_MS);
-        copying::turn(&self.context, now, told).await;
+        sync::turn(&self.context, now, told).await;
         let copies = self.get("/v1/copies").await;
         copies.get(0).cloned().expect("the site has one")
     }

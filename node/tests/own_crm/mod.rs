@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, CustomerId, NodeId};
-use strowger_node::own_crm::{cards, writing};
+use strowger_crm::connector::{screen_pop, write_back};
 use tokio::time::timeout;
 
 use super::copies::{Program, sql};
@@ -147,13 +147,13 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     let stored = bench.ask("GET", "/v1/customers/4711", None).await.0;
     assert_eq!(stored, 404, "a test stores nothing");
 
-    let asking = cards::Cards {
+    let asking = screen_pop::Cards {
         node: NodeId(1),
         state: bench.context.state.clone(),
         commands: bench.context.commands.clone(),
         look_ups: bench.context.gauges.look_ups().expect("it has them"),
     };
-    tokio::spawn(cards::keep(asking, bench.wakes.clone()));
+    tokio::spawn(screen_pop::run(asking, bench.wakes.clone()));
     let mut calls = Vec::new();
     for _ in 0..2 {
         let call = call_to(&bench, "4008").await;
@@ -166,7 +166,9 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     assert_eq!(text_at(&lee, "/interactions/1/call"), calls[0]);
 
     let late = bench.context.state.read().meta.now.plus(LATE_MS);
-    let mut writer = writing::writers(&bench.context).pop().expect("one system");
+    let mut writer = write_back::writers(&bench.context)
+        .pop()
+        .expect("one system");
     let rest = writer.turn(late).await;
     assert_eq!(crm.calls(), calls[..1], "the second one has to wait");
     let alarm = || {
@@ -187,7 +189,9 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     assert_eq!(crm.calls(), [first, first, second]);
     assert_eq!(alarm(), None);
     // Another node has nothing left to write.
-    let mut next = writing::writers(&bench.context).pop().expect("one system");
+    let mut next = write_back::writers(&bench.context)
+        .pop()
+        .expect("one system");
     next.turn(late).await;
     assert_eq!(crm.calls().len(), 3);
     let got = crm.got.lock().expect("nobody panicked").pop();
@@ -233,7 +237,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
         calls.push(call);
     }
     let late = bench.context.state.read().meta.now.plus(LATE_MS);
-    let mut writers = writing::writers(&bench.context);
+    let mut writers = write_back::writers(&bench.context);
     for writer in &mut writers {
         writer.turn(late).await;
     }
@@ -245,7 +249,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
         folder.path(),
         "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)",
     );
-    for mut writer in writing::writers(&bench.context) {
+    for mut writer in write_back::writers(&bench.context) {
         writer.turn(late).await;
     }
     let row = format!("('{}', '+8613800138000')", calls[0]);
@@ -282,7 +286,7 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
         &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]),
     );
     let late = bench.context.now().plus(LATE_MS);
-    let mut writer = writing::writers(&bench.context).pop().expect("one CRM");
+    let mut writer = write_back::writers(&bench.context).pop().expect("one CRM");
     writer.turn(late).await;
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");

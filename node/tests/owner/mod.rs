@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use strowger_api::{CustomerColumns, Kind, RecordColumns};
-use strowger_node::sorting;
+use strowger_crm::segmentation;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -63,7 +63,7 @@ async fn apply(bench: &Bench, count: usize) {
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
     for _ in 0..2 {
-        sorting::turn(&bench.context).await;
+        segmentation::turn(&bench.context).await;
     }
 }
 

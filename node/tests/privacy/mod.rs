@@ -4,14 +4,14 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::access::Role;
 use strowger_core::call::{Caller, LegRole};
-use strowger_core::centre::ban::{Offence, Suspect};
 use strowger_core::ids::{CallId, NodeId};
+use strowger_core::security::access::Role;
+use strowger_core::security::ban::{Offence, Suspect};
 use strowger_core::state::command::{CallArrived, Command, Reply};
-use strowger_node::api::operations::OPERATIONS;
-use strowger_node::privacy::Mask;
-use strowger_node::sight::Sight;
+use strowger_platform::masking::Mask;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::operations::OPERATIONS;
 
 use super::access::{AT_WORK, answered};
 use super::desk::ended;
@@ -173,23 +173,27 @@ async fn no_operation_tells_a_hidden_number() {
     let (bench, calls) = exchange().await;
     let is_told = |text: &str| HIDDEN.iter().any(|part| text.contains(part));
     let mut told = 0;
-    for (wish, role, sight) in [
+    for (wish, role, scope) in [
         (
             json!({"role": "supervisor"}),
             Role::Supervisor,
-            Sight::Everything,
+            AccessScope::Everything,
         ),
-        (json!({"role": "reader"}), Role::Reader, Sight::Everything),
+        (
+            json!({"role": "reader"}),
+            Role::Reader,
+            AccessScope::Everything,
+        ),
         (
             json!({"role": "agent", "agent": "c1"}),
             Role::Agent,
-            Sight::Agent("c1".into()),
+            AccessScope::Agent("c1".into()),
         ),
     ] {
         let token = bench.token(wish).await;
         for operation in OPERATIONS.iter().filter(|one| one.method == "GET") {
             let is_apart = ["/metrics", "/v1/events"].contains(&operation.path);
-            if is_apart || !operation.permits(role, &sight) {
+            if is_apart || !operation.permits(role, &scope) {
                 continue;
             }
             let path = path_to(operation.path, calls);

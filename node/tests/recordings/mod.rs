@@ -10,12 +10,12 @@ use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::Observation;
 use strowger_core::state::decode_row;
 use strowger_media::Clip;
-use strowger_node::certificate::Certificates;
-use strowger_node::disk::DiskWatch;
-use strowger_node::peer::PeerService;
-use strowger_node::recordings::catalog::Catalog;
-use strowger_node::recordings::keep::Recordings;
-use strowger_node::recordings::passage;
+use strowger_node::peer_service::PeerService;
+use strowger_platform::certificate::Certificates;
+use strowger_platform::disk::DiskWatch;
+use strowger_recording::catalog::Catalog;
+use strowger_recording::chunk;
+use strowger_recording::writer::Recordings;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -69,7 +69,7 @@ impl Bench {
         catalog.propose_keys([id].into()).await;
         let key = catalog.key(id).expect("it was committed");
         let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
-        let sound = passage::write(&key, id, 1, 0, &[passage::SILENCE; 8_000]);
+        let sound = chunk::write(&key, id, 1, 0, &[chunk::SILENCE; 8_000]);
         recordings.store().add(id, &sound).expect("a folder");
         let service = PeerService::new(
             &context.cluster,
@@ -138,7 +138,7 @@ async fn exported_files_play_as_long_as_they_say() {
     // Half a second follows after two and a half that are missing. In the files, two of these are silent.
     let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
     let key = catalog.key(id).expect("it was committed");
-    let later = passage::write(&key, id, 1, 24_000, &[passage::SILENCE; 8_000]);
+    let later = chunk::write(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let added = Recordings::new(disk, false).store().add(id, &later);
     added.expect("the disk takes it");
@@ -224,7 +224,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let stored = Recordings::new(disk, false).store().passage(id, 0);
     let stored = stored.expect("it is on the disk");
-    let silence = [passage::SILENCE; 16];
+    let silence = [chunk::SILENCE; 16];
     assert!(!stored.windows(16).any(|part| part == silence), "sealed");
 
     let rows = context.cluster.rows();
@@ -245,8 +245,8 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     assert_eq!(places(), [Table::Recording]);
     let sound = catalog
         .key(id)
-        .and_then(|key| passage::open(&key, id, &stored));
-    assert_eq!(sound, Some(vec![passage::SILENCE; 8_000]));
+        .and_then(|key| chunk::open(&key, id, &stored));
+    assert_eq!(sound, Some(vec![chunk::SILENCE; 8_000]));
 
     let path = format!("/v1/recordings/{id}");
     let (status, _, text) = bench.ask("DELETE", &path, None).await;

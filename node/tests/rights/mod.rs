@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_node::rights::search;
+use strowger_gdpr::search;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use zip::ZipArchive;
@@ -59,7 +59,7 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     assert_eq!(status, 403);
     let (status, begun, text) = bench.ask("POST", path, Some(&wish)).await;
     assert_eq!(status, 200, "{text}");
-    let erasing = tokio::spawn(search::keep(Arc::clone(&bench.context)));
+    let erasing = tokio::spawn(search::run(Arc::clone(&bench.context)));
     let until = Instant::now() + Duration::from_secs(10);
     let shown = loop {
         let shown = bench.get(path).await;

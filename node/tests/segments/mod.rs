@@ -2,7 +2,7 @@
 //! agent.
 
 use serde_json::{Value, json};
-use strowger_node::sorting;
+use strowger_crm::segmentation;
 
 use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};
@@ -36,8 +36,8 @@ impl Bench {
 
     async fn sorted(&self) -> Value {
         // One turn begins, and the next one goes through with it.
-        sorting::turn(&self.context).await;
-        sorting::turn(&self.context).await;
+        segmentation::turn(&self.context).await;
+        segmentation::turn(&self.context).await;
         self.get("/v1/segments").await
     }
 }

@@ -8,9 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::Sha256;
-use strowger_core::centre::progress::Duty;
 use strowger_core::ids::TenantId;
-use strowger_node::webhooks;
+use strowger_core::operations::progress::Duty;
+use strowger_notifications::webhooks;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -117,7 +117,7 @@ async fn events_reach_a_program_once_also_after_a_failure() {
     );
     let secret = ("shop.secret", SECRET.as_bytes());
     let bench = Bench::for_two(&hook, &[secret]).await;
-    let sending = tokio::spawn(webhooks::keep(Arc::clone(&bench.context)));
+    let sending = tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
     let mut calls = Vec::new();
     for number in ["994499449", "4008"] {
         let call = bench.call_to(number).await;
@@ -135,7 +135,7 @@ async fn events_reach_a_program_once_also_after_a_failure() {
     sending.abort();
     let call = bench.call_to("4008").await;
     bench.caller_leaves(call).await;
-    tokio::spawn(webhooks::keep(Arc::clone(&bench.context)));
+    tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
     let next = next(&mut got).await;
     assert_eq!(text_at(&next.event, "/entity"), call.to_string());
     bench.context.stop.cancel();
@@ -149,7 +149,7 @@ async fn rejected_event_is_listed_and_resent_with_its_id() {
          events = [\"call.ended\"]\nsecret_file = \"shop.secret\"\n"
     );
     let bench = Bench::for_two(&hook, &[("shop.secret", SECRET.as_bytes())]).await;
-    tokio::spawn(webhooks::keep(Arc::clone(&bench.context)));
+    tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
     let call = async || bench.caller_leaves(bench.call_to("4008").await).await;
     let mut sent = Vec::new();
     for _ in 0..3 {

@@ -7,10 +7,6 @@
 //! | [`demo`] | a three-node exchange on one machine |
 
 pub mod demo;
+pub mod limits;
 pub mod recover;
 pub mod setup;
-
-use strowger_base::{
-    clocks, config, descriptors, disk, doctor, fault, founding, limits, networks, owner, runtime,
-};
-use strowger_site as site;

@@ -13,12 +13,11 @@ use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::engine::store::is_readable;
 use strowger_core::state::{ExchangeMachine, SharedState};
-
-use crate::config::NodeConfig;
-use crate::doctor::Idle;
-use crate::fault::{Fault, code};
-use crate::founding;
-use crate::owner::Owner;
+use strowger_platform::bootstrap;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::doctor::Idle;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::ownership::Owner;
 
 /// Prints the consequences of a recovery of the node of `file`; with `force`, carries it out.
 ///
@@ -27,7 +26,7 @@ use crate::owner::Owner;
 /// Nothing is changed then.
 pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
     let config = NodeConfig::load(file)?;
-    founding::load(&config)?;
+    bootstrap::load(&config)?;
     let failed = |error: &dyn std::fmt::Display| {
         let next = "see the page of this code; `strowgerd doctor --data` tells what is wrong";
         let fault = Fault::of(code::DATA_FOLDER, error, next);

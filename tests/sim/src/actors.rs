@@ -10,11 +10,11 @@ use strowger_actors::queue::window::{Counters, Windows};
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
 use strowger_core::call::LegTarget;
-use strowger_core::centre::trunk::Reach;
 use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
-use strowger_core::state::rules::task_next::next_task_due;
+use strowger_core::outbound::rules::dialer::next_task_due;
 use strowger_core::state::{Of, SharedState, State};
 use strowger_core::time::TimeMs;
+use strowger_core::trunk::Reach;
 use tokio::sync::watch;
 
 use crate::node::Lived;

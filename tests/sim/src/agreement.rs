@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use strowger_core::cdr::CdrRow;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ports::{Machine, Meta, Proposal, Table};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::decode_row;

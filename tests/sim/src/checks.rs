@@ -6,13 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::{CallRow, LegRole, Observed, Stage};
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::agent::Activity;
-use strowger_core::centre::figure::{FigureRow, Subject, Tally};
+use strowger_core::acd::agent::Activity;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::stage::Stage;
+use strowger_core::call::{CallRow, LegRole, Observed};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{SharedState, State, decode_row};
+use strowger_core::statistics::tally::{FigureRow, Subject, Tally};
 
 use crate::customers::accounts;
 use crate::phones::{Far, Progress, RINGS_MAX};

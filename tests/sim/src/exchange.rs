@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use strowger_actors::ports::{Answer, LegEvent, Legs};
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause, Codec, LegRole, Observed};
 use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::reconcile::Audio;
-use strowger_core::state::rules::transfer::TransferReport;
+use strowger_core::pbx::transfer::TransferReport;
 
 use crate::node::Lived;
 use crate::phones::FromPhone;

@@ -29,9 +29,9 @@
 //!
 //! | module | repeats |
 //! |---|---|
-//! | `admission` | `node/telephony/src/admission.rs` |
+//! | `admission` | `node/telephony/src/signalling/admission.rs` |
 //! | `exchange` | `node/telephony/src/legs.rs`, and the legs of `node/sip` |
-//! | `routing` | `node/telephony/src/forward.rs` and `orphaned_legs.rs` |
+//! | `routing` | `node/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
 //! | `agreement` | openraft |
 //!
 //! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages,
@@ -60,11 +60,10 @@ mod site;
 mod trace;
 mod world;
 
-pub use crate::plan::Plan;
-
-use strowger_core::centre::figure::Tally;
+use strowger_core::statistics::tally::Tally;
 
 use crate::faults::Fault;
+pub use crate::plan::Plan;
 use crate::world::{Event, Sim};
 
 /// How long there are neither callers nor faults at the start, ms.

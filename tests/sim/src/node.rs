@@ -11,10 +11,10 @@ use std::time::Duration;
 use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
-use strowger_actors::cluster_duties::{ClusterDuties, LOOK, Membership};
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::context::{ActorContext, Mode};
 use strowger_actors::host::ActorHost;
+use strowger_actors::membership::{ClusterDuties, LOOK, Membership};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_core::ids::{LegId, NodeId};
@@ -29,12 +29,11 @@ use tokio::time::Instant;
 
 use crate::actors::SimEffects;
 use crate::agreement::{Answer, Message, Origin};
-use crate::customers;
 use crate::disk::Disk;
 use crate::exchange::{Entry, SimLegs};
 use crate::liveness::{Check, boot_time};
-use crate::site;
 use crate::world::{Event, Sim, World};
+use crate::{customers, site};
 
 /// As in the cluster crate: after this time the outcome of an attempt counts as unknown.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::{Bridged, Stage};
+use strowger_core::call::stage::{Bridged, Stage};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command};

@@ -7,7 +7,7 @@
 use std::fs;
 use std::path::Path;
 
-use strowger_core::hours::OpenTimes;
+use strowger_core::pbx::business_hours::OpenTimes;
 use strowger_core::site::{Choice, Site, TakeoverMode};
 use strowger_core::time::TimeMs;
 
@@ -99,7 +99,7 @@ impl Scenario {
 mod daemon {
     use std::path::Path;
 
-    pub use strowger_site::hours::times;
+    pub use strowger_dialplan::business_hours::times;
     use strowger_site::{files, read};
 
     /// Reads the text of a site file.
@@ -117,7 +117,7 @@ mod daemon {
 mod daemon {
     use std::path::Path;
 
-    use strowger_core::hours::OpenTimes;
+    use strowger_core::pbx::business_hours::OpenTimes;
     use strowger_core::time::TimeMs;
 
     pub fn times(_site: &super::Site, _now: TimeMs) -> Vec<OpenTimes> {

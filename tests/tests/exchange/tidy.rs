@@ -6,6 +6,30 @@ use std::path::{Path, PathBuf};
 
 use strowger_tests::programs::repository;
 
+/// A crate depends only on earlier tiers. So an edit of the core rebuilds nothing in its own tier, and the domain crates
+/// do not know each other.
+const TIERS: &[&[&str]] = &[
+    &["types", "port", "supervisor"],
+    &["api", "lease"],
+    &["core", "cluster", "sip", "media", "strowger"],
+    &["actors", "dialplan"],
+    &["platform"],
+    &["lookup", "recording", "speech", "statistics"],
+    &["site", "telephony"],
+    &["service", "tools"],
+    &["delivery"],
+    &[
+        "backup",
+        "crm",
+        "gdpr",
+        "notifications",
+        "outbound",
+        "reporting",
+    ],
+    &["http"],
+    &["node"],
+    &["frozen", "kit", "sim", "tests"],
+];
 /// The code that stands for "any code" in explanations.
 const EXAMPLE_CODE: &str = "SW0123";
 /// Calls that would let a replica decide differently from the others.
@@ -22,7 +46,8 @@ const BANNED_IN_CORE: &[&str] = &[
 /// Only these name the variants of `Stage`: the files of the stages, the row, and the invariants.
 /// Everybody else asks the row or the stage, so that a new stage is one file.
 const KNOW_STAGES: &[&str] = &[
-    "actors/core/src/state/stages/",
+    "/stages/",
+    "actors/core/src/call/stage.rs",
     "actors/core/src/state/check.rs",
     "actors/core/src/call.rs",
 ];
@@ -82,94 +107,26 @@ fn crates_depend_downward_only() {
         .no_deps()
         .exec()
         .expect("cargo describes the workspace");
-    let all = [
-        "strowger-actors",
-        "strowger-api",
-        "strowger-cluster",
-        "strowger-core",
-        "strowger-media",
-        "strowger-sip",
-    ];
-    // The parts of the daemon. Each knows those before it; telephony knows only the first.
-    let parts = [
-        "strowger-base",
-        "strowger-site",
-        "strowger-summary",
-        "strowger-context",
-        "strowger-duties",
-        "strowger-http",
-        "strowger-telephony",
-        "strowger-tools",
-    ];
-    let with = |count: usize| [&all[..], &parts[..count]].concat();
-    let (base, site, summary) = (with(1), with(2), with(3));
-    let (office, duties, whole) = (with(4), with(5), with(parts.len()));
-    // A tool of tests: it knows nothing of the rest, and no program holds it.
-    let tool = "strowger-frozen";
-    let tools = [
-        tool,
-        "strowger-context",
-        "strowger-kit",
-        "strowger-site",
-        "strowger-tests",
-    ];
-    let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
-        ("strowger-tests", &all[..]),
-        ("strowger-node", &whole[..]),
-        ("strowger-base", &all[..]),
-        ("strowger-site", &base[..]),
-        ("strowger-telephony", &base[..]),
-        ("strowger-summary", &site[..]),
-        ("strowger-tools", &site[..]),
-        ("strowger-context", &summary[..]),
-        ("strowger-duties", &office[..]),
-        ("strowger-http", &duties[..]),
-        ("strowger", &["strowger-api", "strowger-types"][..]),
-        ("strowger-actors", &["strowger-core"][..]),
-        ("strowger-cluster", &["strowger-port", "strowger-lease"][..]),
-        ("strowger-lease", &["strowger-port"][..]),
-        (
-            "strowger-sim",
-            &[
-                "strowger-actors",
-                "strowger-core",
-                "strowger-lease",
-                "strowger-site",
-            ][..],
-        ),
-        ("strowger-core", &["strowger-port", "strowger-types"][..]),
-        ("strowger-api", &["strowger-types"][..]),
-        ("strowger-port", &[][..]),
-        ("strowger-types", &[][..]),
-        ("strowger-media", &["strowger-types"][..]),
-        ("strowger-sip", &["strowger-types"][..]),
-        (tool, &[][..]),
-        (
-            "strowger-kit",
-            &["strowger-cluster", "strowger-core", "strowger-media"][..],
-        ),
-    ]);
-    let mut wrong = Vec::new();
+    let tier = |name: &str| {
+        let short = name.strip_prefix("strowger-").unwrap_or(name);
+        TIERS
+            .iter()
+            .position(|tier| tier.contains(&short))
+            .unwrap_or_else(|| panic!("{name} is in no tier"))
+    };
     for package in &metadata.packages {
-        let name = package.name.to_string();
-        let may = allowed
-            .get(name.as_str())
-            .unwrap_or_else(|| panic!("{name} has no rule here"));
-        for dependency in package.dependencies.iter().filter(|d| d.path.is_some()) {
-            let of_tests = dependency.kind == cargo_metadata::DependencyKind::Development;
-            // Tests of all parts may read sites and customers.
-            if tools.contains(&dependency.name.as_str()) && of_tests {
-                continue;
-            }
-            if !may.contains(&dependency.name.as_str()) {
-                wrong.push(format!("{name} → {}", dependency.name));
-            }
+        let own = package.dependencies.iter().filter(|dependency| {
+            dependency.path.is_some() && dependency.kind == cargo_metadata::DependencyKind::Normal
+        });
+        for dependency in own {
+            assert!(
+                tier(&dependency.name) < tier(&package.name),
+                "{} must not depend on {}",
+                package.name,
+                dependency.name
+            );
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "edges that DESIGN does not allow: {wrong:#?}"
-    );
 }
 
 #[test]
@@ -198,7 +155,7 @@ fn a_stage_is_known_in_its_own_file() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
         let is_program = !path.starts_with("tests/") && !path.contains("/tests/");
-        if !is_program || KNOW_STAGES.iter().any(|known| path.starts_with(known)) {
+        if !is_program || KNOW_STAGES.iter().any(|known| path.contains(known)) {
             continue;
         }
         for (number, line) in text.lines().enumerate() {

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::centre::forwarding::ForwardWhen;
 use crate::ids::Extension;
+use crate::pbx::forwarding::ForwardWhen;
 
 /// Why a call goes to a party that the caller did not dial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ use super::confirm::Confirmations;
 use super::fetched::Fetched;
 use super::field::FieldSpec;
 use super::history::WrittenBy;
-use super::standing::{Offered, Standing};
+use super::segmentation::{Offered, Standing};
 use crate::crm::keys;
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, ClientName, CustomerId, TenantId};

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::customer::line;
-use super::standing::OfferResult;
+use super::segmentation::OfferResult;
 use crate::call::Disposition;
-use crate::cdr::CdrRow;
+use crate::call::cdr::CdrRow;
+use crate::desktop::notes::Summary;
 use crate::ids::{
     AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
 };
 use crate::limits;
-use crate::summary::Summary;
 use crate::time::TimeMs;
 
 /// The way in which the customer and the company were in contact. Each contact is a call.

@@ -10,6 +10,7 @@
 //! proposed.
 
 pub mod case;
+pub mod case_sum;
 pub mod confirm;
 pub mod customer;
 pub mod erasure;
@@ -25,10 +26,10 @@ pub mod keys;
 pub mod lead;
 pub mod merge;
 pub mod person;
+pub mod personal_data;
 pub mod record;
-pub mod standing;
-pub mod task;
-pub mod traces;
+pub mod rules;
+pub mod segmentation;
 
 pub use case::{Case, CaseContent, CaseSpec};
 pub use confirm::{Confirmation, Confirmations};
@@ -42,5 +43,5 @@ pub use interaction::{Channel, Direction, Interaction, PastContact};
 pub use merge::MergedRow;
 pub use person::Person;
 pub use record::{Content, KindSpec, Record};
-pub use standing::{OfferResult, Offered, Standing};
-pub use task::{CallTask, NewTask, OptOut, Task, TaskState};
+
+pub use self::segmentation::{OfferResult, Offered, Standing};

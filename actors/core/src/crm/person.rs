@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Customer;
 use super::merge::former_of;
+use crate::acd::abandoned::is_same_number;
 use crate::call::{CallRow, Caller, LegRole};
-use crate::centre::unreached::is_same_number;
 use crate::crm::customer::customers_with;
 use crate::ids::CustomerId;
 use crate::number::{DIGITS_MIN, E164};

@@ -1,11 +1,13 @@
 //! Announcements, texts, and the keys people press.
 
-pub mod mail;
+pub mod flow;
 pub mod number_rules;
 pub mod numerals;
-pub mod own_words;
+pub mod prompt_set;
+pub mod rules;
+pub mod stages;
 // It uses types of calls, which are not there for clients of the interface.
-pub mod report;
+pub mod feature_code_result;
 pub mod speech;
 pub mod text;
 pub mod value;

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::RecordRule;
-use super::{AgentSpec, OutcomeRule, Site};
+use super::{AgentSpec, OutcomeRule, RecordRule, Site};
+use crate::acd::skill::SkillRule;
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
 use crate::number::E164;
-use crate::skill::SkillRule;
 use crate::time::TimeMs;
 
 /// How agents come to the calls of a campaign.

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{LimitSpec, RecordRule, Site};
-use crate::centre::figure::Formula;
 use crate::ids::{BlobId, ClientName, QueueName};
 use crate::limits;
+use crate::statistics::tally::Formula;
 
 /// A company for which calls are answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::access::Role;
+use crate::security::access::Role;
 
 /// How much of people outside somebody is shown. The later one shows less.
 #[derive(

@@ -2,9 +2,10 @@
 //! daemon at intervals.
 
 use super::State;
-use crate::call::{Desired, LegRole, Stage};
-use crate::centre::agent::{Activity, AgentState};
-use crate::centre::callback::{CallbackIndex, CallbackState};
+use crate::acd::agent::{Activity, AgentState};
+use crate::acd::callback::{CallbackIndex, CallbackState};
+use crate::call::stage::Stage;
+use crate::call::{Desired, LegRole};
 
 impl State {
     /// Checks the invariants; returns what is broken, in words.
@@ -116,7 +117,7 @@ impl State {
                     let near = dialling.near.is_some();
                     agent == Some(if near { &talks } else { &offered })
                 }
-                (CallbackState::Offered { .. }, Some(Stage::Hearing(hearing))) => {
+                (CallbackState::Offered { .. }, Some(Stage::VoicemailPreview(hearing))) => {
                     hearing.agent == key.1 && agent == Some(&talks)
                 }
                 _ => false,
@@ -139,7 +140,7 @@ impl State {
                     });
                     (live, false)
                 }
-                Stage::Offering { .. } | Stage::Hearing { .. } => (false, true),
+                Stage::Offering { .. } | Stage::VoicemailPreview { .. } => (false, true),
                 _ => (false, false),
             };
             if (begun || offering) != own || begun && call.attempt == 0 {
@@ -179,8 +180,8 @@ impl State {
         // No caller may seek an agent while a suitable one is ready.
         for (call, seeker) in self.dispatch.seekers() {
             let pool = match &seeker.search {
-                crate::centre::dispatch::Search::Pool(pool) => self.dispatch.pool(*pool),
-                crate::centre::dispatch::Search::Agent(_) => None,
+                crate::acd::dispatch::Search::Pool(pool) => self.dispatch.pool(*pool),
+                crate::acd::dispatch::Search::Agent(_) => None,
             };
             if let Some(pool) = pool
                 && let Some(agent) = self.suitable(pool, call).next()

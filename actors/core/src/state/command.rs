@@ -4,50 +4,49 @@ mod action;
 mod import;
 mod observation;
 mod properties;
-mod talk_end;
 mod task;
+mod wrap_up;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::access::{Author, TokenSpec};
+pub use self::action::{Action, Dial, MessageChange, RecordingChange};
+pub use self::import::{CopyNote, ImportBatch};
+pub use self::observation::{Late, Observation};
+pub use self::task::{NewOptOut, TaskBatch, TaskChange, TaskReply};
+pub use self::wrap_up::TalkEnd;
+use crate::call::cdr::CdrRow;
+use crate::call::rules::join::OtherLeg;
 use crate::call::{AckProof, Caller, Cause};
-use crate::cdr::CdrRow;
-use crate::centre::alarm::AcknowledgementRow;
-use crate::centre::archive::ArchiveObject;
-use crate::centre::ban::{NewBan, Suspect};
-use crate::centre::condition::Condition;
-use crate::centre::dead_letter::DeadLetterChange;
-use crate::centre::host::{Bar, Host};
-use crate::centre::phone::PhoneName;
-use crate::centre::progress::ProgressRow;
-use crate::centre::registration::{Binding, Register};
-use crate::centre::subscription::Subscribe;
-use crate::centre::workplace::TalkDraft;
+use crate::cluster::host::{Bar, Host};
 use crate::crm::case::CaseChange;
 use crate::crm::lead::TalkLead;
-use crate::crm::standing::SortStep;
+use crate::crm::segmentation::SortStep;
 use crate::crm::{CardAnswer, Content, ErasePortion, EraseWish, ImportRow, Profile};
-use crate::hours::OpenTimes;
+use crate::desktop::session::TalkDraft;
 use crate::ids::{
     AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId,
     Mac, NodeId, RecordId, RecordingId, TenantId, TokenId, TrunkName,
 };
 use crate::number::E164;
-use crate::provisioning::PhoneSpec;
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::dead_letter::DeadLetterChange;
+use crate::operations::progress::ProgressRow;
+use crate::pbx::business_hours::OpenTimes;
+use crate::pbx::phone::PhoneName;
+use crate::pbx::provisioning::PhoneSpec;
+use crate::pbx::registration::{Binding, Register};
+use crate::pbx::subscription::Subscribe;
+use crate::recording::archive::ArchiveObject;
 use crate::recording::{SealedKey, SoundCopy};
+use crate::security::access::{Author, TokenSpec};
+use crate::security::ban::{NewBan, Suspect};
 use crate::site::Site;
-use crate::state::rules::join::OtherLeg;
-use crate::statement::StatementRow;
+use crate::statistics::statement::StatementRow;
 use crate::time::TimeMs;
-
-pub use self::action::{Action, Dial, MessageChange, RecordingChange};
-pub use self::import::{CopyNote, ImportBatch};
-pub use self::observation::{Late, Observation};
-pub use self::talk_end::TalkEnd;
-pub use self::task::{NewOptOut, TaskBatch, TaskChange, TaskReply};
 
 /// A command that can be committed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,9 +8,6 @@
 mod check;
 pub mod command;
 pub mod engine;
-pub mod event;
-pub mod rules;
-pub mod stages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -18,98 +15,54 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::engine::deadline::Deadline;
+pub use self::engine::machine::{ExchangeMachine, SharedState, Wake, WakeSink};
 use self::engine::table::{RowTable, Stored};
 use self::engine::{compare, store};
-use self::rules::{count, retention, subscriptions};
-use crate::access::TokenRow;
+use crate::acd::abandoned::UnreachedRow;
+use crate::acd::agent::AgentRow;
+use crate::acd::callback::{CallbackIndex, CallbackRow};
+use crate::acd::dispatch::Dispatch;
+use crate::acd::saved_position::PlaceRow;
+use crate::acd::waiting_line::Line;
 use crate::call::CallRow;
-use crate::centre::address::{AddressRow, NodeRow};
-use crate::centre::agent::AgentRow;
-use crate::centre::alarm::AcknowledgementRow;
-use crate::centre::ban::BanRow;
-use crate::centre::callback::{CallbackIndex, CallbackRow};
-use crate::centre::campaign::CampaignRow;
-use crate::centre::case_sum::CaseSumRow;
-use crate::centre::condition::Condition;
-use crate::centre::dead_letter::DeadLetterRow;
-use crate::centre::dispatch::Dispatch;
-use crate::centre::figure::FigureRow;
-use crate::centre::forwarding::ForwardingRow;
-use crate::centre::line::Line;
-use crate::centre::orphaned_leg::OrphanedLegRow;
-use crate::centre::phone::FailingRow;
-use crate::centre::place::PlaceRow;
-use crate::centre::progress::ProgressRow;
-use crate::centre::registration::RegistrationRow;
-use crate::centre::removed::RemovedRow;
-use crate::centre::spending::{BillRow, SpendingRow};
-use crate::centre::subscription::SubscriptionRow;
-use crate::centre::trunk::TrunkRow;
-use crate::centre::unreached::UnreachedRow;
-use crate::centre::usage::UsageRow;
+use crate::cluster::address::{AddressRow, NodeRow};
+use crate::cluster::meta::MetaRow;
+use crate::cluster::orphaned_leg::OrphanedLegRow;
 use crate::crm::ErasureRow;
-use crate::hours::HoursRow;
+use crate::crm::case_sum::CaseSumRow;
+pub use crate::encoding::{decode_row, encode_row};
 use crate::ids::{
     AgentId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TrunkName, mint,
 };
-use crate::mailbox::MessageRow;
-use crate::provisioning::PhoneRow;
-use crate::site::Site;
-use crate::time::TimeMs;
-
-pub use self::engine::deadline::Deadline;
-pub use self::engine::machine::{ExchangeMachine, SharedState, Wake, WakeSink};
-pub use crate::encoding::{decode_row, encode_row};
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::dead_letter::DeadLetterRow;
+use crate::operations::progress::ProgressRow;
+use crate::operations::removed::RemovedRow;
+use crate::operations::rules::retention;
+use crate::outbound::campaign::CampaignRow;
+use crate::pbx::business_hours::HoursRow;
+use crate::pbx::forwarding::ForwardingRow;
+use crate::pbx::phone::FailingRow;
+use crate::pbx::provisioning::PhoneRow;
+use crate::pbx::registration::RegistrationRow;
+use crate::pbx::rules::blf;
+use crate::pbx::subscription::SubscriptionRow;
 pub use crate::ports::FEATURE_LEVEL;
-
-/// The feature level every log begins with.
-pub const FEATURE_LEVEL_FIRST: u32 = 1;
+use crate::security::access::TokenRow;
+use crate::security::ban::BanRow;
+use crate::security::spending::{BillRow, SpendingRow};
+use crate::security::usage::UsageRow;
+use crate::site::Site;
+use crate::statistics::rules::count;
+use crate::statistics::tally::FigureRow;
+use crate::time::TimeMs;
+use crate::trunk::TrunkRow;
+use crate::voicemail::mailbox::MessageRow;
 
 /// A key inside one tenant.
 pub type Of<K> = (TenantId, K);
-
-/// Values that exist once in the state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MetaRow {
-    /// Log time.
-    pub now: TimeMs,
-    /// Index of the last applied entry.
-    pub index: u64,
-    /// Feature level in force.
-    pub feature_level: u32,
-    /// Running hash over everything `apply` has written: equal on every node that has
-    /// applied the same log.
-    pub hash: [u8; 16],
-    /// How often the admin token was renewed. The nodes derive the token from it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub admin_renewals: u64,
-    /// How long everything lasts together that callers have said in flows and that is kept, ms. Messages in
-    /// mailboxes are not among it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spoken_ms: u64,
-    /// When the last of the calls ended whose records were deleted by their age; 0 = none was. Sums over
-    /// records from before say less than there was.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub records_deleted_to: TimeMs,
-    /// Somebody has saved the key that opens the backups of this exchange.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub key_saved: bool,
-}
-
-impl Default for MetaRow {
-    fn default() -> Self {
-        Self {
-            now: TimeMs(0),
-            index: 0,
-            feature_level: FEATURE_LEVEL_FIRST,
-            hash: [0; 16],
-            admin_renewals: 0,
-            spoken_ms: 0,
-            records_deleted_to: TimeMs(0),
-            key_saved: false,
-        }
-    }
-}
 
 /// A tenant's site in force.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -149,7 +102,7 @@ pub struct State {
     /// Live figures of queues and agents.
     pub figures: RowTable<FigureRow>,
     /// Counts of this entry by quarters of an hour.
-    intervals: count::Intervals,
+    pub(crate) intervals: count::Intervals,
     /// Trunks.
     pub trunks: RowTable<TrunkRow>,
     /// How extensions use the trunks, for those that did.
@@ -199,46 +152,46 @@ pub struct State {
     /// Acknowledgements of alarms, by code.
     pub acknowledgements: RowTable<AcknowledgementRow>,
     /// Deadlines in order.
-    deadlines: BTreeSet<(TimeMs, Deadline)>,
+    pub(crate) deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
-    occupied: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
+    pub(crate) occupied: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
     /// Subscriptions to each extension. Derived from `subscriptions`.
-    watched: subscriptions::Watched,
+    pub(crate) watched: blf::Watched,
     /// Derived from `callbacks`.
-    callback_index: CallbackIndex,
+    pub(crate) callback_index: CallbackIndex,
     /// When the first of the hours are to be looked at. Derived from `hours`.
-    hours_due: Option<TimeMs>,
+    pub(crate) hours_due: Option<TimeMs>,
     /// Waiting calls by place. Derived from `calls`.
-    waiting: BTreeMap<Of<QueueName>, BTreeMap<u64, CallId>>,
+    pub(crate) waiting: BTreeMap<Of<QueueName>, BTreeMap<u64, CallId>>,
     /// The same calls in the order of service. Derived from `calls`.
-    lines: BTreeMap<Of<QueueName>, Line>,
+    pub(crate) lines: BTreeMap<Of<QueueName>, Line>,
     /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
-    channels: BTreeMap<Of<TrunkName>, BTreeSet<LegId>>,
+    pub(crate) channels: BTreeMap<Of<TrunkName>, BTreeSet<LegId>>,
     /// Calls each extension has over trunks. Derived from `calls`.
-    outward: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
+    pub(crate) outward: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
     /// Live emergency calls. Derived from `calls`.
-    emergencies: BTreeSet<CallId>,
+    pub(crate) emergencies: BTreeSet<CallId>,
     /// Those of them that have to be dialled. Derived from `calls`.
-    undialled: BTreeSet<CallId>,
+    pub(crate) undialled: BTreeSet<CallId>,
     /// Live calls that have moved to another node or address. Derived from `calls`.
-    moved: BTreeSet<CallId>,
+    pub(crate) moved: BTreeSet<CallId>,
     /// Live legs that have joined another call than the one they began in. Derived from `calls`.
-    joined: BTreeMap<LegId, CallId>,
+    pub(crate) joined: BTreeMap<LegId, CallId>,
     /// Agents by the extension they work at. Derived from `agents`.
-    stations: BTreeMap<Of<Extension>, BTreeSet<AgentId>>,
+    pub(crate) stations: BTreeMap<Of<Extension>, BTreeSet<AgentId>>,
     /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
     /// `registrations`.
-    dispatch: Dispatch,
+    pub(crate) dispatch: Dispatch,
     /// How far old call records are deleted.
-    pruned: retention::Pruned,
+    pub(crate) pruned: retention::Pruned,
     /// Everything that the entry being applied has touched.
-    batch: store::Batch,
+    pub(crate) batch: store::Batch,
 }
 
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    fn tables(&mut self) -> [&mut dyn Stored; 32] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 32] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -431,14 +384,14 @@ impl State {
     }
 
     /// True when this extension is a device that does not register.
-    fn is_fixed(&self, extension: &Of<Extension>) -> bool {
+    pub(crate) fn is_fixed(&self, extension: &Of<Extension>) -> bool {
         self.site(&extension.0)
             .and_then(|site| site.extensions.get(&extension.1))
             .is_some_and(|spec| spec.contact.is_some())
     }
 
     /// A fresh id of the entry being applied.
-    fn mint(&mut self) -> u64 {
+    pub(crate) fn mint(&mut self) -> u64 {
         let n = self.batch.minted;
         self.batch.minted = n.saturating_add(1);
         mint(self.meta.index, n)

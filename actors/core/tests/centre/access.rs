@@ -1,12 +1,12 @@
 //! Access tokens and the audit trail: who may give a command is decided at its commit.
 
-use strowger_core::access::{AuditRow, Author, Role, TokenSpec};
 use strowger_core::ids::{AgentId, NodeId, QueueName, TokenId};
 use strowger_core::limits::{AUDIT_TEXT_BYTES, DAY_MS, TOKENS};
+use strowger_core::operations::event::Value;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::{AuditRow, Author, Role, TokenSpec};
 use strowger_core::state::command::{Action, Command, Given, Refusal, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::state::event::Value;
 
 use crate::harness::{World, refusal, site, tenant};
 use crate::rows::Copy;

@@ -2,13 +2,13 @@
 //! happen on either side.
 
 use proptest::prelude::*;
+use strowger_core::acd::agent::AgentState;
+use strowger_core::acd::callback::{CallbackRow, CallbackState};
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
 use strowger_core::call::{Caller, Cause, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::callback::{CallbackRow, CallbackState};
 use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
 use strowger_core::ivr::speech::Key;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
 use strowger_core::site::{RungFirst, Site};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply};

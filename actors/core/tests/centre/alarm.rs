@@ -1,8 +1,8 @@
 //! Conditions that nodes report about themselves.
 
-use strowger_core::centre::condition::{Condition, Severity};
 use strowger_core::ids::NodeId;
 use strowger_core::limits;
+use strowger_core::operations::condition::{Condition, Severity};
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::time::TimeMs;
 

@@ -1,14 +1,13 @@
 //! The moment an agent answers: the announcement that the agent hears before the caller, and
 //! answers that come too late.
 
-use strowger_core::call::{
-    Bridged, CallRow, Cause, Desired, Disposition, LegRole, Observed, Stage,
-};
-use strowger_core::centre::agent::{Activity, AgentState};
-use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
-use strowger_core::reconcile::{
+use strowger_core::acd::agent::{Activity, AgentState};
+use strowger_core::call::reconcile::{
     Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan, whispered,
 };
+use strowger_core::call::stage::{Bridged, Stage};
+use strowger_core::call::{CallRow, Cause, Desired, Disposition, LegRole, Observed};
+use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
 use strowger_core::site::{Site, Strategy, Target};
 use strowger_core::state::command::{Action, Command, Reply};
 

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use strowger_core::centre::ban::{Hold, NewBan, Offence, Suspect};
 use strowger_core::ids::{Extension, NodeId};
 use strowger_core::limits;
+use strowger_core::security::ban::{Hold, NewBan, Offence, Suspect};
 use strowger_core::state::State;
 use strowger_core::state::command::{Command, Refusal, Reply};
 

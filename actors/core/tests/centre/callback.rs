@@ -1,8 +1,8 @@
 //! Callbacks: which customers are called back, when, how often, and by which agents.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::acd::callback::CallbackState;
 use strowger_core::call::{Caller, Cause, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::callback::CallbackState;
 use strowger_core::ids::{CallId, QueueName};
 use strowger_core::ivr::speech::Key;
 use strowger_core::site::{Callback, RungFirst, SegmentSpec, Site, Target};
@@ -291,8 +291,8 @@ fn callers_are_told_a_place_behind_the_callbacks_before_them() {
 #[test]
 fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     use std::collections::BTreeMap;
-    use strowger_core::centre::assignment::Claim;
-    use strowger_core::centre::callback::{CallbackIndex, CallbackRow};
+    use strowger_core::acd::assignment::Claim;
+    use strowger_core::acd::callback::{CallbackIndex, CallbackRow};
     let from = |n: u64| Caller {
         number: n.to_string(),
         ..crate::harness::caller("via-out")

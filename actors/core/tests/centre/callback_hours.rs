@@ -1,10 +1,10 @@
 //! Hours of callbacks: when customers may be dialled, and how callbacks wait until then.
 
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::callback::CallbackState;
-use strowger_core::hours::{HoursSpec, OpenTimes, Span};
+use strowger_core::acd::agent::AgentState;
+use strowger_core::acd::callback::CallbackState;
 use strowger_core::ids::{CallId, HoursName, QueueName};
 use strowger_core::ivr::speech::Key;
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Observation, Reply, SiteApply};

@@ -1,13 +1,12 @@
 //! Calls between phones: how each path ends, for the caller and in the record.
 
-use strowger_core::call::{
-    Bridged, Cause, Codec, Confirmation, Desired, Disposition, LegRole, Observed, Stage,
-};
+use strowger_core::call::quality::LegQuality;
+use strowger_core::call::reconcile::Phase;
+use strowger_core::call::stage::{Bridged, Stage};
+use strowger_core::call::{Cause, Codec, Confirmation, Desired, Disposition, LegRole, Observed};
 use strowger_core::ids::{AgentId, NodeId};
-use strowger_core::ivr::report::Said;
+use strowger_core::ivr::feature_code_result::Said;
 use strowger_core::limits;
-use strowger_core::quality::LegQuality;
-use strowger_core::reconcile::Phase;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Observation, Refusal, Reply};
@@ -299,7 +298,7 @@ fn crossed_answers_leave_one_bridge() {
         world.leg_at(call, "sip:1005@mobile"),
     );
     for leg in [desk, mobile] {
-        world.set_phase(call, leg, strowger_core::reconcile::Phase::Proposed);
+        world.set_phase(call, leg, strowger_core::call::reconcile::Phase::Proposed);
     }
     world.observe(call, vec![answered(desk), answered(mobile)]);
     world.run();
@@ -331,7 +330,7 @@ fn a_cancel_that_crosses_the_answer_is_no_answered_call() {
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(far)]);
     assert_eq!(world.word(call), "bridged");
-    world.set_phase(call, far, strowger_core::reconcile::Phase::Proposed);
+    world.set_phase(call, far, strowger_core::call::reconcile::Phase::Proposed);
     world.ends(call, near, Cause::CANCELLED);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
@@ -436,7 +435,7 @@ fn legs_that_never_end_do_not_keep_a_call_for_ever() {
 
 #[test]
 fn feature_codes_change_the_agent_and_are_confirmed() {
-    use strowger_core::centre::agent::AgentState;
+    use strowger_core::acd::agent::AgentState;
     let table = [
         ("*11", AgentState::Ready),
         ("*13", AgentState::Paused),

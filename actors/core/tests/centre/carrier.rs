@@ -3,13 +3,13 @@
 
 use std::net::IpAddr;
 
-use strowger_core::centre::trunk::TrunkState;
 use strowger_core::ids::TrunkName;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{Account, Public, Site, TrunkAuth};
 use strowger_core::state::command::{Command, Refusal, RegistrarSeen, Reply, SiteApply};
 use strowger_core::state::engine::store::{account_secret, secret_key};
 use strowger_core::state::{Of, State};
+use strowger_core::trunk::TrunkState;
 
 use crate::harness::{World, refusal, tenant};
 use crate::rows::Copy;

@@ -4,11 +4,10 @@
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::Formula;
-use strowger_core::crm::task::{keys, tasks_at};
-use strowger_core::crm::{NewTask, Task, TaskState};
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CaseId, CustomerId};
+use strowger_core::outbound::task::{NewTask, Task, TaskState, keys, tasks_at};
 use strowger_core::state::command::{CrmChange, Reply, TalkEnd, TaskChange};
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::time::TimeMs;
 
 use crate::cases::{case, edit, for_lee, open, turn};

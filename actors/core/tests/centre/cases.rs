@@ -1,22 +1,22 @@
 //! Cases: written with the end of a talk, told when their dates come, passed on when owners leave, and opened by
 //! outcomes.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::figure::Subject;
 use strowger_core::crm::case::{
     Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSpec, CaseState, CaseStep, NewCase,
     Search, StepTo, Term, find_cases, read_case,
 };
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::Formula;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Content, OfferResult, WrittenBy};
 use strowger_core::ids::{AgentId, CallId, CaseId, CustomerId};
 use strowger_core::limits::{CASES_AT_ONCE, DAY_MS, NOTE_BYTES};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{OutcomeRule, SegmentSpec, Site};
 use strowger_core::state::command::{CrmChange, Refusal, Reply, TalkEnd};
-use strowger_core::state::rules::customers::read_customer;
+use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
 use crate::crm::{LEE, crm, profile, put, rows_of};

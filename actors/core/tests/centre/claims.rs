@@ -1,11 +1,11 @@
 //! Callers who are known by an address alone, which anybody can forge, and extensions that want more places in queues
 //! than people need.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{AckProof, Cause, Disposition};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::usage::Unusual;
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits::{ACK_LATE_MS, ACK_MS, CROWDED_RECORDED, QUEUED_PER_EXTENSION};
+use strowger_core::security::usage::Unusual;
 use strowger_core::state::command::{CallArrived, Command, Observation, Reply};
 
 use crate::harness::{World, caller, tenant};

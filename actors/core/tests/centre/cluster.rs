@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{CallRow, Disposition};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::TakeoverMode;

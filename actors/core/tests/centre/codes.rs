@@ -1,7 +1,8 @@
 //! Phones hear what holds after a feature code: an agent needs no screen.
 
-use strowger_core::call::{Confirmation, Stage};
-use strowger_core::ivr::report::{Report, Said};
+use strowger_core::call::Confirmation;
+use strowger_core::call::stage::Stage;
+use strowger_core::ivr::feature_code_result::{Report, Said};
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::{OutcomeRule, PauseSpec};
 use strowger_core::state::command::Reply;

@@ -1,10 +1,10 @@
 //! Nodes compare hashes of their state. A node that differs from most others fences itself off.
 
-use strowger_core::centre::figure::{FigureRow, Subject, figure_key};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Machine, RowsRead, Table};
 use strowger_core::state::command::{Action, Command, Refusal, Reply};
 use strowger_core::state::{decode_row, encode_row};
+use strowger_core::statistics::tally::{FigureRow, Subject, figure_key};
 
 use crate::harness::{World, queue_key, refusal, tenant};
 use crate::rows::{Copy, MemRows};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
 use strowger_core::state::command::{Action, Refusal, Reply};
 
 use crate::consult::dials;

@@ -1,12 +1,12 @@
 //! A party of a talk asks a third one first, with one phone and one line.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::stage::Dials;
 use strowger_core::call::{Cause, Confirmation, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
 use strowger_core::state::command::{Action, Observation, Refusal, Reply};
-use strowger_core::state::stages::Dials;
 
 use crate::harness::{Phone, World, refusal};
 use crate::transfer::{hangs_up, hears, phones, refer, talk, transfers};

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use strowger_core::call::Disposition;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, Direction, ImportRow, Interaction, Profile, Reject, keys};
 use strowger_core::ids::{AgentId, CallId, CustomerId};
 use strowger_core::limits;
+use strowger_core::operations::event::Value;
 use strowger_core::ports::{Machine, RowsRead, Table};
 use strowger_core::site::CopySpec;
 use strowger_core::state::command::{CallArrived, Command, CrmChange, ImportBatch, Refusal, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::state::event::Value;
-use strowger_core::state::rules::customers::read_customer;
 
 use crate::effort::cases;
 use crate::harness::{World, address, caller, refusal, tenant};

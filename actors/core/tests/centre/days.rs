@@ -10,10 +10,10 @@ use std::time::Instant;
 
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
+use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::{Cause, Observed};
 use strowger_core::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_core::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as Picking, Target};
-use strowger_core::skill::SkillRule;
 use strowger_core::state::command::Action;
 
 use crate::effort::cases;

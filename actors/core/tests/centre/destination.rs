@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use strowger_core::call::Cause;
-use strowger_core::centre::trunk::Reach;
+use strowger_core::call::reconcile::Phase;
 use strowger_core::ids::TrunkName;
 use strowger_core::limits::{DESTINATION_REST_MS, TRUNK_DOWN_MS, TRUNK_SILENT_MS};
-use strowger_core::reconcile::Phase;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, DestinationSeen, Observation, Reply};
+use strowger_core::trunk::Reach;
 
 use crate::harness::{World, refused_by_one_address, says_nothing, tenant};
 use crate::rows::Copy;

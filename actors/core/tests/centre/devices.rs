@@ -1,9 +1,9 @@
 //! Agents with several phones, some of them registered and dead.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::Phase;
 use strowger_core::call::{Cause, Disposition, Observed};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::CallId;
-use strowger_core::reconcile::Phase;
 use strowger_core::state::command::Action;
 
 use crate::harness::{World, agent_key, answered};

@@ -1,9 +1,9 @@
 //! Calls that a program begins for an extension.
 
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
 use strowger_core::state::command::{Command, Dial, Refusal, Reply};
 
 use crate::harness::{Phone, World, refusal, tenant};

@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::acd::explanation::{Exclusion, Explanation};
+use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::{Cause, Desired};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::explanation::{Exclusion, Explanation};
 use strowger_core::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep, Site, Strategy};
-use strowger_core::skill::SkillRule;
 use strowger_core::state::command::{Action, Command, Refusal, Reply};
 use strowger_core::state::{decode_row, encode_row};
 

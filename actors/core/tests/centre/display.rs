@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::call::LegRole;
+use strowger_core::call::reconcile::Phase;
+use strowger_core::call::rules::connected_party::ShownParty;
 use strowger_core::crm::Profile;
 use strowger_core::ids::{CallId, CustomerId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::reconcile::Phase;
 use strowger_core::state::command::{Command, CrmChange};
-use strowger_core::state::rules::display::ShownParty;
 
 use crate::harness::{World, forwards, site, tenant};
 use crate::join::connect;

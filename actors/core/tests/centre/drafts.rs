@@ -1,11 +1,11 @@
 //! An agent has begun to write about a talk: that outlives the agent's screen, and becomes a case in any event. And agents
 //! call back for cases.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Cause, LegRole};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::workplace::TalkDraft;
 use strowger_core::crm::WrittenBy;
 use strowger_core::crm::case::{Case, CaseChange, CaseEdit, CaseList, NewCase};
+use strowger_core::desktop::session::TalkDraft;
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::state::command::{Command, CrmChange, Reply, TalkEnd};
 use strowger_core::time::TimeMs;

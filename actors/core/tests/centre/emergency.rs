@@ -1,12 +1,13 @@
 //! Emergency calls, and how many calls an extension may have outside.
 
-use strowger_core::call::{Cause, Disposition, LegRole, Observed, Stage};
-use strowger_core::centre::usage::Unusual;
+use strowger_core::call::reconcile::Phase;
+use strowger_core::call::stage::Stage;
+use strowger_core::call::{Cause, Disposition, LegRole, Observed};
 use strowger_core::ids::{CallId, Extension, TrunkName};
 use strowger_core::ivr::speech::Language;
 use strowger_core::limits;
-use strowger_core::reconcile::Phase;
-use strowger_core::route::{Destination, emergency_service, route};
+use strowger_core::pbx::dial_plan::{Destination, emergency_service, route};
+use strowger_core::security::usage::Unusual;
 use strowger_core::site::{
     CallerId, Choice, Closed, ExtensionSpec, MailboxOwner, MailboxSpec, Site, TrunkSpec,
 };

@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
-
+use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::CallRow;
 use strowger_core::encoding::{decode, encode, encode_in_order, encode_into, is_default};
-use strowger_core::skill::SkillRule;
 use strowger_core::state::command::Command;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

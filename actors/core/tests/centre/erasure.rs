@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
-use strowger_core::access::{AuditRow, Author};
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::host::Host;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::cluster::host::Host;
 use strowger_core::crm::case::{CaseChange, NewCase};
-use strowger_core::crm::traces::{Holds, Trace, Traces, holds, searched};
-use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow, NewTask};
+use strowger_core::crm::personal_data::{Holds, Trace, Traces, holds, searched};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow};
 use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
+use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
+use strowger_core::security::access::{AuditRow, Author};
 use strowger_core::site::{CampaignSpec, GuideChoice, GuideSpec, GuideStep, RecordRule};
 use strowger_core::state::command::{
     Action, Command, CrmChange, Given, RecordingChange, Refusal, Reply, TaskChange,
 };
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::customers::read_customer;
 
 use crate::crm::{LEE, crm, profile, put};
 use crate::harness::{World, refusal, tenant};

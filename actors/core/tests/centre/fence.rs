@@ -1,7 +1,8 @@
 //! Reports of a call's former owner after the call has moved to another node.
 
-use strowger_core::call::{Bridged, Cause, Disposition, LegRole, Observed, Stage};
-use strowger_core::centre::agent::AgentState;
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::stage::{Bridged, Stage};
+use strowger_core::call::{Cause, Disposition, LegRole, Observed};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Late, Refusal, Reply};

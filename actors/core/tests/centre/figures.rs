@@ -1,10 +1,10 @@
 //! The figures of a day, counted by hand: callers, offers, times of agents, quarters.
 
 use strowger_core::call::Cause;
-use strowger_core::centre::figure::{QUARTER_MS, Subject, Tally};
 use strowger_core::ids::{AgentId, CallId, LegId};
-use strowger_core::parking::ParkSpec;
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::state::command::Action;
+use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
 
 use crate::harness::{BEGIN, World, agent_key, held, queue_key, site};
 use crate::join::connect;

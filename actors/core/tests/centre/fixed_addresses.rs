@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Disposition;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::host::Bar;
+use strowger_core::cluster::host::Bar;
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::site::TakeoverMode;
 use strowger_core::state::command::{Action, Command, Refusal, Reply};

@@ -28,7 +28,7 @@ fn rings(world: &World, call: CallId) -> Vec<String> {
 /// The phone at this contact forwards the call.
 fn sends_on(world: &mut World, call: CallId, contact: &str, to: &[&str]) {
     let leg = world.leg_at(call, contact);
-    world.set_phase(call, leg, strowger_core::reconcile::Phase::Gone);
+    world.set_phase(call, leg, strowger_core::call::reconcile::Phase::Gone);
     world.observe(call, vec![forwards(leg, to)]);
     world.run();
 }

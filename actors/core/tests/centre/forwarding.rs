@@ -1,16 +1,15 @@
 //! Settings of extensions for their calls: forwards and do not disturb.
 
+use ForwardWhen::{Always, Busy, NoAnswer, Unreachable};
+use strowger_core::call::reconcile::{Audio, Phase};
 use strowger_core::call::{Cause, Confirmation, Disposition, LegRole};
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::ids::{CallId, Extension, MailboxName};
 use strowger_core::limits;
-use strowger_core::reconcile::{Audio, Phase};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::state::command::{Action, Refusal, Reply};
 
 use crate::harness::{Phone, World, forwards, refusal, site, tenant};
 use crate::mailbox::house;
-
-use ForwardWhen::{Always, Busy, NoAnswer, Unreachable};
 
 /// Phones at 1001 to 1006, and 1005 has two.
 fn phones() -> World {

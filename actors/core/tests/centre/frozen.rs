@@ -3,52 +3,53 @@
 
 use std::path::Path;
 
-use strowger_core::access::{AuditRow, TokenRow};
+use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::agent::AgentRow;
+use strowger_core::acd::callback::CallbackRow;
+use strowger_core::acd::explanation::Explanation;
+use strowger_core::acd::last_contact::ContactRow;
+use strowger_core::acd::saved_position::PlaceRow;
 use strowger_core::call::CallRow;
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::address::{AddressRow, NodeRow};
-use strowger_core::centre::agent::AgentRow;
-use strowger_core::centre::alarm::AcknowledgementRow;
-use strowger_core::centre::archive::TombstoneRow;
-use strowger_core::centre::ban::BanRow;
-use strowger_core::centre::callback::CallbackRow;
-use strowger_core::centre::campaign::CampaignRow;
-use strowger_core::centre::case_sum::CaseSumRow;
-use strowger_core::centre::condition::Condition;
-use strowger_core::centre::contact::ContactRow;
-use strowger_core::centre::counted::OutcomeTally;
-use strowger_core::centre::dead_letter::DeadLetterRow;
-use strowger_core::centre::explanation::Explanation;
-use strowger_core::centre::faq::FaqRow;
-use strowger_core::centre::figure::{FigureRow, Tally};
-use strowger_core::centre::forwarding::ForwardingRow;
-use strowger_core::centre::orphaned_leg::OrphanedLegRow;
-use strowger_core::centre::phone::FailingRow;
-use strowger_core::centre::place::PlaceRow;
-use strowger_core::centre::progress::{Duty, ProgressRow};
-use strowger_core::centre::registration::{Binding, Register, RegistrationRow};
-use strowger_core::centre::removed::RemovedRow;
-use strowger_core::centre::spending::{BillRow, SpendingRow};
-use strowger_core::centre::subscription::SubscriptionRow;
-use strowger_core::centre::trunk::TrunkRow;
-use strowger_core::centre::unreached::UnreachedRow;
-use strowger_core::centre::usage::UsageRow;
-use strowger_core::crm::standing::{SortingRow, StandingCounts};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::cluster::address::{AddressRow, NodeRow};
+use strowger_core::cluster::meta::MetaRow;
+use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_core::crm::case_sum::CaseSumRow;
+use strowger_core::crm::segmentation::{SortingRow, StandingCounts};
 use strowger_core::crm::{
-    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, OptOut, Owed, Record, Reject,
-    Task, Version,
+    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Owed, Record, Reject, Version,
 };
+use strowger_core::desktop::faq::FaqRow;
 use strowger_core::encoding::encode_in_order;
-use strowger_core::hours::HoursRow;
-use strowger_core::mailbox::MessageRow;
+use strowger_core::operations::alarm::AcknowledgementRow;
+use strowger_core::operations::condition::Condition;
+use strowger_core::operations::dead_letter::DeadLetterRow;
+use strowger_core::operations::event::EventRow;
+use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::removed::RemovedRow;
+use strowger_core::outbound::campaign::CampaignRow;
+use strowger_core::outbound::task::{OptOut, Task};
+use strowger_core::pbx::business_hours::HoursRow;
+use strowger_core::pbx::forwarding::ForwardingRow;
+use strowger_core::pbx::phone::FailingRow;
+use strowger_core::pbx::provisioning::PhoneRow;
+use strowger_core::pbx::registration::{Binding, Register, RegistrationRow};
+use strowger_core::pbx::subscription::SubscriptionRow;
 use strowger_core::ports::Table;
-use strowger_core::provisioning::PhoneRow;
 use strowger_core::recording::RecordingRow;
+use strowger_core::recording::archive::TombstoneRow;
+use strowger_core::security::access::{AuditRow, TokenRow};
+use strowger_core::security::ban::BanRow;
+use strowger_core::security::spending::{BillRow, SpendingRow};
+use strowger_core::security::usage::UsageRow;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::engine::compare::CompareRow;
-use strowger_core::state::event::EventRow;
-use strowger_core::state::{Deadline, FEATURE_LEVEL, MetaRow, SiteRow, decode_row, encode_row};
-use strowger_core::statement::StatementRow;
+use strowger_core::state::{Deadline, FEATURE_LEVEL, SiteRow, decode_row, encode_row};
+use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::statement::StatementRow;
+use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::trunk::TrunkRow;
+use strowger_core::voicemail::mailbox::MessageRow;
 use strowger_frozen::Listing;
 
 /// Adds the types of a table's values, or of its keys.

@@ -1,6 +1,6 @@
 //! Callers of a queue whom an agent holds for long.
 
-use strowger_core::centre::agent::AgentState;
+use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::limits;
 use strowger_core::time::TimeMs;

@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use strowger_core::centre::host::{Bar, Disk, Host};
+use strowger_core::cluster::host::{Bar, Disk, Host};
 use strowger_core::ids::NodeId;
-use strowger_core::ivr::mail::MailWords;
-use strowger_core::mailbox::MailSound;
 use strowger_core::site::{Site, TakeoverMode};
 use strowger_core::state::State;
 use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::voicemail::mailbox::MailSound;
+use strowger_core::voicemail::prompts::MailWords;
 
 use crate::harness::{World, address, refusal, site};
 use crate::mailbox;

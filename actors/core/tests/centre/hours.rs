@@ -1,14 +1,14 @@
 //! Opening hours: where callers are led over the day, hours opened or closed by hand, and callers
 //! who are told that nobody is there.
 
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::centre::figure::Fact;
-use strowger_core::hours::{HoursSpec, OpenTimes, Span};
 use strowger_core::ids::{Extension, HoursName, QueueName};
 use strowger_core::ivr::speech::{Announcement, Language};
-use strowger_core::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_core::site::{Closed, Site, Target};
 use strowger_core::state::command::{Action, Command, Refusal, Reply, SiteApply};
+use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
 use crate::harness::{BEGIN, World, refusal};

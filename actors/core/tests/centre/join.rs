@@ -1,13 +1,13 @@
 //! Attended transfer: a party with two calls connects the two it talks with.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::{Audio, Phase};
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{Cause, Disposition, FlowRef};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::registration::{ContactWish, Register};
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::reconcile::{Audio, Phase};
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::state::command::{Command, Observation, Reply};
-use strowger_core::state::rules::join::OtherLeg;
 
 use crate::harness::{World, ended, flow, held, site, tenant};
 use crate::transfer::{hangs_up, hears, phones, refer, talk, told, transfers};

@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 
 use strowger_core::call::Cause;
-use strowger_core::centre::subscription::{Subscribe, SubscriptionRow};
 use strowger_core::ids::{Extension, NodeId};
 use strowger_core::limits;
+use strowger_core::pbx::rules::presence::ExtensionActivity;
+use strowger_core::pbx::rules::presence::ExtensionState::{self, Free, Rings, Talks};
+use strowger_core::pbx::subscription::{Subscribe, SubscriptionRow};
 use strowger_core::ports::{Proposal, RequestId};
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::state::engine::machine::{decode_command, encode_command};
-use strowger_core::state::rules::activity::{
-    ExtensionActivity,
-    ExtensionState::{self, Free, Rings, Talks},
-};
 use strowger_core::state::{Of, State, Wake};
 
 use crate::harness::{World, address, refusal, tenant};

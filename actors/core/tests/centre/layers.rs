@@ -8,209 +8,207 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// The layers of `src/state`, the lowest first, with their files. A file calls others of its own layer or of lower
-/// ones, and no file is called by one that it calls. All files outside of `src/state` lie below. `ARCHITECTURE.md`
+/// The layers of the engine, rules and stages, the lowest first, with their files. A file calls others of its own layer or of lower
+/// ones, and no file is called by one that it calls. Rows lie below all of them. `docs/internals/state-machine.md`
 /// describes the same layers.
 const LAYERS: &[(&str, &[&str])] = &[
     // The state with its tables and deadlines; events, and commands as data.
     (
         "tables",
         &[
-            "command",
-            "command/action",
-            "command/import",
-            "command/observation",
-            "command/properties",
-            "command/talk_end",
-            "command/task",
-            "engine/compare",
-            "engine/deadline",
-            "engine/mod",
-            "engine/rows",
-            "engine/store",
-            "engine/table",
-            "event",
-            "mod",
-            "rules/mod",
+            "state/command",
+            "state/command/action",
+            "state/command/import",
+            "state/command/observation",
+            "state/command/properties",
+            "state/command/task",
+            "state/command/wrap_up",
+            "state/engine/compare",
+            "state/engine/deadline",
+            "state/engine/mod",
+            "state/engine/rows",
+            "state/engine/store",
+            "state/engine/table",
+            "state/mod",
         ],
     ),
     // Questions about the state, and counts.
     (
-        "facts",
+        "queries",
         &[
-            "rules/activity",
-            "rules/addresses",
-            "rules/attribution",
-            "rules/carriers",
-            "rules/conditions",
-            "rules/count",
-            "rules/counted",
-            "rules/destinations",
-            "rules/display",
-            "rules/ends",
-            "rules/forged_calls",
-            "rules/forward",
-            "rules/forwarding",
-            "rules/hold",
-            "rules/look_ups",
-            "rules/outcomes",
-            "rules/owed",
-            "rules/parties",
-            "rules/phones",
-            "rules/progress",
-            "rules/provisioning",
-            "rules/queued_extensions",
-            "rules/queued_strangers",
-            "rules/queues",
-            "rules/recording_sound",
-            "rules/records",
-            "rules/redial",
-            "rules/ring_group",
-            "rules/security",
-            "rules/segments",
-            "rules/standing",
-            "rules/statements",
-            "rules/station",
-            "rules/tasks",
-            "rules/tiers",
-            "rules/turns",
+            "acd/rules/long_hold",
+            "acd/rules/queue_order",
+            "acd/rules/queued_extensions",
+            "acd/rules/queued_guests",
+            "acd/rules/queues",
+            "acd/rules/redial",
+            "acd/rules/tiers",
+            "call/rules/connected_party",
+            "call/rules/ends",
+            "call/rules/parties",
+            "call/rules/segments",
+            "cluster/rules/addresses",
+            "crm/rules/outbox",
+            "crm/rules/records",
+            "crm/rules/segmentation",
+            "desktop/rules/outcomes",
+            "ivr/rules/lookups",
+            "operations/rules/alarms",
+            "operations/rules/progress",
+            "outbound/rules/call_list",
+            "pbx/rules/forward",
+            "pbx/rules/forwarding_settings",
+            "pbx/rules/presence",
+            "pbx/rules/provisioning",
+            "pbx/rules/reachability",
+            "pbx/rules/ring_group",
+            "pbx/rules/station",
+            "recording/rules/replicas",
+            "security/rules/encryption",
+            "security/rules/forged_calls",
+            "statistics/rules/attribution",
+            "statistics/rules/count",
+            "statistics/rules/counted",
+            "statistics/rules/statements",
+            "trunk/rules/destinations",
+            "trunk/rules/registration",
         ],
     ),
     // Changes of one subject: an agent, a customer, a trunk, the legs of a call.
     (
-        "subjects",
+        "entities",
         &[
-            "rules/agents",
-            "rules/bans",
-            "rules/callback",
-            "rules/calls_out",
-            "rules/case_calls",
-            "rules/case_dates",
-            "rules/cases",
-            "rules/channels",
-            "rules/confirm",
-            "rules/contacts",
-            "rules/customers",
-            "rules/emergency_service",
-            "rules/faq",
-            "rules/help",
-            "rules/leads",
-            "rules/legs",
-            "rules/mailbox",
-            "rules/merged",
-            "rules/moving",
-            "rules/own_crm",
-            "rules/parking",
-            "rules/retention",
-            "rules/ring_phones",
-            "rules/spending",
-            "rules/talk_end/draft",
-            "rules/talk_end/next_call",
-            "rules/transfer",
-            "rules/unanswered",
-            "rules/unreached",
+            "acd/rules/abandoned",
+            "acd/rules/agents",
+            "acd/rules/callback",
+            "call/rules/leg_move",
+            "call/rules/legs",
+            "crm/rules/case_calls",
+            "crm/rules/case_dates",
+            "crm/rules/cases",
+            "crm/rules/confirm",
+            "crm/rules/connector",
+            "crm/rules/contacts",
+            "crm/rules/customers",
+            "crm/rules/leads",
+            "crm/rules/merged",
+            "desktop/rules/faq",
+            "desktop/rules/help",
+            "desktop/rules/unanswered",
+            "desktop/rules/wrap_up/draft",
+            "desktop/rules/wrap_up/next_call",
+            "emergency/rules/callback",
+            "operations/rules/retention",
+            "pbx/rules/parking",
+            "pbx/rules/ring_phones",
+            "pbx/rules/transfer",
+            "security/rules/bans",
+            "security/rules/call_limits",
+            "security/rules/spending",
+            "trunk/rules/channels",
+            "voicemail/rules/mailbox",
         ],
     ),
     // A call begins a stage, or ends; and the rules that do so.
     (
         "steps",
         &[
-            "rules/dead_letters",
-            "rules/erasures",
-            "rules/merge",
-            "rules/offer",
-            "rules/passed_on",
-            "rules/pickup",
-            "rules/recording",
-            "rules/recording_policy",
-            "rules/registrations",
-            "rules/talk_end",
-            "rules/task_ends",
-            "rules/treatment",
-            "rules/withdraw",
-            "stages/announcing",
-            "stages/clearing",
-            "stages/collecting",
-            "stages/confirming",
-            "stages/entering",
-            "stages/fetching",
-            "stages/leaving",
-            "stages/mailbox",
-            "stages/mod",
-            "stages/replaying",
-            "stages/reporting",
-            "stages/saying",
-            "stages/spoken",
-            "stages/talk",
-            "stages/telling",
+            "acd/rules/agent_transfer",
+            "acd/rules/callback_cancel",
+            "acd/rules/offer",
+            "acd/rules/treatment",
+            "call/stages/announcement",
+            "call/stages/clearing",
+            "call/stages/connect",
+            "call/stages/error_tone",
+            "call/stages/mod",
+            "call/stages/playback",
+            "crm/rules/erasures",
+            "crm/rules/merge",
+            "desktop/rules/wrap_up",
+            "ivr/stages/spoken_answer",
+            "ivr/stages/tts_preview",
+            "operations/rules/dead_letters",
+            "outbound/rules/results",
+            "pbx/rules/pickup",
+            "pbx/rules/registrations",
+            "pbx/stages/conference_pin",
+            "pbx/stages/feature_code",
+            "pbx/stages/pickup",
+            "recording/rules/control",
+            "recording/rules/policy",
+            "recording/stages/replaying",
+            "voicemail/stages/common",
+            "voicemail/stages/deposit",
+            "voicemail/stages/retrieval",
         ],
     ),
     // The next place of a call: phones, a queue, a menu, a mailbox, or back where it came from.
     (
-        "ways",
+        "routing",
         &[
-            "rules/call_for_case",
-            "rules/dial",
-            "rules/passing",
-            "rules/reach",
-            "rules/survey",
-            "stages/leading",
+            "acd/rules/survey",
+            "call/stages/routing",
+            "crm/rules/call_for_case",
+            "pbx/rules/click_to_dial",
+            "pbx/rules/no_answer",
+            "pbx/rules/transfer_completion",
         ],
     ),
     // A leg has answered or ended, a key was pressed, or time is over: what follows.
     (
         "reactions",
         &[
-            "rules/calling_back",
-            "rules/emergency",
-            "rules/join",
-            "rules/listening",
-            "rules/own_phone",
-            "rules/strangers",
-            "rules/take_over",
-            "rules/task_next",
-            "stages/arriving",
-            "stages/bridged",
-            "stages/collecting/answering",
-            "stages/conference",
-            "stages/confiding",
-            "stages/consulting",
-            "stages/dialling",
-            "stages/guided",
-            "stages/hearing",
-            "stages/offering",
-            "stages/parked",
-            "stages/prompting",
-            "stages/ringing",
-            "stages/unplayed",
-            "stages/waiting",
+            "acd/rules/callback_start",
+            "acd/rules/monitoring",
+            "acd/stages/callback_dial",
+            "acd/stages/callback_offer",
+            "acd/stages/waiting",
+            "call/rules/join",
+            "call/stages/arriving",
+            "call/stages/bridged",
+            "call/stages/missing_audio",
+            "call/stages/ringing",
+            "cluster/rules/failover",
+            "desktop/rules/call_control",
+            "emergency/rules/preemption",
+            "ivr/stages/menu",
+            "ivr/stages/secure_dtmf",
+            "outbound/rules/dialer",
+            "pbx/stages/conference",
+            "pbx/stages/consulting",
+            "pbx/stages/originating",
+            "pbx/stages/parked",
+            "security/rules/guests",
+            "voicemail/stages/preview",
+            "voicemail/stages/retrieval/dtmf",
         ],
     ),
     // Commands from the log, and the rules that follow from changes.
     (
         "commands",
         &[
-            "check",
-            "engine/entry",
-            "engine/machine",
-            "rules/access",
-            "rules/assign",
-            "rules/by_command",
-            "rules/calls",
-            "rules/crm",
-            "rules/hosts",
-            "rules/hours",
-            "rules/nodes",
-            "rules/removed",
-            "rules/survivability",
-            "rules/silent_strangers",
-            "rules/subscriptions",
+            "acd/rules/assign",
+            "acd/rules/silent_guests",
+            "call/rules/actions",
+            "call/rules/lifecycle",
+            "cluster/rules/hosts",
+            "cluster/rules/nodes",
+            "crm/rules/commands",
+            "emergency/rules/survivability",
+            "operations/rules/removed",
+            "pbx/rules/blf",
+            "pbx/rules/business_hours",
+            "security/rules/access",
+            "state/check",
+            "state/engine/entry",
+            "state/engine/machine",
         ],
     ),
 ];
 
 /// The layer below all others: rows and pure rules, which know no state.
-const LOWEST: &str = "records";
+const LOWEST: &str = "rows";
 
 /// A word of the program, or a single sign.
 struct Token<'t> {
@@ -446,11 +444,26 @@ fn all_calls(programs: &BTreeMap<String, String>) -> Vec<Call<'_>> {
 
 /// The layer of a file, counted from below; `None` if no layer names it.
 fn layer(path: &str) -> Option<usize> {
-    let Some(own) = path.strip_prefix("state/") else {
-        return Some(0);
-    };
-    let place = LAYERS.iter().position(|(_, files)| files.contains(&own));
-    place.map(|place| place + 1)
+    let listed = LAYERS.iter().position(|(_, files)| files.contains(&path));
+    let is_index = path.ends_with("/rules/mod") || path.ends_with("/stages/mod");
+    listed
+        .map(|index| index + 1)
+        .or((is_index || is_row(path)).then_some(0))
+}
+
+fn is_row(path: &str) -> bool {
+    !path
+        .split('/')
+        .any(|part| ["state", "rules", "stages"].contains(&part))
+}
+
+#[test]
+fn rows_import_nothing_from_rules_stages_or_the_engine() {
+    for (path, program) in programs().iter().filter(|(path, _)| is_row(path)) {
+        for upper in ["crate::state", "::rules::", "::stages::"] {
+            assert!(!program.contains(upper), "{path}.rs uses {upper}");
+        }
+    }
 }
 
 #[test]
@@ -463,8 +476,7 @@ fn stages_and_rules_call_only_what_lies_below() {
     assert!(without.is_empty(), "LAYERS names no layer of {without:#?}");
     for (_, files) in LAYERS {
         for file in *files {
-            let path = format!("state/{file}");
-            assert!(programs.contains_key(&path), "there is no {path}.rs");
+            assert!(programs.contains_key(*file), "there is no {file}.rs");
         }
     }
     let calls = all_calls(&programs);
@@ -503,11 +515,11 @@ fn no_file_is_called_by_one_that_it_calls() {
 }
 
 #[test]
-fn architecture_describes_the_layers_in_their_order() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../ARCHITECTURE.md");
+fn documentation_lists_the_layers_in_their_order() {
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/internals/state-machine.md");
     let page = std::fs::read_to_string(page).expect("the page can be read");
     let (_, table) = page
-        .split_once("## Layers of the core")
+        .split_once("## Layers")
         .expect("it has a chapter on them");
     let (table, _) = table.split_once("\n## ").unwrap_or((table, ""));
     let rows = table.lines().filter_map(|line| {

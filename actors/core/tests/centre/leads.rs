@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::centre::faq::faq_use;
 use strowger_core::crm::lead::{TalkLead, id_of, kind, lead_in, leads_due};
 use strowger_core::crm::record::read_record;
+use strowger_core::crm::rules::customers::customers_with;
+use strowger_core::desktop::faq::faq_use;
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, QueueName, RecordId};
 use strowger_core::limits::{DAY_MS, FAQ_KEPT_MS};
 use strowger_core::site::ClientSpec;
 use strowger_core::state::command::{CrmChange, Refusal, Reply};
-use strowger_core::state::rules::customers::customers_with;
 use strowger_core::time::TimeMs;
 
 use crate::cases::{house, world};

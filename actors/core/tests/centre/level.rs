@@ -1,13 +1,11 @@
 //! Feature levels: a level is raised once every node reads it. Programs that do not read it stop.
 
+use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Machine, Proposal, RequestId, Table};
 use strowger_core::state::command::{Action, Command, Refusal, Reply};
 use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::engine::store::META_KEY;
-use strowger_core::state::{
-    ExchangeMachine, FEATURE_LEVEL, MetaRow, SharedState, decode_row, encode_row,
-};
+use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, decode_row, encode_row};
 
 use crate::harness::World;
 use crate::rows::{Copy, MemRows, Recorder};

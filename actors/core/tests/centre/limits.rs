@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Confirmation, Desired};
-use strowger_core::centre::spending::{Limit, Payer, SpendingRow};
-use strowger_core::hours::{HoursSpec, Span};
 use strowger_core::ids::{CallId, Extension, HoursName, LegId, TrunkName};
 use strowger_core::ivr::speech::Key;
-use strowger_core::reconcile::Audio;
+use strowger_core::pbx::business_hours::{HoursSpec, Span};
+use strowger_core::security::spending::{Limit, Payer, SpendingRow};
 use strowger_core::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};
 use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply};
 use strowger_core::time::TimeMs;
@@ -305,7 +305,7 @@ fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
         ("80#0442071234567", false),
     ] {
         let site = two_trunks(60);
-        let way = strowger_core::route::beyond(&site, number);
+        let way = strowger_core::pbx::dial_plan::beyond(&site, number);
         assert_eq!(way.is_some(), goes_out, "{number}");
     }
 }

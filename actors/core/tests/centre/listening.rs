@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::access::{AuditRow, Author, Role, TokenSpec};
+use strowger_core::acd::agent::AgentState;
+use strowger_core::acd::monitoring::Listens;
 use strowger_core::call::LegRole;
-use strowger_core::centre::agent::AgentState;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::rules::connected_party::ShownParty;
 use strowger_core::ids::{CallId, Extension, LegId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::Audio;
+use strowger_core::security::access::{AuditRow, Author, Role, TokenSpec};
 use strowger_core::site::Listening;
 use strowger_core::state::command::{Action, Command, Given, Refusal, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::display::ShownParty;
-use strowger_core::state::rules::listening::Listens;
 use strowger_core::time::TimeMs;
 
 use crate::conference::all_talk;

@@ -1,15 +1,15 @@
 //! The log: repeated requests, restarts, determinism and the golden hash.
 
-use strowger_core::call::{Cause, Stage};
+use strowger_core::call::Cause;
+use strowger_core::call::stage::Stage;
+use strowger_core::cluster::meta::FEATURE_LEVEL_FIRST;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::limits;
+use strowger_core::operations::event::event_position;
 use strowger_core::ports::{Machine, Meta, Proposal, RequestId, RowsRead, Table};
 use strowger_core::state::command::{Action, Command, Late, Refusal, Reply};
 use strowger_core::state::engine::machine::{decode_command, encode_command};
-use strowger_core::state::event::event_position;
-use strowger_core::state::{
-    ExchangeMachine, FEATURE_LEVEL, FEATURE_LEVEL_FIRST, SharedState, Wake,
-};
+use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, Wake};
 
 use crate::harness::{Phone, World, caller, tenant};
 use crate::rows::{Copy, MemRows, Recorder};

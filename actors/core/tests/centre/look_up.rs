@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use strowger_core::call::Observed;
 use strowger_core::ids::{CallId, FlowName, LookUpName};
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::ivr::flow::lookup::Question;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::script::MenuAnswer;
-use strowger_core::script::question::Question;
 use strowger_core::site::{
     AnswersFrom, AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpSpec, LookUpStep, Onward, Site,
     endless_way,

@@ -1,23 +1,23 @@
 //! Mailboxes: which callers come there, what is kept, and how an owner or an agent hears it.
 
+use strowger_core::acd::callback::CallbackState;
+use strowger_core::call::cdr::{AnsweredBy, Course};
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, LegRole};
-use strowger_core::cdr::{AnsweredBy, Course};
-use strowger_core::centre::callback::CallbackState;
 use strowger_core::ids::{
     AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId,
 };
-use strowger_core::ivr::mail::MailWords;
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::{Announcement, Key, Language};
 use strowger_core::limits;
-use strowger_core::mailbox::{MailSound, MessageCounts};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::Audio;
 use strowger_core::recording::SoundCopy;
-use strowger_core::script::MenuAnswer;
 use strowger_core::site::{
     Callback, MailboxOwner, MailboxSpec, NumberRule, NumberSpec, Numbering, Script, Site, Target,
 };
 use strowger_core::state::command::{Command, Dial, MessageChange, Observation, Reply};
+use strowger_core::voicemail::mailbox::{MailSound, MessageCounts};
+use strowger_core::voicemail::prompts::MailWords;
 
 use crate::consult::dials;
 use crate::harness::World;

@@ -1,13 +1,13 @@
 //! Menus and flows: where keys lead, what is kept when a node dies, and ways that would never end.
 
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, LegRole};
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::ids::{BlobId, CallId, Extension, FlowName, MenuName, QueueName};
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::ivr::flow::dtmf::{Answering, Given};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
-use strowger_core::script::MenuAnswer;
-use strowger_core::script::answering::{Answering, Given};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::site::{
     AskSpec, AskedDigits, Closed, FlowSpec, FlowStep, MenuSpec, NumberSpec, Onward, Prompt,
     RecordRule, RingGroupSpec, Script, Site, Target, endless_way,
@@ -346,7 +346,8 @@ fn callers_who_leave_or_are_let_go_have_a_record() {
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
-    let stay = |visit: &strowger_core::script::MenuVisit| visit.to.map(|to| to.since(visit.from));
+    let stay =
+        |visit: &strowger_core::ivr::flow::MenuVisit| visit.to.map(|to| to.since(visit.from));
     assert_eq!(cdr.menus.first().and_then(stay), Some(3_000));
     let call = world.call("+4930555", "5001");
     for keys in ["", "7777", "1", "2"] {

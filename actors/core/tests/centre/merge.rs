@@ -4,13 +4,13 @@
 use strowger_core::crm::case::CaseList;
 use strowger_core::crm::merge::{MergedRow, read_merged};
 use strowger_core::crm::record::records_of;
-use strowger_core::crm::task::read_opt_out;
-use strowger_core::crm::{Content, Customer, Interaction, NewTask, Record, keys};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Content, Customer, Interaction, Record, keys};
 use strowger_core::ids::{CallId, CustomerId, TaskId};
+use strowger_core::outbound::task::{NewTask, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, NewOptOut, Refusal, Reply, TaskChange, TaskReply};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::time::TimeMs;
 
 use crate::cases::{cases_in, for_lee, open, talked};

@@ -1,16 +1,16 @@
 //! After the talk: outcomes, also where the queue forces one, notes, and where both stand.
 
-use strowger_core::access::{AuditRow, Author};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::figure::{Fact, Subject, quarter_of};
+use strowger_core::acd::agent::AgentState;
 use strowger_core::crm::{Interaction, Profile, keys};
+use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ids::{AgentId, CallId, CustomerId, QueueName, TenantId};
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::{AuditRow, Author};
 use strowger_core::site::{GuideChoice, GuideSpec, GuideStep, OutcomeRule};
 use strowger_core::state::command::{Action, Command, CrmChange, Given, Refusal, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::summary::NONE_GIVEN;
+use strowger_core::statistics::tally::{Fact, Subject, quarter_of};
 use strowger_core::time::TimeMs;
 
 use crate::harness::{World, refusal, site, tenant};

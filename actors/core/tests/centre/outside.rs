@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, TrunkName};
-use strowger_core::route::{Destination, route};
+use strowger_core::pbx::dial_plan::{Destination, route};
 use strowger_core::site::{CallerId, Choice, NumberSpec, RouteSpec, Site, Target, TrunkSpec};
 use strowger_core::state::command::{Command, Observation, Reply, SiteApply};
 

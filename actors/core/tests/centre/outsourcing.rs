@@ -2,12 +2,12 @@
 //! carries out for all.
 
 use strowger_core::call::LegRole;
-use strowger_core::centre::figure::{Fact, Subject};
-use strowger_core::centre::progress::{Duty, ProgressRow};
 use strowger_core::ids::{AgentId, CallId, ClientName, NodeId, QueueName, WebhookName};
 use strowger_core::limits::{DAY_MS, RESOLVED_MS};
+use strowger_core::operations::progress::{Duty, ProgressRow};
 use strowger_core::site::{ClientSpec, Site, WebhookSpec};
 use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::statistics::tally::{Fact, Subject};
 
 use crate::harness::{World, refusal, site, tenant};
 

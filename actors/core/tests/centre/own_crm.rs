@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::crm::case::{CaseChange, CaseSpec, NewCase};
 use strowger_core::crm::history::versions;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{CallerCard, Card, CardAnswer, Customer, HistoryOf, Owed, Profile, keys};
 use strowger_core::ids::{AgentId, CallId, CrmName, CustomerId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CallsTo, ClientSpec, CrmSpec, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::state::{State, decode_row};
 
 use crate::harness::{World, tenant};

@@ -1,11 +1,11 @@
 //! A screen controls the phone beside it: answering, holding, hanging up; and agents and supervisors reach
 //! each other.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::{Audio, Effect, reconcile_plan};
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::ids::AgentId;
-use strowger_core::reconcile::{Audio, Effect, reconcile_plan};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::state::command::{Action, Refusal, Reply};
 
 use crate::harness::{Phone, World, agent_key, held, refusal};

@@ -1,10 +1,10 @@
 //! Phones that stop answering: their agents have no phone until they answer again.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::phone::PhoneName;
 use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::limits;
+use strowger_core::pbx::phone::PhoneName;
 use strowger_core::state::command::{Command, PhoneSeen, Refusal, Reply};
 
 use crate::harness::{Phone, World, agent_key, refusal, site, tenant};

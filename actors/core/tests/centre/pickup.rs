@@ -1,14 +1,14 @@
 //! Calls that somebody else takes up: ringing, parked, or at another phone.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{Cause, Desired, Disposition};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::parking::ParkSpec;
-use strowger_core::reconcile::Audio;
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Action, Refusal, Reply};
-use strowger_core::state::rules::join::OtherLeg;
 
 use crate::harness::{World, answered, ended, held, refusal, site};
 use crate::join::connect;

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use strowger_core::ids::{Extension, Mac};
 use strowger_core::limits::{PHONE_REFETCH_MS, PHONES, PHONES_PER_COMMAND};
+use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::provisioning::PhoneSpec;
 use strowger_core::site::Target;
 use strowger_core::state::command::{Command, Refusal, Reply, SiteApply};
 use strowger_core::state::engine::store::{phone_secret, secret_key};

@@ -1,10 +1,10 @@
 //! Queues and agents: which agent is offered which call, and how agents' time is counted.
 
+use strowger_core::acd::agent::{Activity, AgentState};
+use strowger_core::call::reconcile::Phase;
 use strowger_core::call::{Cause, Disposition, Observed};
-use strowger_core::centre::agent::{Activity, AgentState};
 use strowger_core::ids::AgentId;
 use strowger_core::limits;
-use strowger_core::reconcile::Phase;
 use strowger_core::state::command::{Action, Command, Refusal, Reply};
 
 use crate::harness::{Phone, World, agent_key, answered, held, queue_key, refusal};
@@ -330,7 +330,7 @@ fn the_state_shown_follows_hold() {
         .into_iter()
         .filter(|event| event.kind == "agent.state" && event.entity == "bob")
         .filter_map(|event| match event.fields.first() {
-            Some((_, strowger_core::state::event::Value::Text(word))) => Some(word.clone()),
+            Some((_, strowger_core::operations::event::Value::Text(word))) => Some(word.clone()),
             _ => None,
         })
         .collect();

@@ -8,22 +8,22 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use strowger_core::acd::agent::Activity;
+use strowger_core::acd::monitoring::Listens;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::Activity;
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-use strowger_core::hours::{HoursSpec, OpenTimes, Span};
+use strowger_core::call::reconcile::Phase;
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::ids::{AgentId, CallId, Extension, GroupName, HoursName, NodeId, QueueName};
-use strowger_core::parking::ParkSpec;
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::ports::Machine;
-use strowger_core::reconcile::Phase;
-use strowger_core::script::MenuAnswer;
 use strowger_core::site::{
     FlowSpec, FlowStep, MailboxOwner, MailboxSpec, MenuSpec, NumberSpec, Onward, Prompt,
     RingGroupSpec, RingOrder, RoomSpec, RungFirst, Script, Site, TakeoverMode, Target,
 };
 use strowger_core::state::command::{Action, Command, Dial, Observation, Reply, SiteApply};
-use strowger_core::state::rules::join::OtherLeg;
-use strowger_core::state::rules::listening::Listens;
 use strowger_core::time::TimeMs;
 
 use crate::effort::cases;

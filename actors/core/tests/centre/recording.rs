@@ -2,14 +2,14 @@
 //! have its sound.
 
 use strowger_core::call::Disposition;
-use strowger_core::centre::archive::ArchiveObject;
+use strowger_core::call::reconcile::{Audio, Effect, reconcile_plan};
 use strowger_core::ids::{
     AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId,
 };
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits::{DAY_MS, RECORDING_REFUSED_MS, REVIEWS_PER_AGENT};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::{Audio, Effect, reconcile_plan};
+use strowger_core::recording::archive::ArchiveObject;
 use strowger_core::recording::{RecordingRow, SealedKey, SoundCopy, Tape};
 use strowger_core::site::{NumberSpec, RecordRule, RoomSpec, Site, Target};
 use strowger_core::state::command::{

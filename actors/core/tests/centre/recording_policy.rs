@@ -1,9 +1,9 @@
 //! Every source of a recording rule, crossed with every way in which a call starts and moves.
 
 use strowger_core::call::LegRole;
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
 use strowger_core::ids::{CallId, LegId};
-use strowger_core::parking::ParkSpec;
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{CampaignSpec, ClientSpec, RecordRule, Site};
 use strowger_core::state::command::{Action, CrmChange, Reply};
 

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::access::Author;
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::Formula;
 use strowger_core::crm::history::{as_of, versions};
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{
     Content, FieldForm, FieldSpec, FieldValue, HistoryOf, KindSpec, Version, Versioned, WrittenBy,
 };
 use strowger_core::ids::{ClientName, CustomerId, KindName, QueueName};
 use strowger_core::limits::{DAY_MS, VERSIONS_KEPT};
 use strowger_core::ports::Table;
+use strowger_core::security::access::Author;
 use strowger_core::site::{ClientSpec, Site};
 use strowger_core::state::command::{Command, CrmChange, Given, Refusal, Reply};
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::time::TimeMs;
 
 use crate::crm::{LEE, batch, crm, import, profile, put, rows_of};

@@ -1,10 +1,10 @@
 //! Registrations as the log sees them.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::registration::{ContactWish, Register};
 use strowger_core::ids::Extension;
 use strowger_core::limits;
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::FEATURE_LEVEL;
 use strowger_core::state::command::{Command, Refusal, Reply};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::access::Role;
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Action, Command, Reply, SiteApply};
 use strowger_core::time::TimeMs;

@@ -1,10 +1,10 @@
 //! Ring groups: who rings when, who is passed over, and where calls go that nobody answers.
 
 use strowger_core::call::{Cause, Disposition, LegRole};
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-use strowger_core::centre::phone::PhoneName;
 use strowger_core::ids::{CallId, Extension, GroupName, QueueName};
 use strowger_core::limits;
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::phone::PhoneName;
 use strowger_core::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, endless_groups};
 use strowger_core::state::command::{Action, Command, PhoneSeen, Reply};
 
@@ -199,7 +199,8 @@ fn a_forward_leads_to_a_group_and_names_the_forwarder() {
     assert_eq!(rings(&world, call).len(), 3);
     world.leaves(call);
     let segments = world.cdr(call).segments;
-    let by = |one: &strowger_core::segment::Segment| one.forwarded_by == [Extension::from("1005")];
+    let by =
+        |one: &strowger_core::call::segment::Segment| one.forwarded_by == [Extension::from("1005")];
     assert!(segments.iter().all(by), "{segments:#?}");
 }
 

@@ -1,14 +1,14 @@
 //! Conference rooms: calls of several nodes come together, and some need a PIN.
 
+use strowger_core::acd::monitoring::Listens;
+use strowger_core::call::reconcile::{Audio, Effect, Phase, reconcile_plan};
+use strowger_core::call::stage::Dials;
 use strowger_core::call::{Cause, Confirmation, Disposition};
 use strowger_core::ids::{CallId, Extension, LegId, TrunkName};
 use strowger_core::ivr::speech::{Announcement, Language};
 use strowger_core::limits;
-use strowger_core::reconcile::{Audio, Effect, Phase, reconcile_plan};
 use strowger_core::site::RoomSpec;
 use strowger_core::state::command::{Action, Observation, Refusal, Reply};
-use strowger_core::state::rules::listening::Listens;
-use strowger_core::state::stages::Dials;
 
 use crate::conference::all_talk;
 use crate::harness::{Phone, World, answered, refusal, site};

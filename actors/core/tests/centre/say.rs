@@ -1,12 +1,12 @@
 //! Texts with values: each caller hears the own ones, and another node says the same.
 
 use strowger_core::call::Disposition;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, Extension};
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::Language;
 use strowger_core::ivr::text::{SpokenPart, SpokenText, TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;
-use strowger_core::reconcile::Audio;
-use strowger_core::script::MenuAnswer;
 use strowger_core::site::{
     AskSpec, AskedDigits, FlowSpec, FlowStep, NumberSpec, Onward, Prompt, Script, Site, Target,
 };

@@ -1,16 +1,16 @@
 //! An agent asks for secret digits in the middle of a talk, and learns only whether they were right.
 
 use strowger_core::call::Disposition;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::call::segment::SegmentKind;
+use strowger_core::desktop::notes::{SecretOutcome, Summary};
 use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
+use strowger_core::ivr::flow::secure_dtmf::Judged;
+use strowger_core::ivr::flow::{Expects, MenuAnswer};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
-use strowger_core::script::secret::Judged;
-use strowger_core::script::{Expects, MenuAnswer};
-use strowger_core::segment::SegmentKind;
 use strowger_core::site::{RecordRule, SecretCheck, SecretLookUp, SecretSpec, Site};
 use strowger_core::state::command::{Action, Command, Observation, Refusal, Reply};
-use strowger_core::summary::{SecretOutcome, Summary};
 
 use crate::consult::dials;
 use crate::harness::{World, held, refusal, site};

@@ -1,11 +1,11 @@
 //! Extensions whose calls have to be encrypted.
 
 use strowger_core::call::{Cause, FlowRef, Transport};
-use strowger_core::centre::registration::{ContactWish, Register};
-use strowger_core::centre::trunk::Reach;
 use strowger_core::ids::{Extension, TrunkName};
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::site::{Choice, ExtensionSpec, Secure, Site, TrunkSpec};
 use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::trunk::Reach;
 
 use crate::harness::{World, caller, flow, refusal, site, tenant};
 

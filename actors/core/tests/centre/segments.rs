@@ -1,8 +1,8 @@
 //! The parts of a call in its record: who rang, waited, talked or held, and who ended it.
 
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::segment::Segment;
 use strowger_core::call::{Cause, LegRole};
-use strowger_core::cdr::CdrRow;
-use strowger_core::segment::Segment;
 use strowger_core::state::command::Observation;
 
 use crate::harness::{Phone, World, held};

@@ -1,19 +1,19 @@
 //! Flows that record what a caller says: where it goes, and what becomes of callers who say nothing.
 
-use strowger_core::centre::callback::CallbackRow;
+use strowger_core::acd::callback::CallbackRow;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, FlowName, MailboxName, QueueName, RecordingId};
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits;
-use strowger_core::mailbox::MailSound;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::Audio;
 use strowger_core::recording::RecordingRow;
-use strowger_core::script::MenuAnswer;
 use strowger_core::site::{
     FlowSpec, FlowStep, MailboxOwner, MailboxSpec, Onward, RecordStep, RecordingOwner, Site,
 };
 use strowger_core::state::command::Observation;
 use strowger_core::state::decode_row;
+use strowger_core::voicemail::mailbox::MailSound;
 
 use crate::harness::{World, tenant};
 use crate::menu::{extension, flow, number, place, queue, sound, world};

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use strowger_core::crm::formula::{Formula, Number};
-use strowger_core::crm::standing::{
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::segmentation::{
     Portion, Rules, SortStep, SortingRound, SortingRow, StandingCounts, Thresholds, Weighing,
     Worth, applied, counts_key, counts_of_all, customers_in, read_sorting, segment_key,
 };
@@ -18,7 +19,6 @@ use strowger_core::limits::{DAY_MS, SORTED_AT_ONCE};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{SegmentSpec, Site, ValueForm, ValueSpec};
 use strowger_core::state::command::{Action, CrmChange, ImportBatch, Refusal, Reply};
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::state::{decode_row, encode_row};
 use strowger_core::time::TimeMs;
 

@@ -1,16 +1,16 @@
 //! The monthly statement of a client company, made from what calls leave in their records.
 
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::counted::Counted;
-use strowger_core::centre::figure::Fact;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{AgentId, ClientName, Extension, NodeId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
 use strowger_core::state::command::{Action, Command, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::statement::{
+use strowger_core::statistics::counted::Counted;
+use strowger_core::statistics::statement::{
     Entry, Reckoning, Statement, StatementFigure, StatementRow, Terms, statement_key,
 };
+use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
 use crate::harness::{World, site, tenant};

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::figure::{Subject, Tally};
 use strowger_core::ids::{BlobId, CallId};
 use strowger_core::site::PricedUnit;
 use strowger_core::state::command::{Action, Reply};
+use strowger_core::statistics::tally::{Subject, Tally};
 
 use crate::harness::{World, agent_key, tenant};
 use crate::recording_policy::answer_all;

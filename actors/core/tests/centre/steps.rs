@@ -1,16 +1,16 @@
 //! A caller types or speaks for the exchange, and the node that serves the call dies. Whatever kind of step the
 //! caller is at, the next node puts the same question again, and keeps what was typed and said so far.
 
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, MailboxName};
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits;
-use strowger_core::mailbox::MailSound;
-use strowger_core::reconcile::Audio;
-use strowger_core::script::MenuAnswer;
 use strowger_core::site::{
     AnswersFrom, AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpSpec, LookUpStep, MailboxOwner,
     MailboxSpec, MenuSpec, Onward, RecordStep, Script, Site, Target,
 };
 use strowger_core::state::command::Observation;
+use strowger_core::voicemail::mailbox::MailSound;
 
 use crate::consult::dials;
 use crate::harness::World;

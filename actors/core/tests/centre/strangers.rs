@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Caller, Cause, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{CallId, Extension, NodeId, QueueName};
 use strowger_core::limits::{FAILED_LOGINS_TOLD, SILENT_LOOK_MS, UNHEARD_MS};
 use strowger_core::site::{NumberSpec, Target};

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::counted::OutcomeTally;
-use strowger_core::centre::figure::{Fact, Subject, Tally, interval_key, quarter_of};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::segment::{Segment, SegmentKind};
 use strowger_core::ids::{CallId, NodeId};
+use strowger_core::pbx::transfer::Talk;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::segment::{Segment, SegmentKind};
-use strowger_core::state::rules::transfer::Talk;
 use strowger_core::state::{State, decode_row};
+use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::tally::{Fact, Subject, Tally, interval_key, quarter_of};
 
 use crate::harness::World;
 

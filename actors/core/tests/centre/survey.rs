@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::crm::Interaction;
 use strowger_core::ids::{AgentId, BlobId, CallId, CustomerId, InteractionId, LegId, QueueName};
-use strowger_core::script::MenuAnswer;
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::site::{AskSpec, AskedDigits, FlowSpec, FlowStep, Onward, Prompt, Target};
 use strowger_core::state::command::Observation;
 

@@ -1,11 +1,11 @@
 //! The phone of an agent who calls for a campaign rings first: when it picks up by itself, and what is left of a call
 //! that nobody has picked up.
 
-use strowger_core::access::{Author, Role, TokenSpec};
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::{Author, Role, TokenSpec};
 use strowger_core::site::DiallingMode;
 use strowger_core::state::command::{
     Action, Command, CrmChange, Given, Reply, TaskChange, TaskReply,

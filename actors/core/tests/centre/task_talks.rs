@@ -1,12 +1,12 @@
 //! The end of talks for campaigns: each has its outcome, and a refusal counts, whatever happens meanwhile.
 
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::crm::task::read_opt_out;
+use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ids::AgentId;
 use strowger_core::limits::DAY_MS;
+use strowger_core::outbound::task::read_opt_out;
 use strowger_core::state::command::{Action, Command};
-use strowger_core::summary::NONE_GIVEN;
 
 use crate::crm::LEE;
 use crate::harness::{ended, tenant};

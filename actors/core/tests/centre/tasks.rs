@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Cause, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::campaign::{Round, TaskCounts};
-use strowger_core::crm::task::{keys, read_opt_out, read_task};
-use strowger_core::crm::{NewTask, Task, TaskState};
-use strowger_core::hours::{HoursSpec, OpenTimes};
 use strowger_core::ids::{AgentId, CallId, CampaignName, CaseId, HoursName, LegId, TaskId};
 use strowger_core::number::E164;
+use strowger_core::outbound::campaign::{Round, TaskCounts};
+use strowger_core::outbound::rules::dialer::next_task_due;
+use strowger_core::outbound::task::{NewTask, Task, TaskState, keys, read_opt_out, read_task};
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, ClientSpec, DiallingMode, RateSpec, Retry, Site};
 use strowger_core::state::command::{
@@ -19,7 +19,6 @@ use strowger_core::state::command::{
     TaskReply,
 };
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::task_next::next_task_due;
 use strowger_core::time::TimeMs;
 
 use crate::crm::{crm, profile, put};

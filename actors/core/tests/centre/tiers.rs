@@ -1,9 +1,9 @@
 //! How the customers of a tier are served, and that nobody waits for ever because of them.
 
 use proptest::prelude::*;
-use strowger_core::centre::figure::{Subject, Tally};
 use strowger_core::ids::{AgentId, BlobId, CallId};
 use strowger_core::site::{Site, TierSpec};
+use strowger_core::statistics::tally::{Subject, Tally};
 
 use crate::crm::{LEE, profile, put};
 use crate::effort::cases;

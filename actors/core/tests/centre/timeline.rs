@@ -1,13 +1,13 @@
 //! The timeline of a customer has messages, callbacks and calls for campaigns beside calls.
 
 use strowger_core::crm::formula::Formula;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Channel, Direction, Interaction, PastContact};
 use strowger_core::ids::CampaignName;
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::Table;
 use strowger_core::site::SegmentSpec;
 use strowger_core::state::command::{CrmChange, ImportBatch, Reply};
-use strowger_core::state::rules::customers::read_customer;
 
 use crate::cases;
 use crate::crm::{LEE, batch, crm, import, profile, put, rows_of, timeline};

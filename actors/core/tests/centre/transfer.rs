@@ -1,13 +1,13 @@
 //! Blind transfer: one party of a talk passes the other one on.
 
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, LegRole};
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{AgentId, CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::reconcile::Audio;
+use strowger_core::operations::event::Value;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Action, Observation, Reply};
-use strowger_core::state::event::Value;
 
 use crate::harness::{Phone, World, held, site, tenant};
 use crate::join::connect;

@@ -1,12 +1,12 @@
 //! Waiting callers: what they are told, their keys, and the ways out of a queue.
 
+use strowger_core::acd::rules::treatment::overflow_loop;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, ExitCause};
 use strowger_core::ids::{BlobId, CallId, Extension, QueueName};
 use strowger_core::ivr::speech::{Announcement, Key, Language};
-use strowger_core::reconcile::Audio;
 use strowger_core::site::{RingGroupSpec, Site, Target, Treatment};
 use strowger_core::state::command::Observation;
-use strowger_core::state::rules::treatment::overflow_loop;
 
 use crate::harness::World;
 use crate::site::site;
@@ -149,7 +149,9 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
     let place = |call| world.state(|state| state.position(&state.calls[&call]));
     assert_eq!((place(first), place(second)), (Some(1), Some(2)));
     let heard = world.state(|state| {
-        use strowger_core::reconcile::{CallObserved, Effect, LegObserved, Phase, reconcile_plan};
+        use strowger_core::call::reconcile::{
+            CallObserved, Effect, LegObserved, Phase, reconcile_plan,
+        };
         let row = &state.calls[&second];
         let leg = row.legs[0].id;
         let mut row = row.clone();

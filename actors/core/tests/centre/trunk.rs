@@ -1,11 +1,11 @@
 //! Trunks: channels, calls per second, failover, and the channels of a lost node.
 
 use proptest::prelude::*;
+use strowger_core::call::cdr::Course;
+use strowger_core::call::reconcile::Phase;
 use strowger_core::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
-use strowger_core::cdr::Course;
 use strowger_core::ids::{CallId, Extension, LegId, NodeId, TrunkName};
 use strowger_core::limits;
-use strowger_core::reconcile::Phase;
 use strowger_core::site::{CallerId, Choice, RouteSpec, Site, TrunkSpec};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Reply};
@@ -58,11 +58,7 @@ fn in_use(world: &World, name: &str) -> usize {
     world.state(|state| state.channels_in_use(&(tenant(), name.into())))
 }
 
-fn row<R>(
-    world: &World,
-    name: &str,
-    look: impl Fn(&strowger_core::centre::trunk::TrunkRow) -> R,
-) -> R {
+fn row<R>(world: &World, name: &str, look: impl Fn(&strowger_core::trunk::TrunkRow) -> R) -> R {
     world.state(|state| look(&state.trunks[&(tenant(), name.into())]))
 }
 

@@ -1,7 +1,7 @@
 //! An agent whose call nobody answers is told why.
 
 use strowger_core::call::Cause;
-use strowger_core::centre::workplace::Unanswered;
+use strowger_core::desktop::session::Unanswered;
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits;
 use strowger_core::state::command::{Action, Command, Dial, Reply};

@@ -1,11 +1,11 @@
 //! Callers who gave up: one row for each, until somebody has talked with the caller.
 
+use strowger_core::acd::rules::queue_order::Delay;
 use strowger_core::call::LegRole;
 use strowger_core::ids::{CallId, ClientName, QueueName};
 use strowger_core::limits;
 use strowger_core::site::ClientSpec;
 use strowger_core::state::command::{Action, Refusal, Reply};
-use strowger_core::state::rules::turns::Delay;
 
 use crate::harness::{World, refusal};
 use crate::rows::Copy;

@@ -4,9 +4,9 @@ use std::sync::atomic::Ordering;
 
 use strowger_actors::limits::{CODE_AWAITED, DIALLING_PAUSE, RETRY, SECRET_REST};
 use strowger_actors::ports::LegEvent;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::ivr::speech::{Announcement, Key, Language};
-use strowger_core::reconcile::Audio;
 use strowger_core::site::{RoomSpec, SecretCheck, SecretSpec};
 use strowger_core::state::Wake;
 use strowger_core::state::command::{Action, Command};

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use strowger_actors::ports::LegEvent;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, Extension, FlowName};
 use strowger_core::ivr::speech::Key;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::reconcile::Audio;
 use strowger_core::site::{
     AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpStep, MenuSpec, NumberSpec, Onward, Prompt,
     Script, SecretCheck, SecretLookUp, Site, Target,

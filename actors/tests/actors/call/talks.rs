@@ -2,8 +2,8 @@
 
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::Cause;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, LegId, QueueName};
-use strowger_core::reconcile::Audio;
 
 use super::menus::flow;
 use super::{Bench, answer, ended};

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strowger_actors::ports::{KeysFor, Legs, LookingUp};
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_core::reconcile::Audio;
-use strowger_core::script::MenuAnswer;
-use strowger_core::script::question::Question;
-use strowger_core::script::secret::SecretQuestion;
-use strowger_core::state::rules::transfer::TransferReport;
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
+use strowger_core::pbx::transfer::TransferReport;
 use tokio::sync::mpsc;
 
 /// Requests to the legs about an end that is committed.

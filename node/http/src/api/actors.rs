@@ -9,13 +9,12 @@ use axum::extract::{Path, State};
 use futures_util::future::join_all;
 use strowger_actors::placement::ActorId;
 use strowger_api as api;
-use strowger_base::peer::ActorRequest;
-use strowger_context::committing::note;
 use strowger_core::ids::NodeId;
 use strowger_core::state::command::Refusal;
-
-use super::NodeContext;
-use super::answer::Refused;
+use strowger_platform::peer::ActorRequest;
+use strowger_service::NodeContext;
+use strowger_service::commit::note;
+use strowger_service::error::Refused;
 
 /// A slower node is shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);

@@ -7,22 +7,24 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use strowger_api as api;
 use strowger_core::crm::Profile;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{CallId, CustomerId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::state::rules::customers::read_customer;
-use strowger_core::state::rules::outcomes::record_of;
 use strowger_core::time::TimeMs;
+use strowger_service::NodeContext;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::commit::{applied, commit, stored, unexpected};
+use strowger_service::customers::{desk, filled, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::{Bearer, about};
+use strowger_service::view::desktop::unknown_caller;
 
-use super::answer::{Body, Refused};
-use super::bearer::{Bearer, about};
-use super::changes::{applied, call_named, commit, stored, unexpected};
-use super::customers::{desk, filled, reading};
+use super::changes::call_named;
 use super::workplace::permit_talk;
-use super::{NodeContext, cases, customers, faq, leads};
+use super::{cases, customers, faq, leads};
 use crate::limits;
-use crate::sight::Sight;
-use crate::view::desk::unknown_caller;
 
 /// The field of customers with which an unknown caller becomes one.
 const NAME: &str = "name";
@@ -144,7 +146,7 @@ async fn note_confirmed(
     let (tenant, _) = desk(context)?;
     let (own, name, now) = (customer.clone(), field.clone(), context.now());
     let change = CrmChange::Confirm(customer, field);
-    customers::propose(context, id, change).await?;
+    strowger_service::customers::propose(context, id, change).await?;
     // The next look at the desk of this node is not to ask for it again.
     let is_there = move |rows: &dyn RowsRead| {
         let known = read_customer(rows, &tenant, &own)?;
@@ -185,7 +187,7 @@ async fn meet(
         client: None,
     };
     let change = CrmChange::Meet { call, profile };
-    customers::propose(context, Some(id), change).await?;
+    strowger_service::customers::propose(context, Some(id), change).await?;
     // The letters that follow are for the same customer.
     applied(context, |state| {
         let row = state.calls.get(&call);
@@ -232,7 +234,7 @@ async fn call_back(
     case: &str,
 ) -> Result<CallId, Refused> {
     let bearer = Bearer::present()?;
-    let Sight::Agent(agent) = &bearer.sight else {
+    let AccessScope::Agent(agent) = &bearer.scope else {
         let what = "only an agent is called for this";
         return Err(Refused::bad_request(what, "use the token of the agent"));
     };

@@ -7,17 +7,17 @@ use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::access::AuditRow;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::AuditRow;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
 
-use super::answer::Refused;
 use super::backward::Backward;
 use super::records::{cursor, moment};
-use super::{NodeContext, tenant};
-use crate::fault::{Fault, code};
-use crate::{figures, limits};
+use crate::limits;
 
 /// Which entries to list.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -62,7 +62,9 @@ pub async fn list(
     let zone = {
         let state = context.state.read();
         let tenant = tenant(&state);
-        tenant.map_or(TimeZone::UTC, |tenant| figures::zone_of(&state, &tenant))
+        tenant.map_or(TimeZone::UTC, |tenant| {
+            strowger_statistics::zone_of(&state, &tenant)
+        })
     };
     let count = asked.last.unwrap_or(limits::PAGE_DEFAULT);
     let wanted = Wanted {

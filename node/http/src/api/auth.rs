@@ -10,14 +10,14 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use strowger_core::access::{Author, Role};
+use strowger_core::security::access::{Author, Role};
 use strowger_core::site::Shows;
+use strowger_platform::masking::Mask;
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, Deed, unauthorized, within};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, Deed, unauthorized, within};
 use super::listen::{Peer, Proven};
-use crate::privacy::Mask;
 
 /// Lets a request through or refuses it.
 pub async fn admit(

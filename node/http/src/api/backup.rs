@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::extract::Query;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::changes::note;
-use crate::fault::code;
+use strowger_platform::fault::code;
+use strowger_service::NodeContext;
+use strowger_service::commit::note;
+use strowger_service::error::Refused;
 
 /// Optional contents of a backup.
 #[derive(serde::Deserialize, utoipa::IntoParams)]
@@ -31,7 +29,7 @@ pub async fn take(
     State(context): State<Arc<NodeContext>>,
     Query(contents): Query<Contents>,
 ) -> Result<Response, Refused> {
-    let body = crate::backup::stream(&context, contents.recordings).await?;
+    let body = strowger_backup::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.
     match note(&context).await {
         // The token was revoked, and this node had not heard of it yet.

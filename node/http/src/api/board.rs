@@ -1,5 +1,5 @@
 //! The supervisors' board, and the callers who gave up and were not reached since. Both are made by
-//! [`crate::view::board`]; names of customers come from their rows.
+//! [`strowger_service::view::board`]; names of customers come from their rows.
 
 use std::sync::Arc;
 
@@ -10,17 +10,16 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_context::boards::Asked;
-use strowger_context::people::{People, name_alarms};
-use strowger_core::centre::unreached::UnreachedRow;
+use strowger_core::acd::abandoned::UnreachedRow;
 use strowger_core::ids::CallId;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
-use super::sites::defect;
-use crate::sight::Sight;
-use crate::view::board::{self, Watching};
+use strowger_service::NodeContext;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::boards::Asked;
+use strowger_service::commit::defect;
+use strowger_service::customer_names::{People, name_alarms};
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::view::board::{self, Watching};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -53,11 +52,11 @@ pub(super) fn shared(json: Bytes) -> Response {
 }
 
 /// The part that the boards of all who see the same have in common.
-fn look(context: &NodeContext, sight: &Sight) -> Arc<api::Board> {
-    let (now, alarms) = (context.now(), context.alarms(sight));
+fn look(context: &NodeContext, scope: &AccessScope) -> Arc<api::Board> {
+    let (now, alarms) = (context.now(), context.alarms(scope));
     let sounds = context.gauges.sounds();
     let by = Watching {
-        sight,
+        scope,
         recent: &context.recent,
         sounds: &sounds,
         now,
@@ -70,20 +69,20 @@ async fn make(
     bearer: &Bearer,
     queue: Option<&str>,
 ) -> Result<Bytes, Refused> {
-    let sight = &bearer.sight;
+    let scope = &bearer.scope;
     let index = || context.state.read().meta.index;
     let looking = async {
         context
             .recent
             .load_missing(&context.state, &context.cluster, context.now())
             .await;
-        Ok::<_, Refused>(look(context, sight))
+        Ok::<_, Refused>(look(context, scope))
     };
-    let looked = context.boards.looks.get(sight.clone(), index, looking);
+    let looked = context.boards.looks.get(scope.clone(), index, looking);
     let mut board = (*looked.await?).clone();
     {
         let by = Watching {
-            sight,
+            scope,
             recent: &context.recent,
             sounds: &Default::default(),
             now: context.now(),
@@ -110,10 +109,10 @@ async fn make(
 /// Callers who gave up in a queue and with whom nobody has talked since, the last one first.
 #[utoipa::path(get, path = "/v1/unreached", responses((status = 200, body = [api::Unreached])))]
 pub async fn unreached(State(context): Shared) -> Result<Json<Vec<api::Unreached>>, Refused> {
-    let sight = sight();
+    let scope = scope();
     let mut list = {
         let by = Watching {
-            sight: &sight,
+            scope: &scope,
             recent: &context.recent,
             sounds: &Default::default(),
             now: context.now(),
@@ -137,7 +136,7 @@ pub(super) fn permit_callback(context: &NodeContext, action: &api::Action) -> Re
     let state = context.state.read();
     let id = caller.parse().ok();
     let row = id.and_then(|id: CallId| state.unreached.get(&id));
-    if row.is_none_or(|row| sight().sees_unreached(row)) {
+    if row.is_none_or(|row| scope().sees_unreached(row)) {
         return Ok(());
     }
     // The answer is the same as for a caller who is not there.

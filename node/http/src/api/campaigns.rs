@@ -7,30 +7,31 @@ use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::crm::NewTask;
+use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;
 use strowger_core::number::E164;
+use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, TaskReply};
-use strowger_core::state::rules::customers::customers_with;
 use strowger_core::time::TimeMs;
+use strowger_dialplan::numbering;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::campaign_rule::{Look, Most, Portion};
+use strowger_service::commit::{applied, unexpected};
+use strowger_service::customers::{desk, filled, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::{NodeContext, view};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
-use super::bearer::{Bearer, sight};
-use super::changes::{applied, unexpected};
-use super::customers::{desk, filled, propose, reading};
-use crate::looking::{Look, Most, Portion};
-use crate::privacy::HIDDEN;
-use crate::{figures, limits, numbering, view};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
 /// The campaign with this name, if the bearer of the present request sees it.
 pub(super) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
-    let own = sight();
+    let own = scope();
     let campaigns = site.records.campaigns.keys();
     let campaigns = campaigns.filter(|one| own.sees_campaign(site, one));
     let campaigns: Vec<&CampaignName> = campaigns.collect();
@@ -45,7 +46,7 @@ pub(super) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
 #[utoipa::path(get, path = "/v1/campaigns", responses((status = 200, body = [api::Campaign])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Campaign>>, Refused> {
     let (_, site) = desk(&context)?;
-    let own = sight();
+    let own = scope();
     let mut all: Vec<_> = site.records.campaigns.iter().collect();
     all.retain(|(name, _)| own.sees_campaign(&site, name));
     all.sort_by_key(|(_, spec)| spec.place);
@@ -285,7 +286,7 @@ pub(super) fn wish_of(
     let number = number.transpose()?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let due = filled(line.due).map(|text| {
-        let due: Option<TimeMs> = figures::moment(&text, &zone);
+        let due: Option<TimeMs> = strowger_statistics::moment(&text, &zone);
         due.ok_or_else(|| format!("\"{}\" is no time", told(&text)))
     });
     let customer = filled(line.customer).map(CustomerId::from);
@@ -323,7 +324,7 @@ mod tests {
     use strowger_core::site::Shows;
 
     use super::*;
-    use crate::privacy::Mask;
+    use strowger_platform::masking::Mask;
 
     #[test]
     fn a_trial_goes_on_for_those_who_see_no_numbers() {

@@ -8,11 +8,10 @@ use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::ids::CrmName;
 use strowger_core::site::{CrmSpec, Site};
-
-use super::answer::Refused;
-use super::{NodeContext, tenant};
-use crate::numbering;
-use crate::own_crm::mapping::mapped;
+use strowger_crm::connector::mapping::mapped;
+use strowger_dialplan::numbering;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
 
 /// A number, and the system that is asked about it.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]

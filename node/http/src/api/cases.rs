@@ -21,18 +21,20 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::time::TimeMs;
+use strowger_dialplan::numbering;
+use strowger_platform::masking::Mask;
+use strowger_service::access_scope::{AccessScope, CaseSight, Thing, customer_at_hand};
+use strowger_service::commit::{stored, unexpected};
+use strowger_service::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, fields, filters, notes, view};
+use strowger_statistics::Of;
 
-use super::answer::{Body, Refused};
-use super::bearer::Bearer;
-use super::changes::{stored, unexpected};
 use super::crm::{self, Past};
-use super::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
 use super::records::moment;
-use super::{NodeContext, named, notes, workplace};
-use crate::figures::Of;
-use crate::privacy::Mask;
-use crate::sight::{CaseSight, Sight, Thing, customer_at_hand};
-use crate::{fields, figures, limits, numbering, view};
+use super::workplace;
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -83,7 +85,7 @@ struct Filter {
     customer: Option<CustomerId>,
     client: Option<ClientName>,
     is_overdue: bool,
-    sight: CaseSight,
+    scope: CaseSight,
 }
 
 impl Filter {
@@ -97,7 +99,7 @@ impl Filter {
             (None, Some(owners)) => owners.iter().cloned().map(CaseList::Owner).collect(),
             (None, None) => match client.or(kind) {
                 Some(list) => vec![list],
-                None => self.sight.lists(),
+                None => self.scope.lists(),
             },
         }
     }
@@ -114,13 +116,13 @@ impl Filter {
             self.client.is_some() && self.client != content.client,
             self.is_overdue && !case.is_overdue(),
         ];
-        !is_other.contains(&true) && self.sight.sees(case)
+        !is_other.contains(&true) && self.scope.sees(case)
     }
 }
 
 /// The cases that the bearer of the present request sees.
 fn seen(context: &NodeContext, bearer: &Bearer) -> CaseSight {
-    bearer.sight.of_cases(&context.state.read())
+    bearer.scope.of_cases(&context.state.read())
 }
 
 fn missing(id: impl std::fmt::Display) -> Refused {
@@ -148,9 +150,9 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
     let (_, site) = desk(context)?;
     let bearer = Bearer::present()?;
     let mut filter = Filter {
-        sight: seen(context, &bearer),
+        scope: seen(context, &bearer),
         is_overdue: wanted.overdue.unwrap_or(false),
-        customer: named::customer(context, wanted.customer.as_deref()).await?,
+        customer: filters::customer(context, wanted.customer.as_deref()).await?,
         client: context
             .named(Of::Client, wanted.client.as_deref())?
             .map(ClientName::from),
@@ -179,8 +181,8 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
             }
         }
     }
-    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &bearer.sight) {
-        (Some(true), _, Sight::Agent(own)) => {
+    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &bearer.scope) {
+        (Some(true), _, AccessScope::Agent(own)) => {
             let owners = site.owners_of(own).into_iter().map(Some);
             Some(owners.collect())
         }
@@ -255,19 +257,19 @@ pub async fn count(
     let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
     let by = CountBy::named(word);
     // A client company does not know the agents of others.
-    let by = by.filter(|by| *by != CountBy::Owner || !bearer.sight.is_clients());
+    let by = by.filter(|by| *by != CountBy::Owner || !bearer.scope.is_clients());
     let by = by.ok_or_else(|| {
         let what = format!("cases are not counted by \"{word}\"");
         let all = CountBy::ALL.map(CountBy::as_str).join(", ");
         Refused::bad_request(what, &format!("use one of {all}"))
     })?;
-    let zone = figures::zone_of(&context.state.read(), &tenant);
+    let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
     let to = moment(counted.to.as_deref(), &zone)?.unwrap_or_else(|| context.now().plus(1));
     let from = moment(counted.from.as_deref(), &zone)?;
     let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
-    let sight = seen(&context, &bearer);
+    let scope = seen(&context, &bearer);
     let rows = reading(&context, move |rows| {
-        let sees = |case: &Case| sight.sees(case);
+        let sees = |case: &Case| scope.sees(case);
         let counts = count_cases(rows, &site, by, (from, to), limits::CASES_COUNTED, sees)?;
         Some(view::case_counts(rows, &site, by, counts))
     });
@@ -288,16 +290,16 @@ pub async fn count(
 pub(super) async fn read(context: &NodeContext, id: &str) -> Result<Case, Refused> {
     let (tenant, _) = desk(context)?;
     let case = case_named(id)?;
-    let sight = seen(context, &Bearer::present()?);
+    let scope = seen(context, &Bearer::present()?);
     let found = reading(context, move |rows| read_case(rows, &tenant, case)).await?;
-    let found = found.filter(|found| sight.sees(found));
+    let found = found.filter(|found| scope.sees(found));
     found.ok_or_else(|| missing(id))
 }
 
 /// A case as its reader may see it. Name and main number come from the card of the customer, which a client company
 /// does not see: the customer may call others too.
 fn told(reader: &Bearer, mut case: api::Case) -> api::Case {
-    if reader.sight.is_clients() {
+    if reader.scope.is_clients() {
         case.name = None;
         case.call_back_to.clone_from(&case.number);
     }
@@ -355,9 +357,9 @@ impl Desk {
     fn of(context: &NodeContext, bearer: &Bearer) -> Result<Self, Refused> {
         let (_, site) = desk(context)?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-        let agent = match &bearer.sight {
-            Sight::Agent(own) => Some(own.clone()),
-            Sight::Everything | Sight::Queues(_) | Sight::Client(_) => None,
+        let agent = match &bearer.scope {
+            AccessScope::Agent(own) => Some(own.clone()),
+            AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
         };
         Ok(Self {
             site,
@@ -380,7 +382,7 @@ impl Desk {
         } else {
             text.to_owned()
         };
-        figures::moment(&whole, &self.zone).ok_or_else(|| {
+        strowger_statistics::moment(&whole, &self.zone).ok_or_else(|| {
             let told: String = text.chars().take(40).collect();
             format!("\"{told}\" is no time; write 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
@@ -540,13 +542,13 @@ async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refus
     };
     let is_seen = {
         let state = context.state.read();
-        match &bearer.sight {
-            Sight::Everything => true,
-            Sight::Agent(own) => {
+        match &bearer.scope {
+            AccessScope::Everything => true,
+            AccessScope::Agent(own) => {
                 let at_hand = customer_at_hand(&state, own);
                 at_hand.is_some_and(|(at_hand, _)| at_hand.as_str() == customer)
             }
-            sight => sight.sees(&state, Thing::Customer(&customer)),
+            scope => scope.sees(&state, Thing::Customer(&customer)),
         }
     };
     if is_seen {
@@ -661,23 +663,23 @@ pub(super) async fn of_talk(
 mod tests {
     use std::collections::BTreeSet;
 
-    use strowger_core::access::{Author, Role};
+    use strowger_core::security::access::{Author, Role};
 
     use super::*;
-    use crate::sight::ClientPart;
+    use strowger_service::access_scope::ClientPart;
 
     #[test]
     fn client_company_learns_no_names_of_customers() {
-        let acme = Sight::Client(ClientPart {
+        let acme = AccessScope::Client(ClientPart {
             name: "acme".into(),
             queues: BTreeSet::new(),
         });
-        for (sight, wanted) in [(Sight::Everything, Some("Ann")), (acme, None)] {
+        for (scope, wanted) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
             let reader = Bearer {
                 author: Author::Admin { renewals: 0 },
                 name: String::new(),
                 role: Role::Reader,
-                sight,
+                scope,
                 mask: Mask::default(),
             };
             let case = api::Case {

@@ -8,24 +8,23 @@ use axum::extract::{Path, State};
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_cluster::MemberError;
-pub(super) use strowger_context::committing::{
-    WORDS_MAX, applied, commit, note, stored, unexpected,
-};
+use strowger_core::acd::agent::Activity;
 use strowger_core::call::CallRow;
-use strowger_core::centre::agent::Activity;
 use strowger_core::ids::{
     AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TenantId, TrunkName,
 };
 use strowger_core::state::command::{Action, Command, Refusal};
 use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::access_scope::AccessScope;
+use strowger_service::commit::{WORDS_MAX, applied, commit, note};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::scope;
+use strowger_service::{NodeContext, tenant};
 
-use super::answer::{Body, Refused};
-use super::bearer::sight;
 use super::board::permit_callback;
-use super::{NodeContext, at_hand, dial, forwarding, listening, tasks, tenant, workplace};
-use crate::fault::{Fault, code};
+use super::{at_hand, dial, forwarding, listening, tasks, workplace};
 use crate::limits;
-use crate::sight::Sight;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -120,7 +119,7 @@ fn permit_answer(context: &NodeContext, action: &api::Action) -> Result<(), Refu
     let state = context.state.read();
     let row = call.parse().ok();
     let row = row.and_then(|id: CallId| state.calls.get(&id));
-    if row.is_none_or(|row| sight().asks_in(&state, row)) {
+    if row.is_none_or(|row| scope().asks_in(&state, row)) {
         return Ok(());
     }
     let what = format!("another party asks in {call}");
@@ -136,7 +135,7 @@ async fn passed_on(context: &NodeContext, mut action: api::Action) -> Result<api
         api::Action::CallJoin { to, by, .. } => (to.as_mut(), by),
         _ => return Ok(action),
     };
-    if let Sight::Agent(own) = sight() {
+    if let AccessScope::Agent(own) = scope() {
         let state = context.state.read();
         let mut agents = state.agents.values().filter(|agent| agent.id == own);
         let extension = agents.next().and_then(|agent| agent.extension.as_ref());

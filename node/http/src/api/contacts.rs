@@ -18,14 +18,13 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_service::customers::{desk, filled, reading};
+use strowger_service::error::Refused;
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, fields};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::Bearer;
 use super::crm::owner;
-use super::customers::{desk, filled, reading};
 use super::uploads::{self, Portion, Row};
-use crate::{fields, figures};
 
 /// Letters of a wrong value that are told.
 const TOLD: usize = 40;
@@ -46,7 +45,7 @@ pub(super) async fn list(
 ) -> Result<Json<Vec<api::Record>>, Refused> {
     let (tenant, site) = desk(context)?;
     let bearer = Bearer::present()?;
-    if !bearer.sight.is_everything() {
+    if !bearer.scope.is_everything() {
         let what = "this token sees the contacts of single customers only";
         return Err(Refused::bad_request(what, "ask for /v1/customers/ID"));
     }
@@ -268,7 +267,7 @@ fn wrong(column: &str, text: &str, wanted: &str) -> String {
 /// A day as people write it, with or without a time by the clock of the site; or a time of RFC 3339.
 fn moment(site: &Site, text: &str) -> Option<TimeMs> {
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    if let Some(at) = figures::moment(text, &zone) {
+    if let Some(at) = strowger_statistics::moment(text, &zone) {
         return Some(at);
     }
     let day = fields::normal(site, &FieldForm::Date, text).ok()?;
@@ -283,7 +282,7 @@ fn moment(site: &Site, text: &str) -> Option<TimeMs> {
             times.find_map(Result::ok)?
         }
     };
-    figures::moment(&format!("{day}T{time}"), &zone)
+    strowger_statistics::moment(&format!("{day}T{time}"), &zone)
 }
 
 #[cfg(test)]

@@ -8,11 +8,11 @@ use strowger_api as api;
 use strowger_core::ids::{CopyName, TenantId};
 use strowger_core::state::command::{Command, CopyNote, CrmChange};
 use strowger_core::time::TimeMs;
+use strowger_crm::sync::Job;
+use strowger_service::commit::commit;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
 
-use super::answer::Refused;
-use super::changes::commit;
-use super::{NodeContext, tenant};
-use crate::copying::Job;
 use crate::limits;
 
 /// All tables that are copied.

@@ -16,23 +16,24 @@ use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};
 use strowger_core::crm::merge::{present_id, read_merged};
 use strowger_core::crm::record::{read_record, records_of, records_of_kind};
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::crm::{Content, HistoryOf, KindSpec, Record};
 use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
-use strowger_core::state::rules::customers::{customers_with, read_customer};
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::commit::{stored, unexpected};
+use strowger_service::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, fields, view};
 
-use super::answer::{Body, Refused};
-use super::bearer::Bearer;
-use super::changes::{stored, unexpected};
-use super::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
 use super::records::moment;
 use super::uploads::{self, Portion, Row};
-use super::{NodeContext, contacts, merging};
-use crate::fault::{Fault, code};
-use crate::privacy::Mask;
-use crate::{fields, numbering, view};
+use super::{contacts, merging};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -59,10 +60,10 @@ pub struct Past {
 pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refused> {
     let (_, site) = desk(&context)?;
     let kinds = site.kinds();
-    let kinds = kinds
-        .iter()
-        .map(|(name, kind)| view::kind(name.as_str(), &kind.title, &kind.fields));
-    let all = std::iter::once(view::customer_kind(&site)).chain(kinds);
+    let kinds = kinds.iter().map(|(name, kind)| {
+        strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields)
+    });
+    let all = std::iter::once(strowger_site::record_kind::customer_kind(&site)).chain(kinds);
     Ok(Json(all.collect()))
 }
 
@@ -106,7 +107,7 @@ pub async fn list(
     let (tenant, _, kind) = known(&context, &kind)?;
     let bearer = Bearer::present()?;
     let customer = filled(wanted.customer).map(CustomerId::from);
-    if customer.is_none() && !bearer.sight.is_everything() {
+    if customer.is_none() && !bearer.scope.is_everything() {
         let what = "this token sees the records of single customers only";
         return Err(Refused::bad_request(what, "add customer=ID"));
     }

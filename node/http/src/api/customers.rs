@@ -9,28 +9,28 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use serde::Deserialize;
 use strowger_api as api;
-pub(super) use strowger_context::customers::{
-    Written, bad, by_name, client_named, desk, filled, line_written, number_of, page_limit,
-    profile, propose, reading,
-};
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::merge::{former_of, present_id, read_merged};
-use strowger_core::crm::standing::customers_in;
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::segmentation::customers_in;
 use strowger_core::crm::{Customer, ImportRow, Interaction, Profile, Reject, keys};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::customers::{customers_with, read_customer};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::commit::stored;
+use strowger_service::customers::{
+    Written, bad, by_name, desk, line_written, number_of, page_limit, profile, propose, reading,
+};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, view};
 
-use super::answer::{Body, Refused};
-use super::bearer::Bearer;
-use super::changes::stored;
 use super::uploads::{self, Portion, Row};
-use super::{NodeContext, finding, merging};
-use crate::fault::{Fault, code};
-use crate::privacy::Mask;
-use crate::{limits, view};
+use super::{finding, merging};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 

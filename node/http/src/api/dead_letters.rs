@@ -6,15 +6,15 @@ use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
 use strowger_api as api;
-use strowger_core::centre::dead_letter::{DeadLetterChange, DeadLetterRow};
 use strowger_core::limits::OWED_WRITTEN;
+use strowger_core::operations::dead_letter::{DeadLetterChange, DeadLetterRow};
 use strowger_core::state::command::{Command, Refusal};
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, commit};
+use strowger_service::error::Refused;
+use strowger_service::view::dead_letters::{dead_letter, id};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::changes::{applied, commit};
 use crate::limits;
-use crate::view::dead_letters::{dead_letter, id};
 
 type Shared = State<Arc<NodeContext>>;
 

@@ -2,26 +2,27 @@
 
 use axum::Json;
 use strowger_api::CommandOutcome;
-use strowger_core::access::Role;
 use strowger_core::call::Caller;
 use strowger_core::ids::{Extension, TenantId};
-use strowger_core::route::FeatureCode;
+use strowger_core::pbx::dial_plan::FeatureCode;
+use strowger_core::security::access::Role;
 use strowger_core::state::command::{Command, Dial, Reply};
+use strowger_dialplan::directory::called;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::HIDDEN;
+use strowger_service::NodeContext;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::commit::{commit, unexpected};
+use strowger_service::error::Refused;
+use strowger_service::principal::Bearer;
 
-use super::answer::Refused;
-use super::bearer::Bearer;
-use super::changes::{commit, unexpected};
-use super::{NodeContext, forwarding};
-use crate::directory::called;
-use crate::fault::{Fault, code};
+use super::forwarding;
 use crate::limits;
-use crate::privacy::HIDDEN;
-use crate::sight::Sight;
 
 /// True for somebody who may open the microphone of a phone: the agent who sits there, or an
 /// administrator.
 fn may_open(context: &NodeContext, bearer: &Bearer, extension: &str) -> bool {
-    let Sight::Agent(agent) = &bearer.sight else {
+    let AccessScope::Agent(agent) = &bearer.scope else {
         return bearer.role == Role::Admin;
     };
     let state = context.state.read();
@@ -67,7 +68,7 @@ fn called_again(
     let station = (tenant.clone(), Extension::from(extension));
     let last = state.last_caller(&station);
     // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
-    let is_agent = matches!(bearer.sight, Sight::Agent(_));
+    let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
     let last = last.filter(|last| !is_hidden || is_agent && bearer.mask.text(last) == to.as_str());
     last.map(str::to_owned).ok_or_else(|| {
         let next = match is_hidden {

@@ -15,21 +15,21 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::access::Role;
+use strowger_core::operations::event::{EventRow, event_key};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::Role;
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::event::{EventRow, event_key};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::access_scope::{AccessScope, Watch};
+use strowger_service::error::Refused;
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, cdr_search, view};
 use tokio::time::{Instant, timeout};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::Bearer;
-use crate::fault::{Fault, code};
-use crate::privacy::Mask;
-use crate::sight::{Sight, Watch};
-use crate::{limits, records, view};
+use crate::limits;
 
 /// Close code: begin anew, since events after the cursor are not stored any more.
 const CLOSE_RESYNC: u16 = 4000;
@@ -191,8 +191,8 @@ async fn stream(
     let (author, mut mask) = (bearer.author, bearer.mask);
     // A reader of lists learns no more of customers than lists of calls show.
     let no_customers = bearer.role == Role::Reader || mask.hides_names();
-    let mut watch = Watch::new(bearer.sight, bearer.name, no_customers);
-    context.desktop_seen(watch.sight());
+    let mut watch = Watch::new(bearer.scope, bearer.name, no_customers);
+    context.desktop_seen(watch.scope());
     let mut applied = context.cluster.applied();
     let mut after = match begin(context, start).await {
         Ok(after) => after,
@@ -204,7 +204,7 @@ async fn stream(
         // Mark first, then read: nothing that is applied meanwhile is missed.
         applied.mark_unchanged();
         if let Some(bearer) = context.bearer_of(author) {
-            watch.renew(bearer.sight);
+            watch.renew(bearer.scope);
             mask = bearer.mask;
         }
         let left = loop {
@@ -224,7 +224,7 @@ async fn stream(
             () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "the node ends"),
             () = tokio::time::sleep(left) => {}
             _ = ping.tick() => {
-                context.desktop_seen(watch.sight());
+                context.desktop_seen(watch.scope());
                 if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
                     return end;
                 }
@@ -269,7 +269,7 @@ async fn is_unknown(context: &NodeContext, index: u64) -> bool {
 
 fn sees(context: &NodeContext, rows: &dyn RowsRead, watch: &mut Watch, event: &EventRow) -> bool {
     let call = watch.call_of(event);
-    match call.and_then(|call| records::of_call(rows, call)) {
+    match call.and_then(|call| cdr_search::of_call(rows, call)) {
         Some((_, record)) => watch.sees_by(&record, event),
         None => watch.sees(&context.state.read(), event),
     }
@@ -279,12 +279,12 @@ fn sees(context: &NodeContext, rows: &dyn RowsRead, watch: &mut Watch, event: &E
 fn redact(
     context: &NodeContext,
     rows: &dyn RowsRead,
-    sight: &Sight,
+    scope: &AccessScope,
     event: api::Event,
 ) -> api::Event {
     let named = || event.fields.get("call")?.as_str()?.parse().ok();
     match event.entity.parse().ok().or_else(named) {
-        Some(call) => sight.withheld_in(&context.state, rows, call).redact(event),
+        Some(call) => scope.withheld_in(&context.state, rows, call).redact(event),
         None => event,
     }
 }
@@ -305,7 +305,7 @@ async fn batch(
         let event = event
             .filter(|row| watch.is_everything() || sees(context, &*rows, watch, row))
             .and_then(|row| view::event(&key, watch.told(row)))
-            .map(|event| redact(context, &*rows, watch.sight(), event));
+            .map(|event| redact(context, &*rows, watch.scope(), event));
         *after = key;
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {

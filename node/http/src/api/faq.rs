@@ -6,19 +6,19 @@ use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::centre::faq::faq_use;
+use strowger_core::desktop::faq::faq_use;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{FaqEntry, Site};
 use strowger_core::state::command::CrmChange;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Impersonal;
+use strowger_service::customers::{bad, desk, page_limit, propose, reading};
+use strowger_service::desktop::faq::Index;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
 
-use super::answer::Refused;
-use super::customers::{bad, desk, page_limit, propose, reading};
-use super::{NodeContext, tenant};
-use crate::fault::{Fault, code};
 use crate::limits;
-use crate::privacy::Impersonal;
-use crate::workplace::faq::Index;
 
 /// Letters of a question that are looked at.
 const QUESTION_MAX: usize = 300;

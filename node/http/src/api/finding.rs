@@ -6,8 +6,8 @@
 use strowger_core::crm::Customer;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
+use strowger_service::customers::by_name;
 
-use super::customers::by_name;
 use crate::limits;
 
 /// Letters, and their spellings on keyboards that lack them.

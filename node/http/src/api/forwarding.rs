@@ -4,11 +4,10 @@
 use std::sync::Arc;
 
 use strowger_api::Action;
-use strowger_core::centre::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-
-use super::{NodeContext, tenant};
-use crate::directory::Directory;
-use crate::numbering::Subscriber;
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::Subscriber;
+use strowger_service::{NodeContext, tenant};
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
 pub async fn dialled(context: &NodeContext, mut action: Action) -> Action {

@@ -7,15 +7,15 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde_json::json;
+use strowger_platform::fault::code;
+use strowger_platform::{bootstrap, memory};
+use strowger_service::access_scope::AccessScope;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, view};
+use strowger_statistics::Of;
 
-use super::NodeContext;
-use super::answer::Refused;
 use super::listen::Peer;
-use crate::fault::code;
-use crate::figures::{self, Of};
 use crate::metrics::{Readings, text};
-use crate::sight::Sight;
-use crate::{founding, memory, view};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -47,15 +47,15 @@ pub async fn files(
     let data = context.gauges.data().filter(|_| peer.0.ip().is_loopback());
     let data = data.ok_or_else(|| Refused::not_found("path /health/files"))?;
     Ok(axum::Json(json!({
-        "token_file": founding::token_file(&data),
-        "ca_file": founding::ca_file(&data),
+        "token_file": bootstrap::token_file(&data),
+        "ca_file": bootstrap::ca_file(&data),
     })))
 }
 
 /// Warnings that no call shows until it is late, each with what to do: backups that are missing, and phones that
 /// log in as unknown extensions.
 fn notes(context: &NodeContext) -> Vec<String> {
-    let alarms = context.alarms(&Sight::Everything).into_iter();
+    let alarms = context.alarms(&AccessScope::Everything).into_iter();
     let noted = [code::BACKUP_LATE, code::ACCOUNT_UNKNOWN];
     let notes = alarms.filter(|alarm| noted.contains(&alarm.code.as_str()));
     let notes = notes.map(|alarm| format!("{}; {}", alarm.what, alarm.next));
@@ -90,7 +90,7 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
     let cluster = context.cluster.figures();
     let now = context.now();
     let (alarms, members) = (
-        context.alarms(&Sight::Everything),
+        context.alarms(&AccessScope::Everything),
         context.cluster.members(),
     );
     let own = context.cluster.node();
@@ -101,7 +101,7 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
         let calls = u64::try_from(state.calls.len()).unwrap_or(u64::MAX);
         let registrations = view::registrations_count(&state);
         (
-            figures::live(&state, Of::Queue, now),
+            strowger_statistics::live(&state, Of::Queue, now),
             view::trunks(&state),
             view::nodes_by_state(&state, &reach, fenced_off),
             state.case_sums.values().cloned().collect::<Vec<_>>(),

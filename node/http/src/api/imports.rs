@@ -10,12 +10,13 @@ use axum::http::{HeaderMap, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use strowger_api as api;
+use strowger_service::NodeContext;
+use strowger_service::commit::defect;
+use strowger_service::error::Refused;
+use strowger_site::SiteRead;
+use strowger_site::import::{Import, import as merged};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::sites::{apply, defect, plan, sealed};
-use crate::site::SiteRead;
-use crate::site::import::{Import, import as merged};
+use super::sites::{apply, plan, sealed};
 
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]

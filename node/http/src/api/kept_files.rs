@@ -9,11 +9,10 @@ use strowger_api as api;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::engine::store::{look_up_secret, secret_key};
-
-use super::NodeContext;
-use super::answer::Refused;
-use crate::fault::{Fault, code};
-use crate::site::kept::{SecretFile, SecretOf, secret_files};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use strowger_site::kept::{SecretFile, SecretOf, secret_files};
 
 /// Files with secrets that did not come along with a site.
 pub(super) struct Lacking {

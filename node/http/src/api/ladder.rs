@@ -6,21 +6,21 @@ use axum::Json;
 use axum::extract::{Path, State};
 use strowger_api::{self as api, CallSound, LadderStep};
 use strowger_cluster::Liveness;
+use strowger_core::acd::explanation::Explanation;
 use strowger_core::call::LegRow;
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::explanation::Explanation;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CallId, NodeId};
+use strowger_core::operations::event::{EventRow, event_key};
 use strowger_core::ports::{NodeNumber, RowsRead, Table};
 use strowger_core::state::decode_row;
-use strowger_core::state::event::{EventRow, event_key};
 use strowger_core::time::TimeMs;
+use strowger_platform::peer::{self, PeerRequest, SipMessages};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, view};
 use strowger_sip::ladder::{Carried, thread_of};
 use tokio::task::JoinSet;
 
-use super::NodeContext;
-use super::answer::Refused;
-use crate::peer::{self, PeerRequest, SipMessages};
-use crate::{limits, view};
+use crate::limits;
 
 /// A step with its time, µs since 1970.
 type Timed = (u64, LadderStep);

@@ -9,24 +9,26 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead, lead_in, leads_due};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{CallId, ClientName, CustomerId, RecordId, TenantId};
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::CrmChange;
-use strowger_core::state::rules::customers::read_customer;
-use strowger_core::state::rules::outcomes::record_of;
 use strowger_core::time::TimeMs;
+use strowger_platform::masking::Mask;
+use strowger_service::commit::stored;
+use strowger_service::customers::{bad, desk, propose, reading};
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, about};
+use strowger_service::{NodeContext, fields, view};
 
-use super::answer::Refused;
 use super::at_hand::customer_of;
-use super::bearer::{Bearer, about};
-use super::changes::{call_named, stored};
-use super::customers::{bad, desk, propose, reading};
+use super::changes::call_named;
+use super::dial;
 use super::workplace::{own_agent, permit_talk};
-use super::{NodeContext, dial};
-use crate::privacy::Mask;
-use crate::{fields, figures, limits, view};
+use crate::limits;
 
 /// A text with at most so many days means in how many days, and not a year.
 const DAYS_MOST: u64 = 999;
@@ -105,7 +107,7 @@ fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     let days = days.filter(|days| *days <= DAYS_MOST);
     days.map_or_else(
         || text.to_owned(),
-        |days| figures::written(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
+        |days| strowger_statistics::written(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
     )
 }
 
@@ -141,7 +143,7 @@ pub(super) async fn write(
     let (tenant, site) = desk(context)?;
     let (now, zone) = (
         context.now(),
-        figures::zone_of(&context.state.read(), &tenant),
+        strowger_statistics::zone_of(&context.state.read(), &tenant),
     );
     let names = ASKED.into_iter().chain([OWNER]);
     let written = names.zip(texts).filter_map(|(name, text)| {

@@ -29,6 +29,8 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
+use strowger_platform::certificate::Certificate;
+use strowger_platform::descriptors;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -40,8 +42,7 @@ use tokio_util::task::TaskTracker;
 
 pub use self::room::Proven;
 use self::room::{clear_a_place, end_of_many};
-use crate::certificate::Certificate;
-use crate::{descriptors, limits};
+use crate::limits;
 
 mod room;
 

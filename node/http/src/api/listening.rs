@@ -2,15 +2,13 @@
 //! of it.
 
 use strowger_api::{self as api, Action};
+use strowger_core::acd::monitoring::Listens;
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::state::State;
-use strowger_core::state::rules::listening::Listens;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::about;
-use crate::sight::Sight;
-use crate::view;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::error::Refused;
+use strowger_service::principal::about;
+use strowger_service::{NodeContext, view};
 
 /// The way to take part that a command names.
 pub(super) fn mode(word: Option<&str>) -> Result<Listens, Refused> {
@@ -50,13 +48,13 @@ pub(super) fn note(context: &NodeContext, action: &Action) {
 }
 
 /// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
-pub(super) fn hide(state: &State, sight: &Sight, call: &mut api::Call) {
-    if !matches!(sight, Sight::Agent(_)) {
+pub(super) fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
+    if !matches!(scope, AccessScope::Agent(_)) {
         return;
     }
     let row = call.id.parse().ok();
     if let Some(row) = row.and_then(|id: CallId| state.calls.get(&id)) {
         view::hide_listeners(call, row);
-        *call = sight.withheld_in_call(row).redact(call.clone());
+        *call = scope.withheld_in_call(row).redact(call.clone());
     }
 }

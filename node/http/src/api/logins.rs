@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use strowger_core::operations::event::{EventRow, Value};
 use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::state::decode_row;
-use strowger_core::state::event::{EventRow, Value};
 use strowger_core::time::TimeMs;
+use strowger_service::NodeContext;
 
-use super::NodeContext;
 use super::backward::Backward;
-use crate::{limits, provisioning};
+use crate::limits;
 
 /// Says of each extension with a wrong password since when and from where, in words. In a busy exchange
 /// it goes back no further than the newest [`limits::LOGIN_PAGES`] pages of events.
@@ -23,7 +23,7 @@ pub async fn refused(context: &NodeContext) -> BTreeMap<String, String> {
     let accounts = reading.await.unwrap_or_default();
     let state = context.state.read();
     for (account, words) in accounts {
-        let phone = provisioning::phone_of(&account);
+        let phone = strowger_platform::phone_login::phone_of(&account);
         let phone = phone.and_then(|phone| state.phones.get(&phone));
         let lines = phone.into_iter().flat_map(|row| &row.spec.extensions);
         refused.extend(lines.map(|line| (line.to_string(), words.clone())));
@@ -76,7 +76,7 @@ fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
 #[cfg(test)]
 mod tests {
     use strowger_core::encoding;
-    use strowger_core::state::event::event_key;
+    use strowger_core::operations::event::event_key;
 
     use super::*;
 

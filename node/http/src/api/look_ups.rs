@@ -8,13 +8,13 @@ use axum::extract::{Query, State};
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::ids::{LookUpName, TenantId};
+use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits::LOOK_UP_KEY_BYTES;
-use strowger_core::script::MenuAnswer;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
+use strowger_site::walk::Asked;
 
-use super::answer::Refused;
-use super::{NodeContext, tenant};
 use crate::limits;
-use crate::view::script::Asked;
 
 /// A key, and where it is looked up.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -44,7 +44,7 @@ pub async fn test(
     };
     let tested = tested.ok_or_else(|| {
         let state = context.state.read();
-        let site = super::tenant(&state).and_then(|tenant| state.site(&tenant));
+        let site = strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant));
         let known = site.into_iter().flat_map(|site| site.look_ups.keys());
         let known: Vec<&str> = known.map(LookUpName::as_str).collect();
         Refused::unknown("look-up", &wanted.name, known.into_iter())

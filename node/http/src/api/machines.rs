@@ -7,12 +7,11 @@ use axum::extract::{Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use strowger_core::centre::host::Bar;
+use strowger_core::cluster::host::Bar;
 use strowger_core::site::{Site, TakeoverMode};
-
-use super::NodeContext;
-use super::answer::Refused;
-use crate::fault::{Fault, code};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
 
 /// A site file as it was sent.
 #[derive(Clone, Copy)]

@@ -11,21 +11,21 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use strowger_api as api;
-use strowger_core::access::Role;
 use strowger_core::ids::{MailboxName, RecordingId};
-use strowger_core::mailbox::MessageRow;
+use strowger_core::security::access::Role;
 use strowger_core::site::MailboxOwner;
 use strowger_core::state::State as Centre;
 use strowger_core::state::command::{Command, MessageChange};
 use strowger_core::time::TimeMs;
+use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_service::access_scope::{ANONYMOUS, AccessScope, Thing};
+use strowger_service::commit::commit;
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, tenant};
 
-use super::answer::{Body, Refused};
-use super::bearer::Bearer;
-use super::changes::commit;
 use super::recordings::{self, PlayAt};
-use super::{NodeContext, tenant};
 use crate::limits;
-use crate::sight::{ANONYMOUS, Sight, Thing};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -33,12 +33,12 @@ type Shared = State<Arc<NodeContext>>;
 fn may_hear(centre: &Centre, bearer: &Bearer, owner: &MailboxOwner) -> bool {
     match owner {
         _ if bearer.role == Role::Admin => true,
-        MailboxOwner::Queue(queue) => bearer.sight.sees(centre, Thing::Queue(queue.as_str())),
+        MailboxOwner::Queue(queue) => bearer.scope.sees(centre, Thing::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
-            let is_agent = matches!(bearer.sight, Sight::Agent(_));
+            let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
             is_agent
                 && bearer
-                    .sight
+                    .scope
                     .sees(centre, Thing::Extension(extension.as_str()))
         }
     }
@@ -104,7 +104,7 @@ pub async fn show(
     let all = centre.messages_in(&key);
     let all = all.map(|row| {
         let mut message = shown(row, has_lost_sound(row, &lost));
-        if row.from.hidden && bearer.sight.hides_withheld() {
+        if row.from.hidden && bearer.scope.hides_withheld() {
             ANONYMOUS.clone_into(&mut message.from);
         }
         message
@@ -191,9 +191,9 @@ pub async fn play(
     let row = find(&context, &id)?;
     let bearer = Bearer::present()?;
     // Agents ring their own phones only.
-    let is_agent = matches!(bearer.sight, Sight::Agent(_));
+    let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
     let at = Thing::Extension(&wish.at);
-    if is_agent && !bearer.sight.sees(&context.state.read(), at) {
+    if is_agent && !bearer.scope.sees(&context.state.read(), at) {
         return Err(Refused::not_found(format!("extension {}", wish.at)));
     }
     recordings::play_at(&context, row.tenant, row.id, wish.at).await

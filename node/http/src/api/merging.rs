@@ -9,23 +9,23 @@ use axum::extract::{Path, State};
 use strowger_api as api;
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::merge::{LeftOut, Plan, former_of, plan, read_merged};
-use strowger_core::crm::task::{keys as task_keys, read_opt_out};
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::number::E164;
+use strowger_core::outbound::task::{keys as task_keys, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Refusal, Reply};
-use strowger_core::state::rules::customers::read_customer;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::NodeContext;
+use strowger_service::commit::{stored, unexpected};
+use strowger_service::customers::{bad, desk, filled, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::{Bearer, about};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
-use super::bearer::{Bearer, about};
-use super::changes::{stored, unexpected};
 use super::crm::owner;
-use super::customers::{bad, desk, filled, propose, reading};
 use crate::limits;
-use crate::privacy::HIDDEN;
 
 /// The answer to a request about a customer who is not there, or is another one now.
 pub(super) async fn missing(context: &NodeContext, id: &str) -> Refused {
@@ -59,7 +59,7 @@ pub(super) async fn with_former(
     let read = reading(context, move |rows| {
         let versions = match is_one {
             true => Vec::new(),
-            false => crate::view::merged_history(rows, &tenant, &customer),
+            false => strowger_service::view::merged_history(rows, &tenant, &customer),
         };
         (former_of(rows, &tenant, &customer), versions)
     });

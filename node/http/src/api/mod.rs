@@ -63,17 +63,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware;
 use axum::routing::{delete, get, post, put};
+use axum::{Router, middleware};
 use strowger_cluster::{ClusterEvent, beat};
-pub use strowger_context::{Gauges, NodeContext, operations, page_phone};
-use strowger_context::{answer, bearer, majority, named, notes, open_alarms as alarms, tenant};
 use strowger_core::ids::NodeId;
+use strowger_platform::fault::code;
+use strowger_service::{NodeContext, error, open_alarms as alarms, page_phone, quorum};
 
 pub use self::listen::ListenError;
-use crate::fault::code;
 use crate::limits;
 
 /// Serves the interface at `address` until [`NodeContext::stop`] is cancelled: plain HTTP
@@ -102,7 +100,7 @@ pub async fn serve(
     context.spawn("invariants", watch_state);
     context.spawn("alarms", alarms::watch);
     context.spawn("joining-nodes", alarms::watch_newcomers);
-    context.spawn("quorum", majority::watch);
+    context.spawn("quorum", quorum::watch);
     context.spawn("token-file", tokens::keep_file);
     if let Some(certificate) = context.certificates.https.clone() {
         context.spawn("https-certificate", move |context| {
@@ -114,7 +112,7 @@ pub async fn serve(
             NodeId(context.cluster.node()),
             context.cluster.incarnation(),
         );
-        strowger_base::alarms::keep(
+        strowger_platform::alarms::run(
             context.conditions.clone(),
             context.commands.clone(),
             context.state.clone(),
@@ -349,7 +347,7 @@ fn router(context: Arc<NodeContext>) -> Router {
             Arc::clone(&context),
             machines::with_room,
         ))
-        .layer(middleware::from_fn(answer::timed));
+        .layer(middleware::from_fn(error::timed));
     let closed = timed
         .route("/v1/events", get(events::connect))
         .route("/v1/backup", get(backup::take))
@@ -371,8 +369,8 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/wall", get(pages::wall))
         .route("/page/{name}", get(pages::part))
         .merge(closed)
-        .fallback(answer::no_such_path)
-        .method_not_allowed_fallback(answer::no_such_method)
+        .fallback(error::no_such_path)
+        .method_not_allowed_fallback(error::no_such_method)
         .layer(middleware::from_fn(pages::answer_pages))
         .with_state(context)
 }

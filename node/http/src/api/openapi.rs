@@ -1,13 +1,14 @@
 //! The description of the interface (OpenAPI 3.1), made from the handlers.
 
 use axum::Json;
+use strowger_service::{open_alarms as alarms, page_phone};
 use utoipa::OpenApi;
 
 use super::{
-    actors, alarms, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
-    dead_letters, faq, health, imports, ladder, leads, look_ups, mailboxes, merging, page_phone,
-    pages, phones, reads, recordings, records, reports, rights, say, segments, site_check, sites,
-    spending, statements, tasks, tokens, unwritten, why, workplace,
+    actors, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
+    dead_letters, faq, health, imports, ladder, leads, look_ups, mailboxes, merging, pages, phones,
+    reads, recordings, records, reports, rights, say, segments, site_check, sites, spending,
+    statements, tasks, tokens, unwritten, why, workplace,
 };
 
 #[derive(OpenApi)]
@@ -177,10 +178,10 @@ pub async fn document() -> Json<utoipa::openapi::OpenApi> {
 #[cfg(test)]
 mod tests {
     use serde_json::Value;
-    use strowger_core::access::Role;
+    use strowger_core::security::access::Role;
 
-    use super::super::operations::{self, Grant};
     use super::*;
+    use strowger_service::operations::{self, Grant};
 
     /// The types of commands that the schemas describe.
     fn types(schema: &Value, found: &mut Vec<String>) {

@@ -13,9 +13,8 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-
-use super::NodeContext;
-use super::answer::Refused;
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
 
 type Shared = State<Arc<NodeContext>>;
 

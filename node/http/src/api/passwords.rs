@@ -11,12 +11,12 @@ use strowger_core::state::engine::store::{
     EARLIER_SECRETS, account_secret, earlier_secret, look_up_secret, of_earlier_secret, secret_key,
     webhook_secret,
 };
+use strowger_platform::secrets::Vault;
+use strowger_service::NodeContext;
+use strowger_site::kept::SecretOf;
+use strowger_site::range;
 
-use super::NodeContext;
 use super::sites::Secret;
-use crate::secrets::Vault;
-use crate::site::kept::SecretOf;
-use crate::site::range;
 
 /// Rows read at once.
 const PAGE: usize = 1_024;
@@ -192,7 +192,7 @@ mod tests {
     use strowger_core::ports::Row;
 
     use super::*;
-    use crate::secrets::Credentials;
+    use strowger_platform::secrets::Credentials;
 
     #[derive(Default)]
     struct Rows(BTreeMap<Vec<u8>, Vec<u8>>);

@@ -10,17 +10,16 @@ use axum::http::HeaderMap;
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::ids::Mac;
-use strowger_core::provisioning::{PhoneRow, PhoneSpec};
+use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Reply};
+use strowger_service::commit::{applied, commit, unexpected};
+use strowger_service::error::{Body, Refused};
+use strowger_service::{NodeContext, principal};
+use strowger_site::phones::{Ports, models, table};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
-use super::bearer;
-use super::changes::{applied, commit, unexpected};
 use super::imports::{as_csv, from_json};
 use crate::limits;
-use crate::provisioning::{self, Ports, models, table};
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -64,7 +63,7 @@ pub async fn add(
     let spec = table::read_wish(&site, wish);
     let spec = spec.map_err(|(what, next)| Refused::bad_request(what, &next))?;
     let mac = spec.mac;
-    bearer::about(&mac.to_string());
+    principal::about(&mac.to_string());
     put(&context, vec![spec], false).await?;
     applied(&context, |state| state.phones.contains_key(&mac)).await;
     present(&context, mac)
@@ -113,7 +112,7 @@ pub async fn import(
     let all = added + changed + count(Some(true));
     let url = phones.first().and_then(|phone| {
         // The phones may be of several makers.
-        provisioning::url(&site, phone.mac, None, context.phone_files.ports())
+        strowger_site::phones::url(&site, phone.mac, None, context.phone_files.ports())
     });
     if !wanted.dry_run && !phones.is_empty() {
         (added, changed) = put(&context, phones, true).await?;
@@ -202,7 +201,7 @@ fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
     let spec = &row.spec;
     let url = site.and_then(|site| {
         let model = models::known(site, &spec.model);
-        provisioning::url(site, spec.mac, model.as_ref(), ports)
+        strowger_site::phones::url(site, spec.mac, model.as_ref(), ports)
     });
     api::Phone {
         mac: spec.mac.to_string(),

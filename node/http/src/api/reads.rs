@@ -1,4 +1,4 @@
-//! Lists and objects, each made by [`crate::view`].
+//! Lists and objects, each made by [`strowger_service::view`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,31 +11,28 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_cluster::Liveness;
-use strowger_context::boards::Asked;
-use strowger_context::people;
 use strowger_core::ids::{CallId, FlowName, HoursName, MenuName, NodeId, TrunkName};
 use strowger_core::ports::{NodeNumber, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::peer::{self, PeerRequest, PeerStatus};
+use strowger_service::access_scope::Thing;
+use strowger_service::boards::Asked;
+use strowger_service::commit::defect;
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::view::route::{HoursAt, Trial};
+use strowger_service::{NodeContext, cdr_search, customer_names, view};
+use strowger_site::walk::Walker;
+use strowger_statistics::Of;
 use tokio::task::JoinSet;
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
 use super::board::shared;
 use super::mailboxes::has_lost_sound;
-use super::sites::defect;
 use super::{listening, logins, look_ups};
-use crate::fault::{Fault, code};
-use crate::figures::{self, Of};
 use crate::limits;
-use crate::peer::{self, PeerRequest, PeerStatus};
-use crate::records;
-use crate::sight::Thing;
-use crate::view;
-use crate::view::route::{HoursAt, Trial};
-use crate::walk::Walker;
 
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
@@ -58,7 +55,7 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     let (recordings, messages) = context.gauges.lost_sounds();
     let state = context.state.read();
     let mut cluster = view::cluster(&state, name, &id, &figures, &reach);
-    if sight().is_clients() {
+    if scope().is_clients() {
         // They say how many calls there are for others too.
         cluster.service_addresses.clear();
     } else {
@@ -73,10 +70,10 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
 /// The overview that supervisors watch.
 #[utoipa::path(get, path = "/v1/overview", responses((status = 200, body = api::Overview)))]
 pub async fn overview(State(context): Shared) -> One<api::Overview> {
-    let sight = sight();
-    let (now, mut alarms) = (context.now(), context.alarms(&sight));
-    people::name_alarms(&context, &mut alarms).await?;
-    let overview = view::overview(&context.state.read(), now, alarms, &sight);
+    let scope = scope();
+    let (now, mut alarms) = (context.now(), context.alarms(&scope));
+    customer_names::name_alarms(&context, &mut alarms).await?;
+    let overview = view::overview(&context.state.read(), now, alarms, &scope);
     Ok(Json(overview))
 }
 
@@ -186,7 +183,7 @@ pub async fn agents(
                 .as_ref()
                 .is_none_or(|queue| agent.queues.contains(queue))
         });
-        people::name_agents(&context, &mut list).await?;
+        customer_names::name_agents(&context, &mut list).await?;
         let list = serde_json::to_vec(&list).map_err(|error| defect(&error))?;
         Ok::<Bytes, Refused>(list.into())
     };
@@ -196,12 +193,12 @@ pub async fn agents(
 
 /// The agents that the bearer sees.
 fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
-    let (sight, state) = (sight(), context.state.read());
+    let (scope, state) = (scope(), context.state.read());
     let mut list = view::agents(&state);
-    list.retain(|agent| sight.sees(&state, Thing::Agent(&agent.id)));
+    list.retain(|agent| scope.sees(&state, Thing::Agent(&agent.id)));
     for agent in &mut list {
         let call = agent.call.as_deref();
-        if call.is_some_and(|call| !sight.sees(&state, Thing::Call(call))) {
+        if call.is_some_and(|call| !scope.sees(&state, Thing::Call(call))) {
             (agent.call, agent.with) = (None, None);
         }
         if let Some(row) = agent
@@ -209,7 +206,7 @@ fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
             .as_ref()
             .and_then(|call| state.calls.get(&call.parse().ok()?))
         {
-            agent.with = sight.withheld_in_call(row).redact(agent.with.take());
+            agent.with = scope.withheld_in_call(row).redact(agent.with.take());
         }
     }
     list
@@ -220,7 +217,7 @@ fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
     responses((status = 200, body = api::Agent), (status = 404, body = api::ErrorBody)))]
 pub async fn agent(State(context): Shared, Path(id): Path<String>) -> One<api::Agent> {
     let Json(mut agent) = one(agents_seen(&context), "agent", &id, |agent| &agent.id)?;
-    people::name_agents(&context, std::slice::from_mut(&mut agent)).await?;
+    customer_names::name_agents(&context, std::slice::from_mut(&mut agent)).await?;
     Ok(Json(agent))
 }
 
@@ -233,9 +230,9 @@ pub async fn queues(State(context): Shared) -> Json<Vec<api::Queue>> {
 /// The queues that the bearer sees.
 fn queues_seen(context: &NodeContext) -> Vec<api::Queue> {
     let now = context.now();
-    let (sight, state) = (sight(), context.state.read());
+    let (scope, state) = (scope(), context.state.read());
     let mut list = view::queues(&state, now);
-    list.retain(|queue| sight.sees(&state, Thing::Queue(&queue.name)));
+    list.retain(|queue| scope.sees(&state, Thing::Queue(&queue.name)));
     list
 }
 
@@ -277,7 +274,7 @@ pub async fn hours_day(
     })?;
     let site = {
         let state = context.state.read();
-        super::tenant(&state).and_then(|tenant| state.site(&tenant).cloned())
+        strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant).cloned())
     };
     let spec = site.as_ref().and_then(|site| {
         let found = site.hours.iter().find(|(own, _)| own.as_str() == name);
@@ -315,17 +312,17 @@ pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One
         let mut both = wanted.iter().zip(own);
         both.all(|(wanted, own)| wanted.is_none() || wanted == own)
     };
-    let (now, sounds, sight) = (context.now(), context.gauges.sounds(), sight());
+    let (now, sounds, scope) = (context.now(), context.gauges.sounds(), scope());
     let mut list = {
         let state = context.state.read();
         let mut list = view::calls(&state, now, &sounds);
-        list.retain(|call| is_meant(call) && sight.sees(&state, Thing::Call(&call.id)));
+        list.retain(|call| is_meant(call) && scope.sees(&state, Thing::Call(&call.id)));
         for call in &mut list {
-            listening::hide(&state, &sight, call);
+            listening::hide(&state, &scope, call);
         }
         list
     };
-    people::name_calls(&context, &mut list).await?;
+    customer_names::name_calls(&context, &mut list).await?;
     Ok(Json(list))
 }
 
@@ -334,7 +331,7 @@ pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One
     responses((status = 200, body = api::Call), (status = 404, body = api::ErrorBody)))]
 pub async fn call(State(context): Shared, Path(id): Path<String>) -> One<api::Call> {
     let mut call = live_call(&context, &id)?;
-    people::name_calls(&context, std::slice::from_mut(&mut call)).await?;
+    customer_names::name_calls(&context, std::slice::from_mut(&mut call)).await?;
     Ok(Json(call))
 }
 
@@ -343,7 +340,7 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
     let (now, sounds) = (context.now(), context.gauges.sounds());
     let state = context.state.read();
     let row = id.parse().ok().and_then(|id| state.calls.get(&id));
-    let row = row.filter(|_| sight().sees(&state, Thing::Call(id)));
+    let row = row.filter(|_| scope().sees(&state, Thing::Call(id)));
     let row = row.ok_or_else(|| {
         let next =
             "`strowger call list` shows live calls, `strowger cdr list` those that have ended";
@@ -354,7 +351,7 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
         ))
     })?;
     let mut call = view::call(&state, row, now, &sounds);
-    listening::hide(&state, &sight(), &mut call);
+    listening::hide(&state, &scope(), &mut call);
     Ok(call)
 }
 
@@ -375,28 +372,28 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
             .iter()
             .filter_map(|(_, value)| Some(view::explanation(&decode_row(value)?)))
             .collect();
-        let record = records::of_call(&*rows, call);
+        let record = cdr_search::of_call(&*rows, call);
         let known = live || !found.is_empty() || record.is_some();
         known.then_some((found, record))
     });
     let (mut found, record) = reading.await.unwrap_or_default().ok_or_else(missing)?;
-    let (sight, state) = (sight(), context.state.read());
+    let (scope, state) = (scope(), context.state.read());
     if let Some((_, row)) = &record {
-        view::sentence::note_misses(&mut found, &row.counted, &row.legs);
+        view::call_summary::note_misses(&mut found, &row.counted, &row.legs);
     } else if let Some(row) = &row {
-        view::sentence::note_misses(&mut found, &row.counted, &row.legs);
+        view::call_summary::note_misses(&mut found, &row.counted, &row.legs);
     }
-    found.retain(|one| sight.sees(&state, Thing::Queue(&one.queue)));
-    if sight.is_clients() {
+    found.retain(|one| scope.sees(&state, Thing::Queue(&one.queue)));
+    if scope.is_clients() {
         let is_own = match &record {
-            Some((_, row)) => sight.sees_record(row),
-            None => live && sight.sees(&state, Thing::Call(&id)),
+            Some((_, row)) => scope.sees_record(row),
+            None => live && scope.sees(&state, Thing::Call(&id)),
         };
         if !is_own {
             return Err(missing());
         }
         // Agents may have been busy with callers of others.
-        let is_seen = |agent: &String| sight.sees(&state, Thing::Agent(agent));
+        let is_seen = |agent: &String| scope.sees(&state, Thing::Agent(agent));
         for one in &mut found {
             one.candidates.retain(|one| is_seen(&one.agent));
             one.excluded.retain(|one| is_seen(&one.agent));
@@ -409,13 +406,13 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
 #[utoipa::path(get, path = "/v1/callbacks", responses((status = 200, body = [api::Callback])))]
 pub async fn callbacks(State(context): Shared) -> One<Vec<api::Callback>> {
     let mut list = {
-        let (sight, state) = (sight(), context.state.read());
+        let (scope, state) = (scope(), context.state.read());
         let mut list = view::callbacks(&state);
-        list.retain(|callback| sight.sees(&state, Thing::Callback(&callback.id)));
+        list.retain(|callback| scope.sees(&state, Thing::Callback(&callback.id)));
         list
     };
     let ids = list.iter().filter_map(|callback| callback.customer.clone());
-    let people = people::People::read(&context, ids.collect()).await?;
+    let people = customer_names::People::read(&context, ids.collect()).await?;
     for callback in &mut list {
         let told = (callback.number.as_str(), callback.name.take());
         (callback.name, _) = people.named(callback.customer.as_ref(), told);
@@ -460,10 +457,13 @@ pub struct Imagined {
 /// The site in force, and the time zone of its tenant.
 fn site_in_force(context: &NodeContext) -> Result<(Arc<Site>, TimeZone), Refused> {
     let state = context.state.read();
-    let tenant = super::tenant(&state);
+    let tenant = strowger_service::tenant(&state);
     let found = tenant.and_then(|tenant| {
         let site = state.site(&tenant)?;
-        Some((Arc::clone(site), figures::zone_of(&state, &tenant)))
+        Some((
+            Arc::clone(site),
+            strowger_statistics::zone_of(&state, &tenant),
+        ))
     });
     found.ok_or_else(|| Refused::not_found("site; apply one first"))
 }
@@ -477,7 +477,7 @@ fn time_asked(
     let Some(text) = at else {
         return Ok(context.now());
     };
-    figures::moment(text, zone).ok_or_else(|| {
+    strowger_statistics::moment(text, zone).ok_or_else(|| {
         let next = "write 2026-11-22T09:00 or 2026-11-22T09:00:00Z";
         Refused::bad_request(format!("\"{text}\" is no time"), next)
     })
@@ -500,7 +500,9 @@ pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<
     let at = time_asked(&context, call.at.as_ref(), &zone)?;
     let own = Arc::clone(&site);
     let trial = tokio::task::spawn_blocking(move || Trial::new(&own, &call.from, &call.to, at));
-    let trial = trial.await.map_err(|error| super::sites::defect(&error))?;
+    let trial = trial
+        .await
+        .map_err(|error| strowger_service::commit::defect(&error))?;
     let mut way = trial.way(&context.state.read(), &site);
     let is_emergency = way.leads_to.starts_with("emergency:");
     if !is_emergency && context.is_cut_off() {
@@ -543,19 +545,21 @@ pub struct Walk {
 pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::FlowTest> {
     let (site, zone) = site_in_force(&context)?;
     let at = time_asked(&context, walk.at.as_ref(), &zone)?;
-    let script = view::script::named(&site, &walk.name).ok_or_else(|| {
+    let script = strowger_site::walk::named(&site, &walk.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
         Refused::unknown("menu or flow", &walk.name, known)
     })?;
     let keys = walk.keys.unwrap_or_default();
-    if !view::script::are_keys(&keys) {
+    if !strowger_site::walk::are_keys(&keys) {
         let what = format!("\"{keys}\" are not all keys of a telephone");
         return Err(Refused::bad_request(what, "write such as keys=1,2"));
     }
     let own = Arc::clone(&site);
     let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at));
-    let hours = hours.await.map_err(|error| super::sites::defect(&error))?;
+    let hours = hours
+        .await
+        .map_err(|error| strowger_service::commit::defect(&error))?;
     let open: BTreeSet<HoursName> = {
         let state = context.state.read();
         let names = site.hours.keys();
@@ -570,8 +574,10 @@ pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::
     let look_up = look_ups::for_walker(&context, &site.tenant);
     let walking = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);
-        view::script::walk(&site, script, walker, (&is_open, &look_up))
+        strowger_site::walk::walk(&site, script, walker, (&is_open, &look_up))
     });
     let walked = walking.await;
-    Ok(Json(walked.map_err(|error| super::sites::defect(&error))?))
+    Ok(Json(walked.map_err(|error| {
+        strowger_service::commit::defect(&error)
+    })?))
 }

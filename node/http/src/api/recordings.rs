@@ -12,30 +12,29 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_context::links::{Link, word};
-use strowger_core::cdr::CdrRow;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CallId, Extension, RecordingId, TenantId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::{Command, Dial, RecordingChange};
 use strowger_core::state::decode_row;
+use strowger_platform::fault::{Fault, code};
+use strowger_recording::layout::{Layout, RATE};
+use strowger_recording::opus;
+use strowger_recording::wav::Wav;
+use strowger_service::NodeContext;
+use strowger_service::commit::{commit, defect, note};
+use strowger_service::error::{Body, Refused};
+use strowger_service::links::{Link, word};
+use strowger_service::principal::{Bearer, Deed, about, scope, within};
+use strowger_service::view::recording;
+use strowger_statistics::Of;
 use tokio::sync::mpsc;
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
 use super::backward::Backward;
-use super::bearer::{Bearer, Deed, about, sight, within};
-use super::changes::{commit, note};
 use super::dial::ring;
 use super::records::cursor;
-use super::sites::defect;
-use crate::fault::{Fault, code};
-use crate::figures::Of;
 use crate::limits;
-use crate::recordings::layout::{Layout, RATE};
-use crate::recordings::opus;
-use crate::recordings::wav::Wav;
-use crate::view::recording;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -79,7 +78,7 @@ pub async fn list(
     let before = cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
     let wanted = asked.last.unwrap_or(limits::PAGE_DEFAULT);
     let wanted = wanted.min(limits::PAGE_MAX);
-    let (rows, sight) = (context.cluster.rows(), sight());
+    let (rows, scope) = (context.cluster.rows(), scope());
     let reading = tokio::task::spawn_blocking(move || {
         let mut pages = Backward::new(Table::Recording, before.min(end));
         let mut list: Vec<RecordingRow> = Vec::new();
@@ -90,7 +89,7 @@ pub async fn list(
             }
             let found = page.iter();
             let found = found.filter_map(|(_, value)| decode_row::<RecordingRow>(value));
-            let found = found.filter(|row| asked.fits(row) && sight.sees_recording(row));
+            let found = found.filter(|row| asked.fits(row) && scope.sees_recording(row));
             list.extend(found.take(wanted - list.len()));
             if list.len() >= wanted {
                 return list;
@@ -103,7 +102,7 @@ pub async fn list(
 
 /// A recording as the bearer sees it.
 fn shown(context: &NodeContext, row: &RecordingRow) -> api::Recording {
-    let withheld = sight().withheld_in(&context.state, &*context.cluster.rows(), row.call);
+    let withheld = scope().withheld_in(&context.state, &*context.cluster.rows(), row.call);
     let lost = context.state.read().has_lost_sound(row) || context.gauges.is_audio_lost(row.id);
     withheld.redact(api::Recording {
         lost,
@@ -131,7 +130,7 @@ fn find(context: &NodeContext, id: &str) -> Result<RecordingRow, Refused> {
     let rows = context.cluster.rows();
     let row = recording.and_then(|id| rows.get(Table::Recording, &id.0.to_be_bytes()));
     let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
-    let row = row.filter(|row| sight().sees_recording(row));
+    let row = row.filter(|row| scope().sees_recording(row));
     let row = row.ok_or_else(|| Refused::not_found(format!("recording {id}")))?;
     about(&row.id.to_string());
     Ok(row)

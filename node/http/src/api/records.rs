@@ -16,30 +16,28 @@ use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_context::people::Namer;
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::counted::Countable;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
-use strowger_core::statement::StatementFigure;
+use strowger_core::statistics::counted::Countable;
+use strowger_core::statistics::statement::StatementFigure;
 use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::access_scope::{AccessScope, Thing};
+use strowger_service::billing::{Excerpt, Month};
+use strowger_service::cdr_search::{Filter, Number, Order, Search};
+use strowger_service::commit::defect;
+use strowger_service::customer_names::Namer;
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::{NodeContext, filters, view};
+use strowger_statistics::Of;
 use tokio::sync::mpsc;
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
-use super::named;
-use super::sites::defect;
 use super::statements::no_month;
-use crate::fault::{Fault, code};
-use crate::figures::Of;
-use crate::records::{Filter, Number, Order, Search};
-use crate::sight::Sight;
-use crate::sight::Thing;
-use crate::statements::{Excerpt, Month};
-use crate::{figures, limits, view};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -108,7 +106,7 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     } = wanted(&context, &asked).await?;
     // People read the newest ones; the others are exports.
     let namer = Namer::present(&context)?.where_read(asked.last.is_some());
-    let sight = sight();
+    let scope = scope();
     let rows = context.cluster.rows();
     let (sender, receiver) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(2);
     tokio::task::spawn_blocking(move || {
@@ -117,7 +115,7 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
         while left > 0 {
             let found = search.portion(&*rows, left.min(limits::PAGE_MAX));
             left -= found.len();
-            let records = found.iter().map(|(key, row)| shown(&sight, key, row));
+            let records = found.iter().map(|(key, row)| shown(&scope, key, row));
             let records = records.map(|record| namer.named(&*rows, record));
             for record in records.filter_map(|record| serde_json::to_string(&record).ok()) {
                 if !std::mem::take(&mut first) {
@@ -145,8 +143,8 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     Ok((kind, Body::from_stream(parts)).into_response())
 }
 
-fn shown(sight: &Sight, key: &[u8], row: &CdrRow) -> api::Cdr {
-    sight.withheld_in_record(row).redact(view::cdr(key, row))
+fn shown(scope: &AccessScope, key: &[u8], row: &CdrRow) -> api::Cdr {
+    scope.withheld_in_record(row).redact(view::cdr(key, row))
 }
 
 /// A page of the same list, with the place where the next one begins.
@@ -159,11 +157,11 @@ pub async fn page(
     let wanted = wanted(&context, &asked).await?;
     let rows = context.cluster.rows();
     let namer = Namer::present(&context)?.where_read(asked.last.is_some());
-    let sight = sight();
+    let scope = scope();
     let reading = tokio::task::spawn_blocking(move || {
         let mut search = Search::begin(wanted.filter, wanted.order, &*rows);
         let found = search.portion(&*rows, wanted.limit.clamp(1, limits::PAGE_MAX));
-        let records = found.iter().map(|(key, row)| shown(&sight, key, row));
+        let records = found.iter().map(|(key, row)| shown(&scope, key, row));
         let records = records.map(|record| namer.named(&*rows, record));
         api::CdrPage {
             records: records.collect(),
@@ -182,7 +180,7 @@ pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
 ) -> Result<Json<api::Cdr>, Refused> {
-    let (rows, sight, namer) = (context.cluster.rows(), sight(), Namer::present(&context)?);
+    let (rows, scope, namer) = (context.cluster.rows(), scope(), Namer::present(&context)?);
     let (call, record) = (id.parse::<CallId>().ok(), id.parse::<CdrId>().ok());
     let reading = tokio::task::spawn_blocking(move || {
         let key = match call {
@@ -190,8 +188,8 @@ pub async fn show(
             None => record?.0.to_be_bytes().to_vec(),
         };
         let row: CdrRow = decode_row(&rows.get(Table::Cdr, &key)?)?;
-        let is_seen = sight.sees_record(&row);
-        is_seen.then(|| namer.named(&*rows, shown(&sight, &key, &row)))
+        let is_seen = scope.sees_record(&row);
+        is_seen.then(|| namer.named(&*rows, shown(&scope, &key, &row)))
     });
     let found = reading.await.map_err(|error| defect(&error))?;
     found.map(Json).ok_or_else(|| missing(&context, &id, call))
@@ -201,7 +199,7 @@ pub async fn show(
 fn missing(context: &NodeContext, id: &str, call: Option<CallId>) -> Refused {
     let state = context.state.read();
     let is_live = call.is_some_and(|call| state.calls.contains_key(&call));
-    let (what, next) = if is_live && sight().sees(&state, Thing::Call(id)) {
+    let (what, next) = if is_live && scope().sees(&state, Thing::Call(id)) {
         (
             format!("{id} has no record yet, because the call goes on"),
             "`strowger call show` shows a live call",
@@ -243,13 +241,13 @@ async fn excerpt(context: &NodeContext, asked: &Asked) -> Result<Option<Arc<Exce
 
 async fn wanted(context: &NodeContext, asked: &Asked) -> Result<Wanted, Refused> {
     let statement = excerpt(context, asked).await?;
-    let customer = named::customer(context, asked.customer.as_deref()).await?;
+    let customer = filters::customer(context, asked.customer.as_deref()).await?;
     let (zone, site) = {
         let state = context.state.read();
-        let tenant = super::tenant(&state);
+        let tenant = strowger_service::tenant(&state);
         let site = tenant.as_ref().and_then(|tenant| state.site(tenant));
         let zone = tenant.as_ref();
-        let zone = zone.map(|tenant| figures::zone_of(&state, tenant));
+        let zone = zone.map(|tenant| strowger_statistics::zone_of(&state, tenant));
         (zone, site.map(Arc::clone))
     };
     let zone = zone.unwrap_or(TimeZone::UTC);
@@ -265,7 +263,7 @@ async fn wanted(context: &NodeContext, asked: &Asked) -> Result<Wanted, Refused>
         })
     });
     let filter = Filter {
-        sight: sight(),
+        scope: scope(),
         from: moment(asked.from.as_deref(), &zone)?,
         to: moment(asked.to.as_deref(), &zone)?,
         number: number.map(|number| Number::new(site, number).seen_through(mask)),
@@ -301,7 +299,7 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
     let agents = site.into_iter().flat_map(|site| &site.agents);
     let own = agents.filter(|(_, spec)| {
         let is_own = spec.team.as_ref().is_some_and(|own| own.as_str() == team);
-        is_own && sight().is_everything()
+        is_own && scope().is_everything()
     });
     own.map(|(agent, _)| agent.clone()).collect()
 }
@@ -309,7 +307,7 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
 /// The time that a text means, if there is one.
 pub(super) fn moment(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, Refused> {
     let read = |text: &str| {
-        figures::moment(text, zone).ok_or_else(|| {
+        strowger_statistics::moment(text, zone).ok_or_else(|| {
             let next = "write 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
             Refused::bad_request(format!("\"{text}\" is no time"), next)
         })

@@ -1,4 +1,4 @@
-//! Figures, live and by intervals, made by [`crate::figures`]; the same in files, and the reports that
+//! Figures, live and by intervals, made by [`strowger_statistics`]; the same in files, and the reports that
 //! the exchange writes by itself.
 
 use std::sync::Arc;
@@ -10,18 +10,18 @@ use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::centre::progress::{Duty, ProgressRow};
 use strowger_core::ids::{NodeId, ReportName};
+use strowger_core::operations::progress::{Duty, ProgressRow};
 use strowger_core::site::{ReportFormat, ReportOf, ReportSpec};
 use strowger_core::time::TimeMs;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::sight;
-use crate::fault::{Fault, code};
-use crate::figures::{self, By, Of, Wanted};
-use crate::privacy::Mask;
-use crate::reports::{self, Contents, Made, Table};
+use strowger_delivery::report_files::Made;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_reporting::reports::{self, Contents, Table};
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use strowger_service::principal::scope;
+use strowger_statistics::{By, Of, Wanted};
 
 type Shared = State<Arc<NodeContext>>;
 type List = Result<Json<Vec<api::Figures>>, Refused>;
@@ -41,9 +41,9 @@ pub struct Live {
     responses((status = 200, body = [api::Figures]), (status = 404, body = api::ErrorBody)))]
 pub async fn figures(State(context): Shared, Query(live): Query<Live>) -> List {
     let (now, name) = (context.now(), context.named(live.of, live.name.as_deref())?);
-    let (sight, state) = (sight(), context.state.read());
-    let mut list = figures::live(&state, live.of, now);
-    list.retain(|one| sight.sees_figures(&state, live.of, &one.name));
+    let (scope, state) = (scope(), context.state.read());
+    let mut list = strowger_statistics::live(&state, live.of, now);
+    list.retain(|one| scope.sees_figures(&state, live.of, &one.name));
     if let Some(name) = &name {
         if !list.iter().any(|one| one.name == *name) {
             let known = list.iter().map(|one| one.name.as_str());
@@ -76,19 +76,19 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
     let name = context.named(asked.of, asked.name.as_deref())?;
     let now = context.now();
     let state = context.state.read();
-    let tenant = super::tenant(&state);
-    let zone = tenant.map(|tenant| figures::zone_of(&state, &tenant));
+    let tenant = strowger_service::tenant(&state);
+    let zone = tenant.map(|tenant| strowger_statistics::zone_of(&state, &tenant));
     let zone = zone.unwrap_or(TimeZone::UTC);
     let moment = |text: Option<&String>, default: TimeMs| match text.map(String::as_str) {
         None => Ok(default),
-        Some("today") => Ok(figures::day_of(now, &zone)),
-        Some(text) => figures::moment(text, &zone).ok_or_else(|| {
+        Some("today") => Ok(strowger_statistics::day_of(now, &zone)),
+        Some(text) => strowger_statistics::moment(text, &zone).ok_or_else(|| {
             let next = "write today, 2026-11-22 or 2026-11-22T09:00:00Z";
             Refused::bad_request(format!("\"{text}\" is no time"), next)
         }),
     };
     let to = moment(asked.to.as_ref(), now.plus(1))?;
-    let back = figures::default_span(asked.by).as_millis();
+    let back = strowger_statistics::default_span(asked.by).as_millis();
     let back = u64::try_from(back).unwrap_or(0);
     let from = moment(asked.from.as_ref(), TimeMs(to.0.saturating_sub(back)))?;
     let wanted = Wanted {
@@ -107,24 +107,29 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
     responses((status = 200, body = [api::Figures]), (status = 400, body = api::ErrorBody)))]
 pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -> List {
     let (wanted, _) = wanted(&context, asked)?;
-    let (of, now, sight) = (wanted.of, context.now(), sight());
+    let (of, now, scope) = (wanted.of, context.now(), scope());
     let (sources, is_hidden) = {
         let state = context.state.read();
-        let is_hidden = |name: &String| !sight.sees_figures(&state, of, name);
+        let is_hidden = |name: &String| !scope.sees_figures(&state, of, name);
         let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
-        (figures::sources(&state, &wanted, now), is_hidden)
+        (
+            strowger_statistics::sources(&state, &wanted, now),
+            is_hidden,
+        )
     };
     if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
         return Err(Refused::not_found(format!("figures of {name}")));
     }
     let rows = context.cluster.rows();
-    let reading =
-        tokio::task::spawn_blocking(move || figures::intervals(&*rows, sources, &wanted)).await;
-    let list = reading.map_err(|error| super::sites::defect(&error))?;
+    let reading = tokio::task::spawn_blocking(move || {
+        strowger_statistics::intervals(&*rows, sources, &wanted)
+    })
+    .await;
+    let list = reading.map_err(|error| strowger_service::commit::defect(&error))?;
     let next = "narrow the range, or name one queue or agent";
     let mut list = list.map_err(|error| Refused::bad_request(error.to_string(), next))?;
     let state = context.state.read();
-    list.retain(|one| sight.sees_figures(&state, of, &one.name));
+    list.retain(|one| scope.sees_figures(&state, of, &one.name));
     Ok(Json(list))
 }
 
@@ -156,7 +161,7 @@ pub async fn file(
     let (wanted, zone) = wanted(&context, asked)?;
     let table = Table {
         contents: Contents::Figures(wanted),
-        sight: sight(),
+        scope: scope(),
         mask: Mask::default(),
         format,
         zone,

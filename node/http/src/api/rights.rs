@@ -11,27 +11,28 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::access::Role;
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::merge::present_id;
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::crm::{EraseWish, ErasureRow, Person, keys};
 use strowger_core::encoding::{encode, retold};
 use strowger_core::ids::{CustomerId, ErasureId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::state::rules::customers::{customers_with, read_customer};
 use strowger_core::state::{State as Centre, decode_row};
+use strowger_dialplan::{directory, numbering};
+use strowger_gdpr::export::Subject;
+use strowger_platform::erasure_marks::MarksKey;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::commit::{applied, commit, note, unexpected};
+use strowger_service::customers::{bad, desk, filled, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::{Bearer, about};
+use strowger_service::{NodeContext, view};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
-use super::bearer::{Bearer, about};
-use super::changes::{applied, commit, note, unexpected};
-use super::customers::{bad, desk, filled, reading};
-use crate::fault::{Fault, code};
-use crate::marks::MarksKey;
-use crate::rights::data::Subject;
-use crate::{directory, limits, numbering, rights, view};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -109,7 +110,7 @@ pub async fn data(State(context): Shared, Query(whom): Query<Whom>) -> Result<Re
         Fault::new(code::BUSY, what, "wait for their end, or ask another node")
     })?;
     note(&context).await?;
-    let pieces = rights::data::begin(context, subject, place);
+    let pieces = strowger_gdpr::export::begin(context, subject, place);
     let pieces = futures_util::stream::unfold(pieces, |mut pieces| async move {
         let piece = pieces.recv().await?;
         Some((piece, pieces))

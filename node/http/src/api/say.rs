@@ -12,13 +12,13 @@ use strowger_core::ids::Extension;
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::state::command::Dial;
+use strowger_service::error::{Body, Refused};
+use strowger_service::{NodeContext, tenant};
+use strowger_speech::tts::of_site::SiteVoice;
+use strowger_speech::tts::{Utterance, is_voice};
 
-use super::answer::{Body, Refused};
 use super::dial::ring;
-use super::{NodeContext, tenant};
 use crate::limits;
-use crate::voice::of_site::SiteVoice;
-use crate::voice::{Utterance, is_voice};
 
 type Shared = State<Arc<NodeContext>>;
 

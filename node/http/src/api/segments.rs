@@ -10,7 +10,7 @@ use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::crm::facts::{CASE, CONTACT, TASK};
 use strowger_core::crm::formula::{Clock, Formula, Names, Type};
-use strowger_core::crm::standing::{
+use strowger_core::crm::segmentation::{
     Rules, SEGMENTS, SortingRound, counts_of, counts_of_all, read_sorting,
 };
 use strowger_core::crm::{Customer, keys, last_import};
@@ -19,14 +19,14 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{SegmentSpec, Site};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_platform::masking::{HIDDEN, Impersonal, Mask};
+use strowger_service::customers::{bad, client_named, desk, filled, reading};
+use strowger_service::error::Refused;
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, view};
 use tokio::sync::Semaphore;
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::Bearer;
-use super::customers::{bad, client_named, desk, filled, reading};
-use crate::privacy::{HIDDEN, Impersonal, Mask};
-use crate::{limits, view};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 

@@ -6,15 +6,16 @@ use axum::Json;
 use axum::extract::State;
 use strowger_api as api;
 use strowger_core::site::Site;
+use strowger_platform::fault::Fault;
+use strowger_service::NodeContext;
+use strowger_service::commit::defect;
+use strowger_service::error::{Body, Refused};
+use strowger_site::{self as site, describe, sources};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
 use super::kept_files::{Lacking, stand_in};
 use super::machines::{Named, addresses_fit};
 use super::say::site_voice;
-use super::sites::{attachments, defect, in_force, only_tenant, unsent};
-use crate::fault::Fault;
-use crate::site::{self, describe, sources};
+use super::sites::{attachments, in_force, only_tenant, unsent};
 
 /// Reads a site file as if it were to be applied, and describes it.
 #[utoipa::path(post, path = "/v1/site/check", request_body = api::SiteUpload,

@@ -9,9 +9,8 @@ use axum::extract::{Query, State};
 use base64::Engine as _;
 use serde::Deserialize;
 use strowger_api as api;
-pub(super) use strowger_context::committing::defect;
+use strowger_core::acd::agent::AgentState;
 use strowger_core::call::CallRow;
-use strowger_core::centre::agent::AgentState;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
@@ -20,18 +19,19 @@ use strowger_core::state::engine::store::{
     account_secret, look_up_secret, secret_key, site_key, webhook_secret,
 };
 use strowger_core::state::{SiteRow, decode_row};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::secrets::{Credentials, password};
+use strowger_service::commit::{commit, defect};
+use strowger_service::error::{Body, Refused};
+use strowger_service::{NodeContext, tenant};
+use strowger_site::diff::{self, Difference, difference};
+use strowger_site::{self as site, SiteRead, sources, warnings};
+use strowger_speech::tts::of_site::SiteVoice;
 
-use super::answer::{Body, Refused};
-use super::changes::commit;
 use super::machines::{Named, addresses_fit};
 use super::say::site_voice;
-use super::{NodeContext, kept_files, passwords, tenant};
-use crate::fault::{Fault, code};
+use super::{kept_files, passwords};
 use crate::limits;
-use crate::secrets::{Credentials, password};
-use crate::site::diff::{self, Difference, difference};
-use crate::site::{self, SiteRead, doubts, sources};
-use crate::voice::of_site::SiteVoice;
 
 type Shared = State<Arc<NodeContext>>;
 type Answer<T> = Result<Json<T>, Refused>;
@@ -150,7 +150,7 @@ pub(super) fn only_tenant(context: &NodeContext, wanted: &TenantId) -> Result<()
 /// A warning if the site sends e-mails, and this node knows no mail server.
 pub(super) fn unsent(context: &NodeContext, site: &Site) -> Option<String> {
     let is_mute = context.without_mail.load(Ordering::Relaxed);
-    is_mute.then(|| doubts::unsent(site)).flatten()
+    is_mute.then(|| warnings::unsent(site)).flatten()
 }
 
 /// The consequences of applying a site now.
@@ -192,7 +192,7 @@ pub(super) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
         .filter(|agent| agent.tenant == new.tenant && difference.agents.contains(&agent.id))
         .filter(|agent| state.agent_state(agent) != AgentState::SignedOut)
         .count();
-    let mut warnings = doubts::warnings(new);
+    let mut warnings = warnings::warnings(new);
     warnings.extend(sources::doubts(&state, new));
     warnings.extend(unsent(context, new));
     Plan {
@@ -351,7 +351,7 @@ pub(super) async fn apply(
         )));
     }
     let site = SiteApply {
-        times: site::hours::times(&site, context.now()),
+        times: strowger_dialplan::business_hours::times(&site, context.now()),
         site: Arc::new(site),
         text,
         base: plan.base,

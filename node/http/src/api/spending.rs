@@ -7,19 +7,18 @@ use axum::Json;
 use axum::extract::{ConnectInfo, Path, State};
 use ipnet::IpNet;
 use strowger_api as api;
-use strowger_core::centre::ban::{BanRow, NewBan, banned_network, source_of};
-use strowger_core::centre::spending::Payer;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
+use strowger_core::security::ban::{BanRow, NewBan, banned_network, source_of};
+use strowger_core::security::spending::Payer;
 use strowger_core::state::command::{Command, Refusal};
+use strowger_service::commit::{applied, commit};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::about;
+use strowger_service::{NodeContext, tenant, view};
 
-use super::answer::{Body, Refused};
-use super::bearer::about;
-use super::changes::{applied, commit};
 use super::listen::Peer;
-use super::{NodeContext, tenant};
 use crate::limits;
-use crate::view;
 
 type Shared = State<Arc<NodeContext>>;
 

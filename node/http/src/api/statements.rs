@@ -1,4 +1,4 @@
-//! The monthly statements of client companies, made by [`crate::statements`].
+//! The monthly statements of client companies, made by [`strowger_reporting::statements`].
 
 use std::sync::Arc;
 
@@ -7,17 +7,17 @@ use axum::response::Response;
 use axum::{Extension, Json};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::access::Role;
 use strowger_core::ids::ClientName;
 use strowger_core::ivr::speech::Language;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
-use crate::figures::Of;
-use crate::privacy::Impersonal;
-use crate::reports;
-use crate::statements::{self, Form, Made, Month, Reader};
+use strowger_core::security::access::Role;
+use strowger_platform::masking::Impersonal;
+use strowger_reporting::reports;
+use strowger_reporting::statements::{self, Form, Made, Reader};
+use strowger_service::NodeContext;
+use strowger_service::billing::Month;
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, scope};
+use strowger_statistics::Of;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -50,18 +50,18 @@ pub(super) fn no_month(text: &str) -> Refused {
 /// readers such as a wallboard that everybody passes.
 fn sees_costs() -> bool {
     Bearer::present().is_ok_and(|bearer| {
-        bearer.sight.is_everything() && matches!(bearer.role, Role::Admin | Role::Supervisor)
+        bearer.scope.is_everything() && matches!(bearer.role, Role::Admin | Role::Supervisor)
     })
 }
 
 /// The statement that a request means. A client company that the bearer does not see is not there.
 async fn made(context: &Arc<NodeContext>, client: &str, month: &str) -> Result<Made, Refused> {
-    let (now, sight) = (context.now(), sight());
+    let (now, scope) = (context.now(), scope());
     let found = {
         let state = context.state.read();
         let sites = state.sites.values();
         let names = sites.flat_map(|row| row.site.clients.keys().map(ClientName::as_str));
-        let seen = names.filter(|name| sight.sees_figures(&state, Of::Client, name));
+        let seen = names.filter(|name| scope.sees_figures(&state, Of::Client, name));
         let seen: Vec<&str> = seen.collect();
         if !seen.contains(&client) {
             return Err(Refused::unknown("client", client, seen.into_iter()));
@@ -69,7 +69,7 @@ async fn made(context: &Arc<NodeContext>, client: &str, month: &str) -> Result<M
         Month::named(&state, &ClientName::from(client), month, now)
     };
     let made = statements::make(context, found.ok_or_else(|| no_month(month))?).await;
-    made.map_err(|error| super::sites::defect(&error).into())
+    made.map_err(|error| strowger_service::commit::defect(&error).into())
 }
 
 /// The statement of a client company for a month such as `2026-11`, or for the present one (`now`).

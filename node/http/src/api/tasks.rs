@@ -8,29 +8,33 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::call::Caller;
+use strowger_core::crm::Direction;
 use strowger_core::crm::case::{CaseChange, CaseEdit};
 use strowger_core::crm::merge::present_id;
-use strowger_core::crm::task::{CallTask, keys, read_task, tasks_at};
-use strowger_core::crm::{Direction, NewTask, OptOut, Task, TaskState};
+use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{AgentId, CallId, CampaignName, CustomerId, Extension, TaskId, TenantId};
 use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
+use strowger_core::outbound::task::{
+    CallTask, NewTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
+};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::outcomes::record_of;
 use strowger_core::time::TimeMs;
+use strowger_dialplan::{directory, numbering};
+use strowger_service::access_scope::AccessScope;
+use strowger_service::commit::{commit, stored, unexpected};
+use strowger_service::customers::{bad, desk, filled, page_limit, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::{NodeContext, view};
 
-use super::NodeContext;
-use super::answer::{Body, Refused};
-use super::bearer::{Bearer, sight};
 use super::campaigns::{seen, wish_of};
-use super::changes::{call_named, commit, stored, unexpected};
-use super::customers::{bad, desk, filled, page_limit, propose, reading};
+use super::changes::call_named;
 use super::records::moment;
 use super::workplace::permit_talk;
-use crate::sight::Sight;
-use crate::{directory, limits, numbering, view};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -60,7 +64,7 @@ pub async fn list(
     Query(wanted): Query<Wanted>,
 ) -> Result<Json<api::TaskPage>, Refused> {
     let (tenant, site) = desk(&context)?;
-    let own = sight();
+    let own = scope();
     let campaign = filled(wanted.campaign).map(|name| seen(&site, &name));
     let campaign = campaign.transpose()?;
     let number = filled(wanted.number).map(|text| {
@@ -117,7 +121,7 @@ pub async fn list(
 
 /// A task as its reader may see it. A client company does not see the cards of customers, and so not their names.
 fn told(reader: &Bearer, mut task: api::Task) -> api::Task {
-    if reader.sight.is_clients() {
+    if reader.scope.is_clients() {
         task.name = None;
     }
     reader.mask.task(task)
@@ -162,7 +166,7 @@ async fn found(context: &NodeContext, id: &str) -> Result<(TenantId, Task), Refu
     let (tenant, site) = desk(context)?;
     let (task, own) = (task_named(id)?, tenant.clone());
     let found = reading(context, move |rows| read_task(rows, &own, task)).await?;
-    let found = found.filter(|task| sight().sees_campaign(&site, &task.campaign));
+    let found = found.filter(|task| scope().sees_campaign(&site, &task.campaign));
     let found = found.ok_or_else(|| Refused::not_found(format!("task {id}")))?;
     Ok((tenant, found))
 }
@@ -425,9 +429,9 @@ fn agreed(
     let (_, site) = desk(context)?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = moment(Some(at), &zone)?.unwrap_or_default();
-    let agent = match Bearer::present()?.sight {
-        Sight::Agent(own) => Some(own),
-        Sight::Everything | Sight::Queues(_) | Sight::Client(_) => None,
+    let agent = match Bearer::present()?.scope {
+        AccessScope::Agent(own) => Some(own),
+        AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
     };
     Ok((at, agent.filter(|_| !anybody)))
 }
@@ -503,7 +507,7 @@ async fn behind(context: &NodeContext, call: CallId) -> Result<Outside, Refused>
             let site = state.site(&row.tenant);
             Outside {
                 task: row.task.clone(),
-                number: site.and_then(|site| view::desk::known_number(site, row)),
+                number: site.and_then(|site| view::desktop::known_number(site, row)),
                 customer: row.customer.clone(),
             }
         })

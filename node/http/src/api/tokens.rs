@@ -6,20 +6,21 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use strowger_api as api;
-use strowger_core::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
 use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId, TokenId};
 use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX, TOKEN_NAME_BYTES};
+use strowger_core::security::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
 use strowger_core::state::State as Centre;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
+use strowger_platform::bootstrap;
+use strowger_platform::secrets::{secret_hash, token_secret};
+use strowger_service::commit::{applied, commit, unexpected};
+use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, tenant};
 use tokio::time::sleep;
 
-use super::answer::{Body, Refused};
-use super::bearer::Bearer;
-use super::changes::{applied, commit, unexpected};
-use super::{NodeContext, tenant};
-use crate::secrets::{secret_hash, token_secret};
-use crate::{founding, limits};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -174,7 +175,7 @@ pub(super) async fn keep_file(context: Arc<NodeContext>) {
     loop {
         let known = renewals();
         let (folder, token) = (data.clone(), context.vault.admin_token(known));
-        let writing = tokio::task::spawn_blocking(move || founding::write_token(&folder, &token));
+        let writing = tokio::task::spawn_blocking(move || bootstrap::write_token(&folder, &token));
         let why = match writing.await {
             Ok(written) => written.err().map(|fault| fault.to_string()),
             Err(error) => Some(error.to_string()),

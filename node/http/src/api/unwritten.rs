@@ -5,18 +5,18 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use strowger_api as api;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Owed, keys};
 use strowger_core::ids::CrmName;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::customers::read_customer;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::customers::{desk, reading};
+use strowger_service::error::Refused;
+use strowger_service::principal::Bearer;
+use strowger_service::{NodeContext, cdr_search};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::Bearer;
-use super::customers::{desk, reading};
-use crate::privacy::HIDDEN;
-use crate::{limits, records};
+use crate::limits;
 
 /// The calls that wait to be written to a company's own system, the oldest first; of each system only the first
 /// ones.
@@ -47,7 +47,7 @@ pub async fn list(
 
 /// A call as lists show it; `None` if its record is deleted, since it is not written any more then.
 fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &Owed) -> Option<api::UnwrittenCall> {
-    let (_, record) = records::of_call(rows, owed.call)?;
+    let (_, record) = cdr_search::of_call(rows, owed.call)?;
     let customer = record.customer.as_ref();
     let known = customer.and_then(|id| read_customer(rows, &record.tenant, id));
     Some(api::UnwrittenCall {

@@ -14,12 +14,12 @@ use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
+use strowger_service::commit::commit;
+use strowger_service::customers::{bad, reading};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, view};
 
-use super::NodeContext;
-use super::answer::Refused;
-use super::changes::commit;
-use super::customers::{bad, reading};
-use crate::{figures, limits, view};
+use crate::limits;
 
 /// A row of a file that can be taken.
 pub(super) enum Row {
@@ -84,8 +84,8 @@ pub(super) async fn take(
             "take out those that nobody needs",
         ));
     }
-    let zone = figures::zone_of(&context.state.read(), &tenant);
-    let today = figures::written(context.now(), &zone, "%Y-%m-%d");
+    let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
+    let today = strowger_statistics::written(context.now(), &zone, "%Y-%m-%d");
     let _turn = context
         .imports
         .acquire()

@@ -5,19 +5,18 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use strowger_api as api;
-use strowger_core::cdr::CdrRow;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
-use strowger_core::state::rules::customers::read_customer;
-
-use super::NodeContext;
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
-use crate::sight::Thing;
-use crate::view::desk::party;
-use crate::view::sentence::Names;
-use crate::view::{agent_name, calls_outside};
+use strowger_service::NodeContext;
+use strowger_service::access_scope::Thing;
+use strowger_service::error::Refused;
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::view::call_summary::Names;
+use strowger_service::view::desktop::party;
+use strowger_service::view::{agent_name, calls_outside};
 
 /// Somebody outside as people say it: the customer's name, or the number.
 fn person(
@@ -42,7 +41,7 @@ pub async fn sentence(
 ) -> Result<Json<api::Sentence>, Refused> {
     let missing = || Refused::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
-    let (now, sight) = (context.now(), sight());
+    let (now, scope) = (context.now(), scope());
     let sees_names = Bearer::present()?.sees_names();
     let rows = context.cluster.rows();
     let record = rows.get(Table::CdrByCall, &call.0.to_be_bytes());
@@ -67,12 +66,12 @@ pub async fn sentence(
         called: to.map(|to| person(&*rows, tenant, customer.filter(|_| sees_names), to)),
         agent: &agent,
     };
-    let words = if let Some(row) = record.filter(|row| sight.sees_record(row)) {
+    let words = if let Some(row) = record.filter(|row| scope.sees_record(row)) {
         let to = Some(row.outside()).filter(|to| !to.is_empty() && row.calls_outside());
         names(&row.tenant, row.customer.as_ref(), (&row.from, to)).of_record(&row)
     } else {
         let live = state.calls.get(&call);
-        let live = live.filter(|_| sight.sees(&state, Thing::Call(&id)));
+        let live = live.filter(|_| scope.sees(&state, Thing::Call(&id)));
         let row = live.ok_or_else(missing)?;
         let to = Some(row.to.as_str()).filter(|to| !to.is_empty() && calls_outside(row));
         let ends = (row.from.number.as_str(), to);

@@ -9,22 +9,24 @@ use axum::Json;
 use axum::extract::{Query, State};
 use serde::Deserialize;
 use strowger_api as api;
-use strowger_core::centre::workplace::TalkDraft;
 use strowger_core::crm::OfferResult;
+use strowger_core::crm::rules::customers::customers_with;
+use strowger_core::desktop::rules::outcomes::record_of;
+use strowger_core::desktop::session::TalkDraft;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};
 use strowger_core::state::command::{Action, Command, CrmChange, TalkEnd};
-use strowger_core::state::rules::customers::customers_with;
-use strowger_core::state::rules::outcomes::record_of;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::access_scope::{AccessScope, Thing};
+use strowger_service::commit::commit;
+use strowger_service::customers::reading;
+use strowger_service::error::Refused;
+use strowger_service::notes::{self, Typed};
+use strowger_service::principal::{Bearer, scope};
+use strowger_service::{NodeContext, tenant, view};
 
-use super::answer::Refused;
-use super::bearer::{Bearer, sight};
-use super::changes::{call_named, commit};
-use super::customers::reading;
-use super::notes::Typed;
-use super::{NodeContext, cases, notes, tasks, tenant};
-use crate::privacy::HIDDEN;
-use crate::sight::{Sight, Thing};
-use crate::{limits, view};
+use super::changes::call_named;
+use super::{cases, tasks};
+use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -44,12 +46,12 @@ pub async fn desk(
     Query(wanted): Query<Wanted>,
 ) -> Result<Json<api::Desk>, Refused> {
     let bearer = Bearer::present()?;
-    context.desktop_seen(&bearer.sight);
+    context.desktop_seen(&bearer.scope);
     let named = wanted.agent.filter(|agent| !agent.is_empty());
-    let agent = match (named, &bearer.sight) {
+    let agent = match (named, &bearer.scope) {
         (Some(agent), _) => agent,
-        (None, Sight::Agent(own)) => own.to_string(),
-        (None, Sight::Everything | Sight::Queues(_) | Sight::Client(_)) => {
+        (None, AccessScope::Agent(own)) => own.to_string(),
+        (None, AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_)) => {
             let next = "write /v1/desk?agent=ID";
             return Err(Refused::bad_request("no agent is named", next));
         }
@@ -58,19 +60,19 @@ pub async fn desk(
     let now = context.now();
     let found = {
         let state = context.state.read();
-        let mut found = view::desk::desk(&state, now, &agent);
-        if let (Some((desk, rest)), Sight::Queues(_)) = (&mut found, &bearer.sight) {
-            let sees = |queue: &str| bearer.sight.sees(&state, Thing::Queue(queue));
-            view::desk::narrow(desk, rest, sees);
+        let mut found = view::desktop::desk(&state, now, &agent);
+        if let (Some((desk, rest)), AccessScope::Queues(_)) = (&mut found, &bearer.scope) {
+            let sees = |queue: &str| bearer.scope.sees(&state, Thing::Queue(queue));
+            view::desktop::narrow(desk, rest, sees);
         }
         found
     };
     let (mut desk, rest) = found.ok_or_else(|| Refused::not_found(format!("agent {agent}")))?;
     let (site, mask) = (rest.site(), bearer.mask);
     let completing = reading(&context, move |rows| {
-        view::desk::complete(rows, &mut desk, rest);
+        view::desktop::complete(rows, &mut desk, rest);
         if mask.hides_names() {
-            view::desk::hide_names(&mut desk, &site, &mask);
+            view::desktop::hide_names(&mut desk, &site, &mask);
         }
         desk
     });
@@ -81,9 +83,9 @@ pub async fn desk(
 
 /// The agent whose token the present request carries.
 pub(super) fn own_agent() -> Option<AgentId> {
-    match sight() {
-        Sight::Agent(own) => Some(own),
-        Sight::Everything | Sight::Queues(_) | Sight::Client(_) => None,
+    match scope() {
+        AccessScope::Agent(own) => Some(own),
+        AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
     }
 }
 
@@ -426,27 +428,27 @@ pub(super) async fn permit_talk(context: &NodeContext, call: CallId) -> Result<(
     let bearer = Bearer::present()?;
     let is_seen = {
         let state = context.state.read();
-        match &bearer.sight {
-            Sight::Everything => true,
-            Sight::Agent(own) => {
+        match &bearer.scope {
+            AccessScope::Everything => true,
+            AccessScope::Agent(own) => {
                 let key = tenant(&state).map(|tenant| (tenant, own.clone()));
                 key.is_some_and(|key| state.has_talk(&key, call))
             }
-            Sight::Queues(_) | Sight::Client(_) => {
+            AccessScope::Queues(_) | AccessScope::Client(_) => {
                 let name = call.to_string();
-                state.calls.contains_key(&call) && bearer.sight.sees(&state, Thing::Call(&name))
+                state.calls.contains_key(&call) && bearer.scope.sees(&state, Thing::Call(&name))
             }
         }
     };
     if is_seen {
         return Ok(());
     }
-    if let Sight::Agent(_) = bearer.sight {
+    if let AccessScope::Agent(_) = bearer.scope {
         let why = format!("writes about the present and the last talk only, not about {call}");
         return Err(context.forbid(&bearer, &why));
     }
     let record = reading(context, move |rows| record_of(rows, call)).await?;
-    if record.is_some_and(|record| bearer.sight.sees_record(&record)) {
+    if record.is_some_and(|record| bearer.scope.sees_record(&record)) {
         return Ok(());
     }
     Err(context.forbid(&bearer, &format!("does not see {call}")))
@@ -473,7 +475,7 @@ async fn permit_customer(
     customer: Option<&CustomerId>,
 ) -> Result<(), Refused> {
     let bearer = Bearer::present()?;
-    let Sight::Agent(_) = &bearer.sight else {
+    let AccessScope::Agent(_) = &bearer.scope else {
         return Ok(());
     };
     let number = {
@@ -482,7 +484,7 @@ async fn permit_customer(
         let row = state.calls.get(&call);
         let row = row.ok_or_else(|| Refused::not_found(format!("live call {call}")))?;
         let site = state.site(&row.tenant);
-        let number = site.and_then(|site| view::desk::known_number(site, row));
+        let number = site.and_then(|site| view::desktop::known_number(site, row));
         number.map(|number| (row.tenant.clone(), number, row.client.clone()))
     };
     let Some(customer) = customer else {

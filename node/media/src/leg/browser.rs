@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use super::Leg;
-use crate::browser::{BrowserMedia, Link, Taken};
 use crate::event::Event;
 use crate::srtp::Protection;
+use crate::webrtc::{BrowserMedia, Link, Taken};
 use crate::worker::Sink;
 
 impl Leg {

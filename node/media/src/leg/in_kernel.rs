@@ -1,4 +1,4 @@
-//! The packets of a leg that the [kernel](crate::kernel) relays.
+//! The packets of a leg that the [kernel](crate::ebpf) relays.
 //!
 //! A lane is open only while the worker would send each packet as it is, with another header. Afterwards the worker
 //! takes note of these packets just as of those that it relays itself. So the figures, the reports and the stream that
@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use super::pause::Content;
 use super::{Leg, Rules};
-use crate::kernel::{Ends, Lane, Packets};
+use crate::ebpf::{Ends, Lane, Packets};
 use crate::limits;
 use crate::outgoing::Relayed;
 use crate::received::Received;

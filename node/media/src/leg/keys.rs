@@ -5,14 +5,13 @@ use std::time::Instant;
 
 use super::{Leg, put};
 use crate::clip::SAMPLE_RATE;
-use crate::clock;
 use crate::dtmf::{Frame, ReceivedDigit};
 use crate::event::Event;
 use crate::rtp::Packet;
 use crate::socket::SendBatch;
 use crate::types::{Codec, Digit, LegKey, LegMedia};
 use crate::worker::Sink;
-use crate::{key_tone, limits};
+use crate::{clock, inband_dtmf, limits};
 
 /// The key with which every code of the exchange begins.
 const STAR: char = '*';
@@ -221,7 +220,7 @@ impl Leg {
             && let Some(digit) = Digit::from_event(event)
         {
             let pressed = u32::from(u16::from_be_bytes([high, low]));
-            key_tone::write(digit, span - samples, pressed, &mut self.encoder, sound);
+            inband_dtmf::write(digit, span - samples, pressed, &mut self.encoder, sound);
         } else {
             self.encoder.silence(sound);
         }

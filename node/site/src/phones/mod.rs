@@ -15,7 +15,6 @@ mod zone;
 
 use std::net::SocketAddr;
 
-pub use strowger_base::phone_login::{login, phone_of};
 use strowger_core::ids::Mac;
 use strowger_core::site::Site;
 

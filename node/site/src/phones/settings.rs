@@ -4,13 +4,14 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
 use strowger_core::ids::{Extension, Mac};
-use strowger_core::provisioning::PhoneSpec;
+use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::{MailboxOwner, Secure, Site, Target};
+use strowger_platform::phone_login::login;
 use strowger_sip::message::host_of;
 
 use super::models::Model;
 use super::zone::{Change, Summer, Zone};
-use super::{AUTHORITY, Ports, login};
+use super::{AUTHORITY, Ports};
 use crate::limits;
 
 /// The values that templates can use.

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use strowger_api::PhoneWish;
 use strowger_core::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuName, QueueName};
 use strowger_core::limits::{PHONE_LINES, PHONES_PER_COMMAND};
-use strowger_core::provisioning::PhoneSpec;
+use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::{Script, Site, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::nearest;
 
 use super::{lamp, models};
-use crate::document::nearest;
-use crate::fault::{Fault, code};
 
 /// The columns of a table; the first three must be there.
 const COLUMNS: [&str; 6] = ["mac", "extension", "model", "label", "lamps", "auto_answer"];

@@ -2,12 +2,12 @@
 
 use strowger_api::SITE_SPOKEN;
 use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
 
 use super::super::read::{Part, checked, wrong};
 use super::super::say;
 use super::{Draft, DraftKey, Kind, heard_words, kind};
-use crate::document::At;
-use crate::fault::{Fault, code};
 
 /// How long callers may speak unless the site says otherwise, ms.
 pub(super) const SPEAK_MS: u64 = 60_000;

@@ -1,8 +1,8 @@
 //! The values of flows: which steps set them, and which use them.
 
 use strowger_core::ids::{FlowName, LookUpName};
-use strowger_core::script::question::names_in;
-use strowger_core::script::secret::DIGITS;
+use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::ivr::flow::secure_dtmf::DIGITS;
 use strowger_core::site::{AskedDigits, FlowStep, Site};
 
 /// All steps of the flows of a site, each with its flow.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use strowger_core::call::{Desired, LegRole};
 use strowger_core::ids::LegId;
-use strowger_core::state::rules::forward::is_sent_on;
+use strowger_core::pbx::rules::forward::is_sent_on;
 use strowger_sip::leg::Leg;
 
 use super::super::Shared;

@@ -7,8 +7,8 @@ use strowger_cluster::beat;
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::LegId;
 
-use super::super::late_notice;
 use super::{NodeLegs, ended, report};
+use crate::signalling::late_notice;
 
 /// How long the end of a leg may take after we have sent BYE or CANCEL. Then it counts as
 /// ended.

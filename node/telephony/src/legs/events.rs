@@ -13,11 +13,15 @@ use strowger_supervisor::Inbox;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
-use super::super::far_end::Contact;
-use super::super::reports::Report;
-use super::super::{Shared, late_notice, refusals, unacknowledged};
-use super::{Entry, accept, answered, end_sip, ended, opened, renewed, report};
-use super::{change, declined, fax, heard, outgoing, redirect, refer, resume, secure, strict};
+use super::super::Shared;
+use super::{
+    Entry, accept, answered, audio_status, declined, end_sip, ended, fax, opened, optional_srtp,
+    outgoing, redirect, refer, renegotiation, renewed, report, resume, srtp,
+};
+use crate::audio::allowed_hosts::Contact;
+use crate::signalling::late_notice;
+use crate::signalling::leg_events::Report;
+use crate::trunk::{missing_ack, rejections};
 
 /// Takes in the events of SIP legs, for ever.
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<Report>>) {
@@ -77,7 +81,7 @@ fn leaves_unheard(shared: &Shared, leg: LegId) -> bool {
 fn denied(shared: &Shared, leg: LegId) {
     let sip = shared.legs.sip(leg);
     if sip.is_none_or(|sip| sip.dialog().is_none()) {
-        return change::refused(shared, leg, 481);
+        return renegotiation::refused(shared, leg, 481);
     }
     shared.legs.with(leg, |entry| {
         if !std::mem::replace(&mut entry.denies, true) {
@@ -88,21 +92,21 @@ fn denied(shared: &Shared, leg: LegId) {
 }
 
 fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
-    refusals::heard(shared, leg, &event);
+    rejections::heard(shared, leg, &event);
     if matches!(
         event,
         SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }
     ) {
         let confirm = |entry: &mut Entry| entry.has_come_to(Contact::Confirmed, &shared.engine);
         shared.legs.with(leg, confirm);
-        heard::is_acknowledged(shared, leg);
+        audio_status::is_acknowledged(shared, leg);
     }
     match event {
         SipEvent::Ringing | SipEvent::Progress { sdp: None, .. } => {
             report(shared, leg, LegEvent::Alerting { early_media: false });
         }
         SipEvent::Progress { sdp: Some(sdp), .. } => {
-            strict::note(shared, leg);
+            optional_srtp::note(shared, leg);
             let early_media = accept(shared, leg, &sdp).is_ok();
             report(shared, leg, LegEvent::Alerting { early_media });
         }
@@ -120,7 +124,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         }
         SipEvent::Failed { status, q850, .. } => {
             declined::refused(shared, leg, status);
-            let cause = secure::refused(shared, leg, (status, q850));
+            let cause = srtp::refused(shared, leg, (status, q850));
             report(shared, leg, outgoing::failed(shared, leg, cause));
         }
         SipEvent::Redirected { status, contacts } => {
@@ -157,21 +161,21 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             };
             report(shared, leg, ended(cause));
         }
-        SipEvent::Reinvited { sdp } => change::asked(shared, leg, sdp.as_deref()),
-        SipEvent::EarlyOffer { sdp } => change::asked_early(shared, leg, &sdp),
+        SipEvent::Reinvited { sdp } => renegotiation::asked(shared, leg, sdp.as_deref()),
+        SipEvent::EarlyOffer { sdp } => renegotiation::asked_early(shared, leg, &sdp),
         SipEvent::Referred {
             request,
             to,
             replaces,
         } => refer::take(shared, leg, request, (&to, replaces.as_ref())),
         SipEvent::Info { content_type, body } => {
-            super::super::info::pass(shared, leg, &content_type, body);
+            crate::signalling::info::pass(shared, leg, &content_type, body);
         }
-        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => change::answered(shared, leg, &sdp),
+        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => renegotiation::answered(shared, leg, &sdp),
         SipEvent::ReinviteFailed { status } => resume::not_told(shared, leg, status),
         SipEvent::AckTimeout => {
             info!(%leg, "no ACK came; the leg is being ended");
-            unacknowledged::answer_lost(shared, leg);
+            missing_ack::answer_lost(shared, leg);
             let refuse = |entry: &mut Entry| entry.refused = Some(Cause::SILENCE);
             shared.legs.with(leg, refuse);
         }
@@ -180,7 +184,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
                 info!(%leg, "our offer was acknowledged without an answer");
                 return end_sip(shared, leg, Some(65));
             }
-            change::keep_early(shared, leg);
+            renegotiation::keep_early(shared, leg);
             resume::tell_place(shared, leg);
         }
         SipEvent::Replied { status: 408 } => {

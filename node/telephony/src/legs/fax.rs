@@ -16,16 +16,16 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::Codec;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::LegId;
-use strowger_core::reconcile::Audio;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp::{self, Fax};
 use tracing::{debug, info};
 
 use super::super::Shared;
-use super::super::far_end::Contact;
-use super::super::session::Session;
 use super::{Entry, log_refusal, renewed, report};
+use crate::audio::allowed_hosts::Contact;
+use crate::audio::session::Session;
 
 /// A far end that cannot be given sound again now is asked after this time, and so often at most.
 const AGAIN: Duration = Duration::from_secs(1);

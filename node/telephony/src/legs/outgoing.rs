@@ -16,20 +16,21 @@ use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
 use tracing::{debug, warn};
 
-use super::super::carrier::Way;
-use super::super::extensions::Ports;
-use super::super::far_end::FarEnd;
-use super::super::interface::is_this_machine;
-use super::super::names::{self, protocol_of};
-use super::super::security::{is_encrypted_only, is_private, suited};
-use super::super::session::{Offer, Session, SessionError};
-use super::super::terms::Terms;
-use super::super::{
-    Shared, SipPorts, auto_answer, caller, carrier, diversion, late_notice, orphaned_legs, reports,
-    transports, ways,
-};
-use super::{Entry, LegTable, NodeLegs, display, ended, report, strict};
+use super::super::{Shared, SipPorts};
+use super::{Entry, LegTable, NodeLegs, connected_party, ended, optional_srtp, report};
+use crate::audio::allowed_hosts::FarEnd;
+use crate::audio::media_policy::Terms;
+use crate::audio::session::{Offer, Session, SessionError};
+use crate::audio::srtp_policy::{is_encrypted_only, is_private, suited};
+use crate::failover::interface::is_this_machine;
+use crate::failover::orphaned_legs;
 use crate::limits;
+use crate::network::transports;
+use crate::registrar::bindings;
+use crate::security::extension_limits::Ports;
+use crate::signalling::{auto_answer, caller_id, diversion, late_notice, leg_events};
+use crate::trunk::carrier::{self, Way};
+use crate::trunk::dns::{self, protocol_of};
 
 /// How long a phone that a dead node was ringing keeps its old INVITE. If it has just been
 /// answered, it repeats its 200 within this time and can be sent a BYE; a new INVITE before
@@ -63,7 +64,7 @@ pub(crate) fn is_trunk_host(shared: &Shared, host: IpAddr) -> bool {
         .values()
         .flat_map(|row| row.site.trunks.values());
     trunks.any(|trunk| {
-        let addresses = names::hosts(trunk).flat_map(|uri| shared.names.addresses(&uri));
+        let addresses = dns::hosts(trunk).flat_map(|uri| shared.names.addresses(&uri));
         addresses
             .map(|address| address.to_canonical())
             .any(|one| one == host)
@@ -299,7 +300,7 @@ impl NodeLegs {
         // A carrier gets G.722 unasked only if the site names it.
         let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
         let fuller = session.fuller_offer().filter(|_| may_be_wide);
-        let offers = strict::offers(shared, (target, &flow), secure, (offer, fuller));
+        let offers = optional_srtp::offers(shared, (target, &flow), secure, (offer, fuller));
         let mut entry = Entry::new(call.id, address, false, Offer::default());
         entry.session = Some(session);
         entry.ports = ports;
@@ -317,7 +318,7 @@ impl NodeLegs {
         let mut to = way.uri.clone();
         to.params.clear();
         to.headers.clear();
-        let shown = display::shown_to(shared, call, leg, role);
+        let shown = connected_party::shown_to(shared, call, leg, role);
         let (patience, language) = {
             let state = shared.state.read();
             let language = late_notice::language(&state, call, role);
@@ -333,7 +334,7 @@ impl NodeLegs {
             let next = Duration::from_millis(known.next_ms);
             patience_of(next, end, other_than.is_some())
         });
-        let mut headers = caller::asserted(&shown, role, &way.host, way.account.as_deref());
+        let mut headers = caller_id::asserted(&shown, role, &way.host, way.account.as_deref());
         let asked = auto_answer::headers(&shared.state.read(), call, role, &way.host);
         headers.extend(asked);
         headers.extend(diversion::headers(
@@ -352,7 +353,7 @@ impl NodeLegs {
             target: way.uri,
             flow,
             route: way.route,
-            from: caller::sender(&shown, &way.host, way.account.as_deref()),
+            from: caller_id::sender(&shown, &way.host, way.account.as_deref()),
             to: NameAddr::new(to),
             sdp: Some(offers.first),
             other_sdps: offers.others,
@@ -366,7 +367,7 @@ impl NodeLegs {
             },
         };
         let sip = endpoint
-            .invite(spec, reports::sink(shared, leg))
+            .invite(spec, leg_events::sink(shared, leg))
             .map_err(|why| {
                 warn!(%leg, %why, "a leg cannot be made");
                 Cause::CONGESTION
@@ -397,7 +398,7 @@ impl NodeLegs {
         let uri = Uri::parse(&target.uri).ok_or(Cause::UNKNOWN_NUMBER)?;
         let unreachable = no_way(trunk.is_some(), target);
         let draw = carrier::draw(&self.shared, trunk.as_ref(), call.id);
-        let place = ways::place(&self.shared.state.read(), call, leg, target);
+        let place = bindings::place(&self.shared.state.read(), call, leg, target);
         let flows = self.flows(call.address, &place, &uri, draw);
         let seen_as = self.shared.seen_over(&flows, call.address);
         let mut way = Way::new(uri, flows, route_of(target), seen_as);
@@ -465,7 +466,7 @@ impl NodeLegs {
     }
 
     /// True while the node that accepted the connection still holds its address, unless the connection is known
-    /// to be lost (see [`ways::place`]). If that is this node, it also knows whether there is a connection.
+    /// to be lost (see [`bindings::place`]). If that is this node, it also knows whether there is a connection.
     fn connected(&self, flow: &FlowRef) -> bool {
         let holder = self.shared.state.read().holder(flow.local.ip());
         let endpoint = self.shared.endpoint();
@@ -527,7 +528,7 @@ pub(super) fn failed(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
 /// The paths from a service address to the host of a URI, the best first.
 pub(crate) fn flows_to(shared: &Shared, uri: &Uri, from: IpAddr, draw: u64) -> Vec<Flow> {
     let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
-    let flow = |to: names::Remote| {
+    let flow = |to: dns::Remote| {
         let from = shared.face(from, to.address.ip())?;
         Some(new_flow(to.protocol, from, to.address, shared.ports))
     };
@@ -703,7 +704,7 @@ mod tests {
             node: NodeId(1),
             path: Vec::new(),
         };
-        let own = crate::networks::networks().into_iter();
+        let own = strowger_platform::networks::networks().into_iter();
         let own = own.map(|network| (network.addr(), true));
         let others = [("127.0.0.72", true), ("203.0.113.5", false)];
         let parsed = |host: &str| host.parse::<IpAddr>().expect("an address");

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::Confirmation;
+use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::mailbox::MailSound;
-use strowger_core::reconcile::Audio;
+use strowger_core::voicemail::mailbox::MailSound;
 use strowger_media::{Clip, PlayToken, Repeat, Tone};
 use tracing::{debug, warn};
 
-use super::super::sound::{self, key_of};
-use super::{Entry, LegTable, NodeLegs, display, fax, keys, report};
+use super::{Entry, LegTable, NodeLegs, connected_party, dtmf, fax, report};
+use crate::audio::playback::{self, key_of};
 
 /// Length of the tone that confirms a feature code, in ms.
 const CONFIRMATION_MS: u32 = 600;
@@ -110,7 +110,7 @@ impl NodeLegs {
             Audio::Silence => engine.stop_playing(key).and_then(|()| engine.unbridge(key)),
             Audio::Bridge(other) => engine
                 .stop_playing(key)
-                .and_then(|()| engine.hold_codes(key, keys::may_dial(&self.shared, leg)))
+                .and_then(|()| engine.hold_codes(key, dtmf::may_dial(&self.shared, leg)))
                 .and_then(|()| engine.bridge(key, key_of(*other))),
             Audio::Mix(others) => {
                 let others: Vec<_> = others.iter().copied().map(key_of).collect();
@@ -145,7 +145,7 @@ impl NodeLegs {
             debug!(%leg, %why, "what a leg hears did not change");
         }
         if matches!(audio, Audio::Bridge(_) | Audio::Mix(_)) {
-            display::tell(&self.shared, leg);
+            connected_party::tell(&self.shared, leg);
         }
         fax::hears(&self.shared, leg, audio);
     }
@@ -226,7 +226,7 @@ impl NodeLegs {
                 tokio::time::sleep(length + SLACK).await;
                 if heard && let Some((call, audio)) = shared.legs.played(leg, token) {
                     warn!(%leg, audio = told(&audio), "the end of a sound was not reported");
-                    sound::tell(&shared, call, leg, audio);
+                    playback::tell(&shared, call, leg, audio);
                 }
             }
         });

@@ -7,19 +7,19 @@ use strowger_actors::ports::{LegEvent, SoundKept};
 use strowger_core::ids::{LegId, RecordingId};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits::RECORDING_COPIES;
-use strowger_core::mailbox::Spoken;
 use strowger_core::recording::Tape;
 use strowger_core::time::TimeMs;
+use strowger_core::voicemail::mailbox::Spoken;
+use strowger_platform::alarms::wall;
+use strowger_recording::catalog::Catalog;
+use strowger_recording::layout::{Layout, RATE};
+use strowger_recording::writer::{self, has_voice};
 use tracing::warn;
 
 use super::super::Shared;
-use super::super::sound::{self, key_of};
 use super::{NodeLegs, report};
-use crate::alarms::wall;
+use crate::audio::playback::{self, key_of};
 use crate::limits;
-use crate::recordings::catalog::Catalog;
-use crate::recordings::keep::{self, has_voice};
-use crate::recordings::layout::{Layout, RATE};
 
 /// The end of what somebody has spoken may be missing, samples: the recorder makes whole frames, and clocks
 /// differ a little.
@@ -41,7 +41,7 @@ impl NodeLegs {
         let channels = [&tape.customers, &tape.others];
         let channels = channels.map(|legs| legs.iter().copied().map(key_of).collect::<Vec<_>>());
         let [customers, others] = &channels;
-        let key = keep::key_of(tape.recording, tape.epoch);
+        let key = writer::key_of(tape.recording, tape.epoch);
         let at = samples(tape.began_at, now);
         if let Err(why) = self.shared.recorder.record(key, at, [customers, others]) {
             warn!(recording = %tape.recording, %why, "a call is not recorded");
@@ -50,7 +50,7 @@ impl NodeLegs {
 
     /// Records them no more.
     pub(super) fn end_tape(&self, tape: &Tape) {
-        let key = keep::key_of(tape.recording, tape.epoch);
+        let key = writer::key_of(tape.recording, tape.epoch);
         self.shared.recorder.stop(key);
         self.shared.recordings.heed_no_more(tape.recording);
     }
@@ -65,7 +65,7 @@ impl NodeLegs {
             while let Some(quiet) = shared.recordings.quiet(id) {
                 if quiet >= most {
                     if let Some(end) = Key::parse('#') {
-                        sound::key_pressed(&shared, leg, end);
+                        playback::key_pressed(&shared, leg, end);
                     }
                     return;
                 }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use strowger_core::ids::{Extension, LegId};
 use strowger_core::state::{Of, State};
+use strowger_dialplan::numbering::Subscriber;
 use strowger_sip::message::{Scheme, Uri};
 
 use super::super::Shared;
 use crate::limits;
-use crate::numbering::Subscriber;
 
 /// The numbers among the redirect targets of a leg's phone, in their order. 305 asks for a
 /// proxy and 380 for another service, so they name no number to ring.
@@ -85,8 +85,8 @@ mod tests {
     use std::net::SocketAddr;
 
     use strowger_core::call::{FlowRef, Transport};
-    use strowger_core::centre::registration::{Binding, RegistrationRow};
     use strowger_core::ids::NodeId;
+    use strowger_core::pbx::registration::{Binding, RegistrationRow};
     use strowger_core::time::TimeMs;
 
     use super::*;

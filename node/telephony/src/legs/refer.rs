@@ -7,12 +7,12 @@ use std::time::Instant;
 
 use strowger_actors::ports::LegEvent;
 use strowger_core::ids::LegId;
-use strowger_core::state::rules::transfer::TransferReport;
+use strowger_core::pbx::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
 
 use super::super::Shared;
-use super::super::replaces::{catch_up, entry_ahead, leg_named, leg_without_tag};
 use super::{Entry, log_refusal, redirect, report};
+use crate::signalling::replaces::{catch_up, entry_ahead, leg_named, leg_without_tag};
 
 /// Takes in the REFER of a leg. Trunks, strangers, legs without a talk, and those that have asked
 /// for too many changes are refused at once.

@@ -10,11 +10,11 @@ use std::time::Duration;
 use strowger_actors::ports::{LegEvent, SoundMissing};
 use strowger_core::ids::{LegId, RecordingId};
 use strowger_media::{Clip, PlayToken, Repeat};
+use strowger_recording::layout::RATE;
 use tokio::sync::oneshot;
 
-use super::super::sound::{self, key_of};
 use super::{Entry, NodeLegs, report};
-use crate::recordings::layout::RATE;
+use crate::audio::playback::{self, key_of};
 
 impl NodeLegs {
     /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
@@ -70,7 +70,7 @@ impl NodeLegs {
             };
             if shared.legs.with(leg, begins) != Some(true) {
                 if let Some((call, audio)) = shared.legs.played(leg, token) {
-                    sound::tell(shared, call, leg, audio);
+                    playback::tell(shared, call, leg, audio);
                 }
                 return;
             }
@@ -88,8 +88,8 @@ impl NodeLegs {
 mod tests {
     use std::net::IpAddr;
 
+    use strowger_core::call::reconcile::Audio;
     use strowger_core::ids::CallId;
-    use strowger_core::reconcile::Audio;
     use tokio::sync::oneshot::error::TryRecvError;
 
     use super::super::{FarEnd, LegTable, Offer};

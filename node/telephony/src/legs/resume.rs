@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{LegEvent, Legs};
+use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause, Desired, LegRole, LegRow, Observed};
 use strowger_core::ids::{LegId, NodeId};
-use strowger_core::reconcile::Audio;
 use strowger_core::state::State;
 use strowger_media::MediaError;
 use strowger_sip::dialog::{Dialog, Role};
@@ -22,14 +22,18 @@ use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
 use tracing::{debug, warn};
 
-use super::super::checkpoint::{Checkpoint, Encryption};
-use super::super::far_end::{Contact, FarEnd, Proof};
-use super::super::quality::LegSound;
-use super::super::session::{Heard, Offer, Session, SessionError};
-use super::super::sound::key_of;
-use super::super::terms::Terms;
-use super::super::{Shared, carrier, reports};
-use super::{Entry, NodeLegs, change, display, ended, fax, log_refusal, opened, report};
+use super::super::Shared;
+use super::{
+    Entry, NodeLegs, connected_party, ended, fax, log_refusal, opened, renegotiation, report,
+};
+use crate::audio::allowed_hosts::{Contact, FarEnd, Proof};
+use crate::audio::media_policy::Terms;
+use crate::audio::playback::key_of;
+use crate::audio::quality::LegSound;
+use crate::audio::session::{Heard, Offer, Session, SessionError};
+use crate::failover::checkpoint::{Checkpoint, Encryption};
+use crate::signalling::leg_events;
+use crate::trunk::carrier;
 
 /// For this long after a service address has moved here, its old holder may still have the RTP
 /// ports of its calls.
@@ -311,7 +315,7 @@ impl NodeLegs {
             return Err(unusable("its call has no such leg"));
         };
         let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
-        let sink = reports::sink(shared, leg);
+        let sink = leg_events::sink(shared, leg);
         let sip = match stored.signalling {
             Signalling::Invite(invite, token) => endpoint.revive(*invite, (token, epoch), sink),
             Signalling::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
@@ -332,7 +336,7 @@ impl NodeLegs {
         }
         if row.seen == Observed::Answered {
             if row.target.is_none() {
-                display::tell_room(shared, leg);
+                connected_party::tell_room(shared, leg);
             }
             self.stand_again(row, &sip, stored.moved);
         }
@@ -580,7 +584,7 @@ pub(super) fn not_told(shared: &Arc<Shared>, leg: LegId, status: u16) {
     let moved_at = shared.legs.with(leg, |entry| entry.moved_at).flatten();
     let Some(moved_at) = moved_at else {
         fax::refused(shared, leg, status);
-        return change::refused(shared, leg, status);
+        return renegotiation::refused(shared, leg, status);
     };
     match status {
         // The dialog is gone, and the signalling has ended it.

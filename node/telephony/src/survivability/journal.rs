@@ -8,19 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::limits::PROPOSE;
-use strowger_base::durable;
-use strowger_core::cdr::CdrRow;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::Direction;
 use strowger_core::ids::CallId;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::{decode_row, encode_row};
+use strowger_platform::alarms::Severity;
+use strowger_platform::durable;
+use strowger_platform::fault::code;
 use tokio::task::spawn_blocking;
 use tracing::{error, info};
 
 use super::log::LocalLog;
 use crate::Shared;
-use crate::alarms::Severity;
-use crate::fault::code;
 
 /// The journal's directory, in the data directory.
 const DIRECTORY: &str = "emergency";

@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strowger_actors::wake::WakeHub;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::cdr::CdrRow;
+use strowger_core::emergency::rules::survivability::LOCAL_INDEX;
 use strowger_core::ids::{CallId, CdrId, NodeId};
 use strowger_core::ports::{
     Machine, Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
@@ -15,12 +17,9 @@ use strowger_core::ports::{
 };
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::rules::survivability::LOCAL_INDEX;
 use strowger_core::state::{ExchangeMachine, SharedState, decode_row};
+use strowger_platform::alarms::wall;
 use tokio::sync::Notify;
-
-use crate::alarms::wall;
-use crate::wake::WakeHub;
 
 /// The shortest interval between two ticks.
 const TICK_MS_MIN: u64 = 5;

@@ -1,8 +1,8 @@
 //! Survivability: emergency calls and their callbacks on a node without quorum.
 //!
 //! Such calls run on a second [`Shared`], which has the same sockets and media engine, but a private state
-//! machine ([`log`]), legs and call actors of its own. They stay there when quorum returns, and cannot fail
-//! over. [`journal`] commits their CDRs.
+//! machine (`log`), legs and call actors of its own. They stay there when quorum returns, and cannot fail
+//! over. `journal` commits their CDRs.
 //!
 //! Invariant: the node takes over no address and changes nothing replicated, since the others may be alive.
 
@@ -15,12 +15,12 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strowger_core::emergency::rules::survivability::LOCAL_INDEX;
 use strowger_core::ids::LegId;
-use strowger_core::state::rules::survivability::LOCAL_INDEX;
+use strowger_platform::alarms::wall;
 
 use self::log::LocalLog;
 use crate::Shared;
-use crate::alarms::wall;
 
 /// After this time without a lease, REGISTER is answered from memory. An election takes less.
 const OUTAGE: Duration = Duration::from_secs(3);

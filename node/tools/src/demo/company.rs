@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
+use rand::RngExt;
+use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 use strowger_api::{
     CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload,
@@ -420,8 +421,8 @@ mod tests {
 
     use super::*;
     use crate::demo::site::DemoSite;
-    use strowger_base::fields;
-    use strowger_context::customers::line_profile;
+    use strowger_service::customers::line_profile;
+    use strowger_service::fields;
 
     const TODAY: Date = Date::constant(2026, 11, 22);
 

@@ -11,13 +11,14 @@ use std::time::Duration;
 use strowger_api::{Invitation, Node};
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::{IdentityError, JoinError};
+use strowger_platform::bootstrap;
+use strowger_platform::fault::{Fault, code};
 use tokio::time::Instant;
 
 use super::folder::{Folder, api_address, cluster_address, write};
 use super::http::{Api, AskError};
 use super::nodes::Nodes;
-use crate::fault::{Fault, code};
-use crate::{founding, limits};
+use crate::limits;
 
 /// How often starting nodes are asked whether they are ready.
 const ASK: Duration = Duration::from_millis(200);
@@ -44,7 +45,7 @@ impl Exchange {
         }
         first_identity(folder)?;
         let api = |number| {
-            let token_file = founding::token_file(&folder.data(number));
+            let token_file = bootstrap::token_file(&folder.data(number));
             Api::new(api_address(number), &token_file)
         };
         let apis = folder.numbers().map(api).collect();
@@ -61,7 +62,7 @@ impl Exchange {
             nodes.start(folder, number)?;
         }
         exchange.agree(folder, nodes).await?;
-        let token = founding::read_token(&folder.data(1))?;
+        let token = bootstrap::read_token(&folder.data(1))?;
         write(&folder.token_file(), format!("{token}\n").as_bytes(), 0o600)?;
         Ok(exchange)
     }

@@ -12,8 +12,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
-
-use crate::fault::{Fault, code};
+use strowger_platform::fault::{Fault, code};
 
 /// The marker and lock.
 pub(super) const MARKER: &str = "demo.lock";
@@ -293,8 +292,8 @@ fn node_file(number: u8) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::NodeConfig;
     use std::os::unix::fs::PermissionsExt;
+    use strowger_platform::config::NodeConfig;
 
     #[test]
     fn node_files_are_ones_the_daemon_reads() {

@@ -111,7 +111,7 @@ impl Api {
             .header("Content-Type", "application/json")
             .body(body);
         let exchange = move || -> Result<Answer, ureq::Error> {
-            let agent = strowger_base::look_up::http::agent(&[]);
+            let agent = strowger_platform::http_client::agent(&[]);
             let mut response = agent.run(
                 agent
                     .configure_request(request?)

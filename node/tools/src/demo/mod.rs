@@ -35,15 +35,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::fault::{Fault, code};
-use crate::runtime;
 use establish::Exchange;
 use folder::Folder;
 use nodes::Nodes;
 pub use nodes::note_pid;
 use site::DemoSite;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::runtime;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use traffic::Traffic;
 
 /// How often the nodes are checked while no console is open.

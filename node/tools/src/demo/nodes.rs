@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use strowger_platform::fault::{Fault, code};
 
 use super::folder::{Folder, api_address, cluster_address, write};
-use crate::fault::{Fault, code};
 use crate::limits;
 
 /// How often a process that is to end is checked.

@@ -6,11 +6,11 @@ use std::io::{IsTerminal, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use strowger_platform::fault::{Fault, code};
 use tokio::process::Command;
 
 use super::folder::Folder;
 use super::site::DemoSite;
-use crate::fault::{Fault, code};
 
 /// The operators' program, which is installed beside the daemon.
 const CONSOLE: &str = "strowger";

@@ -13,13 +13,14 @@ use base64::engine::general_purpose::STANDARD;
 use strowger_api::{Problem, SiteChange, SiteUpload};
 use strowger_core::ids::Extension;
 use strowger_core::site::{Script, Target};
+use strowger_platform::fault::{Exit, Fault, code};
+use strowger_site::read;
+use strowger_site::{SiteRead, files};
 
 use super::company;
 use super::folder::{FILES, Folder, MARKER, write};
 use super::http::{Api, AskError};
-use crate::fault::{Exit, Fault, code};
 use crate::limits;
-use crate::site::{SiteRead, files, read};
 
 /// The sample, with the template for companies that sell appliances: what is kept about customers, and what they are
 /// worth.

@@ -2,23 +2,19 @@
 //! have is refused: the node would never start, and nobody would see it. Everything else the daemon
 //! reports itself, and it goes on once it has what it lacks.
 
-use std::fmt;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::path::Path;
 use std::process::Command;
+use std::{fmt, io};
 
 use nix::sys::resource::{Resource, getrlimit};
 use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
-use strowger_core::centre::host::Disk;
-
-use crate::clocks;
-use crate::config::NodeConfig;
-use crate::descriptors;
-use crate::disk::Room;
-use crate::fault::{Fault, code};
-use crate::networks;
-use crate::owner::Owner;
+use strowger_core::cluster::host::Disk;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::disk::Room;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::ownership::Owner;
+use strowger_platform::{clock_offset, descriptors, networks};
 
 /// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +90,7 @@ pub fn tell(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Fault> {
 /// Prints how far this clock is off the cluster's, if that would raise an alarm.
 pub fn tell_clock(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
-        let off = clocks::off(offset_ms);
+        let off = clock_offset::off(offset_ms);
         let detail = format!("{off} that of the cluster; set it right before the node starts");
         eprintln!("{}", Check::new("clock", Outcome::Wrong, detail));
     }

@@ -5,10 +5,11 @@ use std::io::{self, BufRead, IsTerminal, Write};
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::{Path, PathBuf};
 
+use strowger_platform::config::NodeConfig;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::networks;
+
 use super::SetupOptions;
-use crate::config::NodeConfig;
-use crate::fault::{Fault, code};
-use crate::networks;
 
 /// The file with the values that hold when a line is left out; `docs/operating.md` shows it.
 const TEMPLATE: &str = include_str!("node.toml");

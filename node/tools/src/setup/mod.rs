@@ -1,7 +1,7 @@
 //! `strowgerd init` and `strowgerd join`, from the operator's side: they write the node file if
 //! there is none, check the machine, and print the next command. `strowgerd move` changes it.
 //!
-//! [`crate::founding`] makes the identity. A failed command leaves no new node file behind.
+//! [`strowger_platform::bootstrap`] makes the identity. A failed command leaves no new node file behind.
 //! Standard output has one line for scripts; the rest goes to standard error.
 
 mod checks;
@@ -11,14 +11,13 @@ mod moving;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use strowger_cluster::identity::Identity;
-
-use crate::config::NodeConfig;
-use crate::fault::Fault;
-use crate::founding;
-use crate::owner::Owner;
 use file::NodeFile;
 pub use moving::{MoveOptions, relocate};
+use strowger_cluster::identity::Identity;
+use strowger_platform::bootstrap;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::fault::Fault;
+use strowger_platform::ownership::Owner;
 
 /// The unit of the package.
 const UNIT: &str = "/usr/lib/systemd/system/strowgerd.service";
@@ -51,7 +50,7 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), Fault> {
     let file = NodeFile::open(options)?;
     let founded = Owner::of_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
         checks::tell(&file.config, owner)?;
-        Ok((founding::init(&file.config, name)?, owner))
+        Ok((bootstrap::init(&file.config, name)?, owner))
     });
     let (identity, owner) = file.keep_if(founded)?;
     owner.map_or(Ok(()), |owner| owner.give(&file.config))?;
@@ -59,7 +58,7 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), Fault> {
         "initialised cluster={} node={} token={}",
         identity.cluster,
         identity.node,
-        founding::token_file(&file.config.data).display()
+        bootstrap::token_file(&file.config.data).display()
     );
     tell_next(&file.config, &identity);
     Ok(())
@@ -77,7 +76,7 @@ pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Fa
     let number = (!file.is_new).then_some(file.config.id);
     let joined = Owner::of_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
         checks::tell(&file.config, owner)?;
-        Ok((founding::join(&file.config, token, number)?, owner))
+        Ok((bootstrap::join(&file.config, token, number)?, owner))
     });
     let (joined, owner) = file.keep_if(joined)?;
     checks::tell_clock(joined.clock_offset_ms);
@@ -91,7 +90,7 @@ pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Fa
 
 /// Prints the fingerprint that `strowger login` shows, and the next command.
 fn tell_next(config: &NodeConfig, identity: &Identity) {
-    let fingerprint = founding::fingerprint(identity.authority_certificate());
+    let fingerprint = bootstrap::fingerprint(identity.authority_certificate());
     eprintln!("fingerprint   {fingerprint}");
     eprintln!("next: {}", next_command(config, is_service(config)));
 }
@@ -127,7 +126,7 @@ mod tests {
         let file = folder.path().join("new/node.toml");
         init(&options(&file), "lab").expect("founded");
         let config = NodeConfig::load(&file).expect("valid");
-        let (identity, _) = founding::load(&config).expect("it has an identity");
+        let (identity, _) = bootstrap::load(&config).expect("it has an identity");
         assert_eq!((identity.node, config.id), (1, 1));
         let kept = init(&options(&file), "lab").expect_err("--address is for a new file");
         assert_eq!(kept.code, "SW0110", "{kept}");

@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use strowger_platform::config::{self, NodeConfig};
+use strowger_platform::fault::{Fault, code};
+
 use super::file::{set, unwritable};
 use super::{checks, is_service, next_command};
-use crate::config::{self, NodeConfig};
-use crate::fault::{Fault, code};
 
 /// The options of `strowgerd move`.
 #[derive(Clone, Debug, clap::Args)]

@@ -12,25 +12,25 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{CallRow, Caller, Cause, FlowRef, LegRole, LegRow, Observed, Transport};
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::agent::AgentState;
-use strowger_core::centre::counted::OutcomeTally;
-use strowger_core::centre::figure::{Subject, Tally, figure_key, interval_quarter};
-use strowger_core::centre::host::Bar;
-use strowger_core::centre::registration::{ContactWish, Register};
+use strowger_core::cluster::host::Bar;
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
 use strowger_core::ivr::speech::Announcement;
+use strowger_core::operations::event::EventRow;
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::ports::{Meta, Proposal, RequestId, RowsRead, Table};
-use strowger_core::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
 use strowger_core::site::Site;
 use strowger_core::state::command::{
     Action, CallArrived, Command, CrmChange, Observation, Refusal, Reply, SiteApply, TaskChange,
 };
 use strowger_core::state::engine::machine::{decode_command, decode_reply, encode_command};
-use strowger_core::state::event::EventRow;
-use strowger_core::state::rules::join::OtherLeg;
 use strowger_core::state::{State, Wake, decode_row};
+use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::tally::{Subject, Tally, figure_key, interval_quarter};
 
 pub use self::observed::*;
 use self::reference::Before;

@@ -7,11 +7,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use strowger_core::call::{Bridged, CallRow, LegRole, PassedOver, Stage};
-use strowger_core::centre::agent::{Activity, AgentRow, AgentState};
-use strowger_core::centre::callback::{CallbackRow, CallbackState};
-use strowger_core::hours::WEEK_MS;
+use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
+use strowger_core::acd::callback::{CallbackRow, CallbackState};
+use strowger_core::call::stage::{Bridged, Stage};
+use strowger_core::call::{CallRow, LegRole, PassedOver};
 use strowger_core::ids::{AgentId, CallId, LegId, QueueName, TenantId};
+use strowger_core::pbx::business_hours::WEEK_MS;
 use strowger_core::site::{AgentSpec, QueueSpec, RungFirst, Site, Strategy};
 use strowger_core::state::State;
 

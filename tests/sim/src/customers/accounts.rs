@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::DeserializeOwned;
 use strowger_core::call::Cause;
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::campaign::TaskCounts;
-use strowger_core::centre::case_sum::CaseSumRow;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::case::{CaseList, Search, find_cases};
-use strowger_core::crm::standing::{Rules, StandingCounts, counts_of_all, read_sorting};
-use strowger_core::crm::task::{Attempt, keys, read_opt_out, tasks_at};
-use strowger_core::crm::{Case, Customer, Interaction, Task};
+use strowger_core::crm::case_sum::CaseSumRow;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::segmentation::{Rules, StandingCounts, counts_of_all, read_sorting};
+use strowger_core::crm::{Case, Customer, Interaction};
 use strowger_core::ids::{CallId, CampaignName, InteractionId, KindName, QueueName};
 use strowger_core::number::E164;
+use strowger_core::outbound::campaign::TaskCounts;
+use strowger_core::outbound::task::{Attempt, Task, keys, read_opt_out, tasks_at};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::rules::customers::read_customer;
 use strowger_core::state::{Deadline, State, decode_row};
 
 use super::books::{Books, Broken, is_outside};

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::cdr::CdrRow;
-use strowger_core::crm::CallTask;
 use strowger_core::ids::{CallId, CustomerId, TaskId};
 use strowger_core::number::E164;
+use strowger_core::outbound::task::CallTask;
 use strowger_core::ports::Proposal;
 use strowger_core::state::State;
 use strowger_core::state::command::{Command, CrmChange, Reply, TalkEnd, TaskChange, TaskReply};

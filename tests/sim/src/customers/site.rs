@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_core::crm::Profile;
 use strowger_core::crm::case::{CaseOwner, CaseSpec, CaseStep, Term};
 use strowger_core::crm::formula::Formula;
-use strowger_core::hours::{HoursSpec, OpenTimes};
 use strowger_core::ids::{CustomerId, Extension, KindName, QueueName, TrunkName};
 use strowger_core::number::E164;
+use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_core::site::{
     CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec,
     ValueForm, ValueSpec,

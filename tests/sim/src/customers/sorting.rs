@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
-use strowger_core::crm::standing::{
+use strowger_core::crm::segmentation::{
     Portion, Rules, SortStep, SortingRound, Weighing, applied, read_sorting,
 };
 use strowger_core::crm::{keys, last_import};

@@ -4,18 +4,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strowger_core::centre::agent::{AgentRow, AgentState};
+use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::crm::OfferResult;
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, NewCase, Search, StepTo, find_cases,
 };
-use strowger_core::crm::task::{keys, tasks_at};
-use strowger_core::crm::{NewTask, OfferResult};
+use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{AgentId, CallId};
+use strowger_core::outbound::task::{NewTask, keys, tasks_at};
 use strowger_core::state::State;
 use strowger_core::state::command::{
     Command, CrmChange, ImportBatch, NewOptOut, Reply, TalkEnd, TaskChange,
 };
-use strowger_core::state::rules::outcomes::record_of;
 use strowger_core::time::TimeMs;
 
 use super::{accounts, site};

@@ -6,15 +6,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use strowger_core::call::CallRow;
-use strowger_core::cdr::CdrRow;
-use strowger_core::centre::figure::{FigureRow, Tally};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::reconcile::{
+    Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan,
+};
 use strowger_core::crm::Interaction;
 use strowger_core::ids::LegId;
+use strowger_core::operations::event::EventRow;
 use strowger_core::ports::{Machine, Meta, Proposal, RowsRead, Table};
-use strowger_core::reconcile::{Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan};
 use strowger_core::state::engine::machine::decode_reply;
-use strowger_core::state::event::EventRow;
 use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink, decode_row};
+use strowger_core::statistics::tally::{FigureRow, Tally};
 
 use super::names::Names;
 use crate::disk::Disk;
@@ -124,9 +126,9 @@ fn event(bytes: &[u8]) -> Option<Value> {
     let row: EventRow = decode_row(bytes)?;
     let fields = row.fields.iter().map(|(name, value)| {
         let value = match value {
-            strowger_core::state::event::Value::Text(text) => Value::from(text.as_str()),
-            strowger_core::state::event::Value::Number(number) => Value::from(*number),
-            strowger_core::state::event::Value::Absent => Value::Null,
+            strowger_core::operations::event::Value::Text(text) => Value::from(text.as_str()),
+            strowger_core::operations::event::Value::Number(number) => Value::from(*number),
+            strowger_core::operations::event::Value::Absent => Value::Null,
         };
         (name.clone(), value)
     });

@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::crm::formula::{Clock, Date};
-use crate::hours::OpenTimes;
 use crate::limits;
+use crate::pbx::business_hours::OpenTimes;
 use crate::time::TimeMs;
 
 /// Weeks beyond the known opening hours that are looked through for the end of a term.
@@ -150,8 +150,8 @@ impl Term {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hours::WEEK_MS;
     use crate::ids::HoursName;
+    use crate::pbx::business_hours::WEEK_MS;
 
     const HOUR: u64 = 3_600_000;
 

@@ -13,9 +13,10 @@ use crate::crm::case::{Case, CaseState};
 use crate::crm::field::{FieldForm, FieldSpec, FieldValue, named};
 use crate::crm::formula::{Clock, Date, Names, Number, Source, Span, Type, Value};
 use crate::crm::record::OWN_FIELDS;
-use crate::crm::standing::{add_names, worked_out};
-use crate::crm::{Channel, Direction, Interaction, OfferResult, Record, Task, TaskState};
+use crate::crm::segmentation::{add_names, worked_out};
+use crate::crm::{Channel, Direction, Interaction, OfferResult, Record};
 use crate::ids::{AgentId, CampaignName, KindName, QueueName};
+use crate::outbound::task::{Task, TaskState};
 use crate::site::Site;
 use crate::time::TimeMs;
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use super::ast::{Comparison, Expr, Fold, Function, Part, Records, Sign, Step, Test};
 use super::number::Number;
-use super::tree::{Comparison, Expr, Fold, Function, Part, Records, Sign, Step, Test};
 use super::value::{Value, cut, quoted};
 use super::{Fault, Names, Type};
 use crate::nearest::nearest;

@@ -1,15 +1,14 @@
 //! Says why a formula is true for a customer or not, or how its value came about.
 
-use std::fmt;
-use std::slice;
+use std::{fmt, slice};
 
 use serde::{Deserialize, Serialize};
 
 use super::Source;
+use super::ast::{Choice, Expr, Function, Part};
+use super::eval::Work;
 use super::number::Number;
-use super::tree::{Choice, Expr, Function, Part};
 use super::value::{Value, cut};
-use super::work::Work;
 
 /// A line of an explanation. As a text it ends with the answer:
 /// `last purchase 410 days ago > 365 days: yes`.

@@ -14,33 +14,33 @@
 //! A formula is read once, when its site is applied. Working it out cannot fail, takes a bounded number of
 //! steps ([`FORMULA_STEPS`](crate::limits::FORMULA_STEPS)), and gives the same on every machine: numbers are
 //! whole millionths, and the time is given. Programs of two versions have to agree too: a new word, another
-//! limit or another meaning of a formula belongs to a feature level (see `ARCHITECTURE.md`).
+//! limit or another meaning of a formula belongs to a feature level (see `docs/internals/feature-levels.md`).
 
+mod ast;
 mod check;
 mod date;
+mod eval;
 mod explain;
+mod lexer;
 mod number;
 mod parse;
 #[cfg(test)]
 mod tests;
-mod tree;
 mod uses;
 mod value;
-mod words;
-mod work;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use self::ast::{Expr, Part};
 pub use self::date::{Clock, Date, Span};
+use self::eval::Work;
 pub use self::explain::Reason;
 pub use self::number::Number;
-use self::tree::{Expr, Part};
 pub use self::uses::Uses;
 pub use self::value::Value;
-use self::work::Work;
 use crate::limits;
 
 /// Something about which formulas ask: a customer, a record or a case.
@@ -91,7 +91,7 @@ pub enum Type {
 
 /// True for a word of the language, which a formula does not take for a name. Customers may have a field `age`.
 pub fn is_word(name: &str) -> bool {
-    words::is_own(name) && !name.eq_ignore_ascii_case("age")
+    lexer::is_own(name) && !name.eq_ignore_ascii_case("age")
 }
 
 /// Something in a formula that cannot be right.

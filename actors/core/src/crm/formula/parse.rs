@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 use super::Fault;
-use super::date::Span;
-use super::number::Number;
-use super::tree::{
+use super::ast::{
     Among, Choice, Comparison, Expr, Fold, Function, Part, Records, Sign, Step, Test,
 };
+use super::date::Span;
+use super::lexer::{COMMA, Found, Word, is_own, words};
+use super::number::Number;
 use super::value::{Value, cut};
-use super::words::{COMMA, Found, Word, is_own, words};
 use crate::limits;
 use crate::nearest::nearest;
 

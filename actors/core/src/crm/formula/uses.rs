@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::tree::{Expr, Part};
+use super::ast::{Expr, Part};
 
 /// The names that a formula uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

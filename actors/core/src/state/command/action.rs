@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::centre::forwarding::ForwardWish;
+use crate::acd::monitoring::Listens;
 use crate::crm::OfferResult;
 use crate::ids::{
     AgentId, CallId, Extension, HoursName, MailboxName, NodeId, RecordingId, TrunkName,
 };
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
-use crate::state::rules::listening::Listens;
+use crate::pbx::forwarding::ForwardWish;
 use crate::time::TimeMs;
 
 /// Actions of operators and agents. Decisions.

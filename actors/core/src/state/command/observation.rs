@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::call::quality::LegQuality;
+use crate::call::rules::join::OtherLeg;
 use crate::call::{Cause, Codec};
 use crate::ids::{LegId, RecordingId};
+use crate::ivr::flow::MenuAnswer;
 use crate::ivr::speech::Key;
-use crate::quality::LegQuality;
-use crate::script::MenuAnswer;
 use crate::srtp::MediaKind;
-use crate::state::rules::join::OtherLeg;
 
 /// An observation made a while before it was proposed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

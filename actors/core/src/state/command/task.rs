@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::centre::campaign::Round;
-use crate::crm::NewTask;
 use crate::ids::{AgentId, CallId, CampaignName, TaskId};
 use crate::number::E164;
+use crate::outbound::campaign::Round;
+use crate::outbound::task::NewTask;
 use crate::time::TimeMs;
 
 /// Changes of tasks, campaigns and opt-outs. Decisions.

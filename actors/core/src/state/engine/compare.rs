@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::NodeId;
+use crate::operations::event::Value;
 use crate::state::command::{Refusal, Reply};
-use crate::state::event::Value;
 use crate::state::{State, Wake};
 use crate::time::TimeMs;
 
@@ -38,7 +38,7 @@ pub struct CompareRow {
 
 impl State {
     /// Asks every node for its hash.
-    pub(in crate::state) fn compare(&mut self) -> Reply {
+    pub(crate) fn compare(&mut self) -> Reply {
         self.compare = CompareRow {
             index: self.meta.index,
             at: self.meta.now,
@@ -52,7 +52,7 @@ impl State {
     }
 
     /// Takes in the hash that a node reports of its copy, and judges.
-    pub(in crate::state) fn hash_told(
+    pub(crate) fn hash_told(
         &mut self,
         node: NodeId,
         incarnation: u64,

@@ -99,14 +99,14 @@ impl State {
     }
 
     /// Sets a deadline. The same one may stand several times at different times.
-    pub(in crate::state) fn at(&mut self, due: TimeMs, deadline: Deadline) {
+    pub(crate) fn at(&mut self, due: TimeMs, deadline: Deadline) {
         if self.deadlines.insert((due, deadline.clone())) {
             self.batch.deadlines.push((due, deadline, true));
         }
     }
 
     /// Takes a deadline back.
-    pub(in crate::state) fn not_at(&mut self, due: TimeMs, deadline: Deadline) {
+    pub(crate) fn not_at(&mut self, due: TimeMs, deadline: Deadline) {
         let entry = (due, deadline);
         if self.deadlines.remove(&entry) {
             self.batch.deadlines.push((entry.0, entry.1, false));

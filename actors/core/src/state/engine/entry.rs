@@ -1,24 +1,25 @@
 //! The first and the last of an entry: the state is read at start, with all that is derived from its rows, and the
 //! rows that an entry has touched are written at its end.
 
+use crate::acd::callback::CallbackIndex;
 use crate::call::CallRow;
-use crate::centre::callback::CallbackIndex;
+use crate::cluster::meta::{META_KEY, MetaRow};
+use crate::crm::rules::segmentation::write_counts;
 use crate::encoding::{decode_row, encode_row};
 use crate::ids::CallId;
+use crate::operations::event::event_key;
+use crate::operations::rules::retention::Old;
 use crate::ports::{Rows, RowsRead, Table};
+use crate::state::State;
 use crate::state::engine::machine::Wake;
-use crate::state::engine::store::{META_KEY, PAGE, Writer, secret_key, timer_of};
-use crate::state::event::event_key;
-use crate::state::rules::retention::Old;
-use crate::state::rules::standing::write_counts;
-use crate::state::{MetaRow, State};
+use crate::state::engine::store::{PAGE, Writer, secret_key, timer_of};
 
 /// Key of the comparison of hashes.
 const COMPARE_KEY: &[u8] = b"compare";
 
 impl State {
     /// Writes what the entry touched and returns the wake-ups.
-    pub(in crate::state) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
+    pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.batch.prune {
             self.find_old(rows)
         } else {
@@ -85,7 +86,7 @@ impl State {
     }
 
     /// Reads the state from `rows`.
-    pub(in crate::state) fn load(rows: &dyn RowsRead) -> Self {
+    pub(crate) fn load(rows: &dyn RowsRead) -> Self {
         let mut state = Self::default();
         if let Some(meta) = rows.get(Table::Meta, META_KEY) {
             // If not even this row can be read, a newer program wrote it.
@@ -135,7 +136,7 @@ impl State {
 
     /// Says which indexes of calls and agents a restart would change. A node that has restarted would then decide
     /// otherwise than the others.
-    pub(in crate::state) fn check_indexes(&self, broken: &mut Vec<String>) {
+    pub(crate) fn check_indexes(&self, broken: &mut Vec<String>) {
         let anew = self.indexes();
         for (is_equal, what) in [
             (anew.moved == self.moved, "moved calls"),

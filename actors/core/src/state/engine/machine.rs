@@ -6,19 +6,19 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use serde::Serialize;
 
-use crate::access::{AuditRow, Author};
-use crate::centre::figure::Subject;
-use crate::centre::registration::{Binding, Register};
+use crate::cluster::rules::nodes::RemovalMode;
 use crate::crm::Person;
 use crate::encoding::encode_in_order;
 use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::limits;
+use crate::pbx::registration::{Binding, Register};
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
+use crate::security::access::{AuditRow, Author};
 use crate::state::command::{Command, Given, Late, Refusal, Reply, TaskReply};
 use crate::state::engine::deadline::Deadline;
 use crate::state::engine::store::cut;
-use crate::state::rules::nodes::Leaving;
 use crate::state::{FEATURE_LEVEL, Of, State, decode_row, encode_row};
+use crate::statistics::tally::Subject;
 use crate::time::TimeMs;
 
 /// The state as readers of one node share it.
@@ -381,7 +381,7 @@ impl State {
     }
 
     /// Carries out one command, without what follows from it.
-    pub(in crate::state) fn carry_out(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
+    pub(crate) fn carry_out(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         match command {
             Command::Tick => {
                 self.expire();
@@ -396,10 +396,10 @@ impl State {
                 witness,
             } => self.node_up(node, incarnation, address, (version, level, witness)),
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
-            Command::SiteApply(site) => self.site_apply(rows, site, Leaving::Forgotten, None),
-            Command::SiteReturned(site) => self.site_apply(rows, site, Leaving::Kept, None),
+            Command::SiteApply(site) => self.site_apply(rows, site, RemovalMode::Forgotten, None),
+            Command::SiteReturned(site) => self.site_apply(rows, site, RemovalMode::Kept, None),
             Command::SiteRollback { site, version } => {
-                self.site_apply(rows, site, Leaving::Kept, Some(version))
+                self.site_apply(rows, site, RemovalMode::Kept, Some(version))
             }
             Command::Register(register) => self.register(&register),
             Command::CallArrived(arrived) => self.call_arrived(rows, arrived),
@@ -692,7 +692,7 @@ pub fn decode_reply(bytes: &[u8]) -> Option<Reply> {
 }
 
 /// The id or version of the thing that a command has made.
-pub(in crate::state) fn made(reply: &Reply) -> String {
+pub(crate) fn made(reply: &Reply) -> String {
     match reply {
         Reply::Site { version } => format!("version {version}"),
         Reply::Customer { id, .. } => id.to_string(),

@@ -2,9 +2,9 @@
 //! comparison of hashes.
 
 pub mod compare;
-pub(in crate::state) mod deadline;
-pub(in crate::state) mod entry;
+pub(crate) mod deadline;
+pub(crate) mod entry;
 pub mod machine;
-pub(in crate::state) mod rows;
+pub(crate) mod rows;
 pub mod store;
 pub mod table;

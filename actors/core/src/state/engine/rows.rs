@@ -3,42 +3,42 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::access::TokenRow;
+use crate::acd::abandoned::UnreachedRow;
+use crate::acd::agent::AgentRow;
+use crate::acd::callback::CallbackRow;
+use crate::acd::saved_position::{PlaceKey, PlaceRow};
 use crate::call::CallRow;
-use crate::centre::address::{AddressRow, NodeRow};
-use crate::centre::agent::AgentRow;
-use crate::centre::alarm::AcknowledgementRow;
-use crate::centre::ban::{BanKey, BanRow};
-use crate::centre::callback::CallbackRow;
-use crate::centre::campaign::CampaignRow;
-use crate::centre::case_sum::CaseSumRow;
-use crate::centre::condition::Condition;
-use crate::centre::dead_letter::DeadLetterRow;
-use crate::centre::figure::{FigureRow, Subject, figure_key};
-use crate::centre::forwarding::ForwardingRow;
-use crate::centre::orphaned_leg::OrphanedLegRow;
-use crate::centre::phone::{FailingRow, PhoneName};
-use crate::centre::place::{PlaceKey, PlaceRow};
-use crate::centre::progress::{Duty, ProgressRow};
-use crate::centre::registration::RegistrationRow;
-use crate::centre::removed::RemovedRow;
-use crate::centre::spending::{BillRow, Payer, SpendingRow};
-use crate::centre::subscription::{SubscriptionKey, SubscriptionRow};
-use crate::centre::trunk::TrunkRow;
-use crate::centre::unreached::UnreachedRow;
-use crate::centre::usage::UsageRow;
+use crate::cluster::address::{AddressRow, NodeRow};
+use crate::cluster::orphaned_leg::OrphanedLegRow;
 use crate::crm::ErasureRow;
-use crate::hours::HoursRow;
+use crate::crm::case_sum::CaseSumRow;
 use crate::ids::{
     AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, KindName, LegId, Mac, NodeId,
     TenantId, TokenId, TrunkName,
 };
-use crate::mailbox::{MessageKey, MessageRow};
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::dead_letter::DeadLetterRow;
+use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::removed::RemovedRow;
+use crate::outbound::campaign::CampaignRow;
+use crate::pbx::business_hours::HoursRow;
+use crate::pbx::forwarding::ForwardingRow;
+use crate::pbx::phone::{FailingRow, PhoneName};
+use crate::pbx::provisioning::PhoneRow;
+use crate::pbx::registration::RegistrationRow;
+use crate::pbx::subscription::{SubscriptionKey, SubscriptionRow};
 use crate::ports::Table;
-use crate::provisioning::PhoneRow;
+use crate::security::access::TokenRow;
+use crate::security::ban::{BanKey, BanRow};
+use crate::security::spending::{BillRow, Payer, SpendingRow};
+use crate::security::usage::UsageRow;
 use crate::state::engine::store::{of_tenant, site_key};
 use crate::state::engine::table::{RowKey, StateRow};
 use crate::state::{Of, SiteRow};
+use crate::statistics::tally::{FigureRow, Subject, figure_key};
+use crate::trunk::TrunkRow;
+use crate::voicemail::mailbox::{MessageKey, MessageRow};
 
 /// Declares kinds of rows: the type, its table, the type of its key, and the key of a row.
 macro_rules! rows {

@@ -9,118 +9,116 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::access::{AuditRow, Role, TokenRow};
+use crate::acd::abandoned::UnreachedRow;
+use crate::acd::agent::AgentRow;
+use crate::acd::callback::CallbackRow;
+use crate::acd::explanation::Explanation;
+use crate::acd::last_contact::ContactRow;
+use crate::acd::saved_position::PlaceRow;
 use crate::call::CallRow;
-use crate::cdr::CdrRow;
-use crate::centre::address::{AddressRow, NodeRow};
-use crate::centre::agent::AgentRow;
-use crate::centre::alarm::AcknowledgementRow;
-use crate::centre::archive::TombstoneRow;
-use crate::centre::ban::BanRow;
-use crate::centre::callback::CallbackRow;
-use crate::centre::campaign::CampaignRow;
-use crate::centre::case_sum::CaseSumRow;
-use crate::centre::condition::Condition;
-use crate::centre::contact::ContactRow;
-use crate::centre::counted::{Counted, OutcomeTally};
-use crate::centre::dead_letter::DeadLetterRow;
-use crate::centre::explanation::Explanation;
-use crate::centre::faq::FaqRow;
-use crate::centre::figure::{FigureRow, Tally};
-use crate::centre::forwarding::ForwardingRow;
-use crate::centre::orphaned_leg::OrphanedLegRow;
-use crate::centre::phone::FailingRow;
-use crate::centre::place::PlaceRow;
-use crate::centre::progress::ProgressRow;
-use crate::centre::registration::RegistrationRow;
-use crate::centre::removed::RemovedRow;
-use crate::centre::spending::{BillRow, SpendingRow};
-use crate::centre::subscription::SubscriptionRow;
-use crate::centre::trunk::TrunkRow;
-use crate::centre::unreached::UnreachedRow;
-use crate::centre::usage::UsageRow;
-use crate::crm::standing::{SortingRow, StandingCounts};
+use crate::call::cdr::CdrRow;
+use crate::cluster::address::{AddressRow, NodeRow};
+use crate::cluster::meta::{META_KEY, MetaRow};
+use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::crm::case_sum::CaseSumRow;
+use crate::crm::rules::case_dates::CasesNoted;
+use crate::crm::rules::connector::Noted;
+use crate::crm::rules::segmentation::Touched;
+use crate::crm::segmentation::{SortingRow, StandingCounts};
 use crate::crm::{ErasureRow, Person};
+use crate::desktop::faq::FaqRow;
+use crate::desktop::notes::Written;
 pub use crate::encoding::{decode_row, encode_row};
-use crate::hours::HoursRow;
 use crate::ids::{
     AgentId, CallId, CustomerId, Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName,
     WebhookName,
 };
 use crate::limits;
-use crate::mailbox::MessageRow;
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::dead_letter::DeadLetterRow;
+use crate::operations::event::{EventRow, Value, event_position};
+use crate::operations::progress::ProgressRow;
+use crate::operations::removed::RemovedRow;
+use crate::outbound::campaign::CampaignRow;
+use crate::pbx::business_hours::HoursRow;
+use crate::pbx::forwarding::ForwardingRow;
+use crate::pbx::phone::FailingRow;
+use crate::pbx::provisioning::PhoneRow;
+use crate::pbx::registration::RegistrationRow;
+use crate::pbx::subscription::SubscriptionRow;
 use crate::ports::{Rows, RowsRead, Table};
-use crate::provisioning::PhoneRow;
 use crate::recording::RecordingRow;
+use crate::recording::archive::TombstoneRow;
+use crate::security::access::{AuditRow, Role, TokenRow};
+use crate::security::ban::BanRow;
+use crate::security::spending::{BillRow, SpendingRow};
+use crate::security::usage::UsageRow;
 use crate::state::engine::machine::Wake;
-use crate::state::event::{EventRow, Value, event_position};
-use crate::state::rules::case_dates::CasesNoted;
-use crate::state::rules::counted::Contact;
-use crate::state::rules::own_crm::Noted;
-use crate::state::rules::standing::Touched;
-use crate::state::{Deadline, MetaRow, Of, SiteRow, State};
-use crate::statement::StatementRow;
-use crate::summary::Written;
+use crate::state::{Deadline, Of, SiteRow, State};
+use crate::statistics::counted::{Counted, OutcomeTally};
+use crate::statistics::rules::counted::Contact;
+use crate::statistics::statement::StatementRow;
+use crate::statistics::tally::{FigureRow, Tally};
 use crate::time::TimeMs;
-
-/// Key of the singletons.
-pub const META_KEY: &[u8] = b"floor";
+use crate::trunk::TrunkRow;
+use crate::voicemail::mailbox::MessageRow;
 
 /// Everything that one entry has done, beside the changes that the tables note themselves.
 #[derive(Debug, Default)]
-pub(in crate::state) struct Batch {
-    pub(in crate::state) minted: u16,
+pub(crate) struct Batch {
+    pub(crate) minted: u16,
     /// Agents whose state shown may have changed with the command being applied.
-    pub(in crate::state) noted: BTreeSet<Of<AgentId>>,
-    pub(in crate::state) deadlines: Vec<(TimeMs, Deadline, bool)>,
+    pub(crate) noted: BTreeSet<Of<AgentId>>,
+    pub(crate) deadlines: Vec<(TimeMs, Deadline, bool)>,
     /// Sealed secrets to keep, or to delete.
-    pub(in crate::state) secrets: Vec<(Of<Extension>, Option<Vec<u8>>)>,
-    pub(in crate::state) cdrs: Vec<CdrRow>,
+    pub(crate) secrets: Vec<(Of<Extension>, Option<Vec<u8>>)>,
+    pub(crate) cdrs: Vec<CdrRow>,
     /// Recordings that begin, or whose calls end.
-    pub(in crate::state) recordings: Vec<RecordingRow>,
+    pub(crate) recordings: Vec<RecordingRow>,
     /// Recordings that a caller has refused.
-    pub(in crate::state) unrecorded: Vec<RecordingId>,
+    pub(crate) unrecorded: Vec<RecordingId>,
     /// Records whose contact is on the customer's timeline.
-    pub(in crate::state) recorded: usize,
+    pub(crate) recorded: usize,
     /// Callers who have come to a queue, or were answered there.
-    pub(in crate::state) contacts: Vec<Contact>,
+    pub(crate) contacts: Vec<Contact>,
     /// Everything written so far by commands that write rows at once.
-    pub(in crate::state) written: blake3::Hasher,
-    pub(in crate::state) explanations: Vec<Explanation>,
-    pub(in crate::state) events: Vec<EventRow>,
+    pub(crate) written: blake3::Hasher,
+    pub(crate) explanations: Vec<Explanation>,
+    pub(crate) events: Vec<EventRow>,
     /// The call that was last sent to a menu or flow, and how often in a row.
-    pub(in crate::state) guided: (CallId, u32),
-    pub(in crate::state) compare: bool,
-    pub(in crate::state) prune: bool,
-    pub(in crate::state) wakes: Vec<Wake>,
+    pub(crate) guided: (CallId, u32),
+    pub(crate) compare: bool,
+    pub(crate) prune: bool,
+    pub(crate) wakes: Vec<Wake>,
     /// The name of the person or program whose command is being applied, if it is one's.
-    pub(in crate::state) author: Option<String>,
+    pub(crate) author: Option<String>,
     /// The role of that token.
-    pub(in crate::state) role: Option<Role>,
+    pub(crate) role: Option<Role>,
     /// Entries of the audit trail with their keys, beside those of commands.
-    pub(in crate::state) audits: Vec<(u64, AuditRow)>,
+    pub(crate) audits: Vec<(u64, AuditRow)>,
     /// The command goes on with what an earlier one has begun, which is in the audit trail already.
-    pub(in crate::state) is_continued: bool,
+    pub(crate) is_continued: bool,
     /// Written about calls whose records are there, or will be at the end of the command.
-    pub(in crate::state) written_later: Vec<(CallId, Written)>,
+    pub(crate) written_later: Vec<(CallId, Written)>,
     /// Wrap-ups that are over, of calls whose records are there, or will be at the end of the command.
-    pub(in crate::state) wrapped: Vec<(CallId, Counted)>,
+    pub(crate) wrapped: Vec<(CallId, Counted)>,
     /// Calls whose customers stay in a company's own system.
-    pub(in crate::state) own_crm: Noted,
+    pub(crate) own_crm: Noted,
     /// Cases that the command being applied has to look at.
-    pub(in crate::state) cases: CasesNoted,
+    pub(crate) cases: CasesNoted,
     /// Customers to whom something has happened, and how the numbers of their standings have changed.
-    pub(in crate::state) touched: Touched,
+    pub(crate) touched: Touched,
     /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.
-    pub(in crate::state) silent: Vec<CallId>,
+    pub(crate) silent: Vec<CallId>,
     /// Customers who were merged, and of whom something still has to go over.
-    pub(in crate::state) merges: BTreeSet<Of<CustomerId>>,
+    pub(crate) merges: BTreeSet<Of<CustomerId>>,
     /// Calls for which tasks are wanted, or in which customers want no more calls.
-    pub(in crate::state) tasks: crate::state::rules::tasks::Noted,
+    pub(crate) tasks: crate::outbound::rules::call_list::Noted,
     /// Rows of this entry have spoken of somebody who is erased: what they said is to leave the disks.
-    pub(in crate::state) erases: bool,
+    pub(crate) erases: bool,
     /// The person of whom the command being applied has erased the last row.
-    pub(in crate::state) forgotten: Option<Person>,
+    pub(crate) forgotten: Option<Person>,
 }
 
 /// Whether this program can read a stored row. Loading skips a row that it cannot read, so a
@@ -163,10 +161,10 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Subscription => reads::<SubscriptionRow>(value),
         Table::Message => reads::<MessageRow>(value),
         Table::Campaign => reads::<CampaignRow>(value),
-        Table::Task => reads::<crate::crm::Task>(value),
+        Table::Task => reads::<crate::outbound::task::Task>(value),
         // Empty, or a time.
         Table::TaskIndex => matches!(value.len(), 0 | 8),
-        Table::OptOut => reads::<crate::crm::OptOut>(value),
+        Table::OptOut => reads::<crate::outbound::task::OptOut>(value),
         Table::Progress => reads::<ProgressRow>(value),
         Table::CaseSum => reads::<CaseSumRow>(value),
         Table::Erasure | Table::Erased => reads::<ErasureRow>(value),
@@ -255,7 +253,7 @@ pub fn marks_secret() -> Extension {
 }
 
 /// Key of something of a tenant, by its name.
-pub(in crate::state) fn of_tenant(tenant: &TenantId, name: &str) -> Vec<u8> {
+pub(crate) fn of_tenant(tenant: &TenantId, name: &str) -> Vec<u8> {
     [tenant.as_str().as_bytes(), &[0], name.as_bytes()].concat()
 }
 
@@ -267,27 +265,27 @@ pub fn site_key(tenant: &TenantId, version: u64) -> Vec<u8> {
 }
 
 /// The text as far as the audit trail keeps it.
-pub(in crate::state) fn cut(mut text: String) -> String {
+pub(crate) fn cut(mut text: String) -> String {
     let end = text.floor_char_boundary(limits::AUDIT_TEXT_BYTES);
     text.truncate(end);
     text
 }
 
 /// Writes rows, keeps the running hash, and notes the recordings whose rows change.
-pub(in crate::state) struct Writer<'a> {
-    pub(in crate::state) rows: &'a mut dyn Rows,
-    pub(in crate::state) hasher: &'a mut blake3::Hasher,
-    pub(in crate::state) wakes: &'a mut Vec<Wake>,
+pub(crate) struct Writer<'a> {
+    pub(crate) rows: &'a mut dyn Rows,
+    pub(crate) hasher: &'a mut blake3::Hasher,
+    pub(crate) wakes: &'a mut Vec<Wake>,
     /// The rows have spoken of somebody who is erased.
-    pub(in crate::state) erases: bool,
+    pub(crate) erases: bool,
 }
 
 impl Writer<'_> {
-    pub(in crate::state) fn put<T: Serialize>(&mut self, table: Table, key: &[u8], row: &T) {
+    pub(crate) fn put<T: Serialize>(&mut self, table: Table, key: &[u8], row: &T) {
         self.put_bytes(table, key, encode_row(row));
     }
 
-    pub(in crate::state) fn put_bytes(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+    pub(crate) fn put_bytes(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
         self.note(1, table, key);
         if self.erases {
             self.rows.wipe_later(table, key);
@@ -298,15 +296,11 @@ impl Writer<'_> {
     }
 
     /// The row at `key`, what this entry wrote included.
-    pub(in crate::state) fn read<T: DeserializeOwned>(
-        &self,
-        table: Table,
-        key: &[u8],
-    ) -> Option<T> {
+    pub(crate) fn read<T: DeserializeOwned>(&self, table: Table, key: &[u8]) -> Option<T> {
         decode_row(&self.rows.get(table, key)?)
     }
 
-    pub(in crate::state) fn delete(&mut self, table: Table, key: &[u8]) {
+    pub(crate) fn delete(&mut self, table: Table, key: &[u8]) {
         if table == Table::Recording
             && let Some(object) = self
                 .read::<RecordingRow>(table, key)
@@ -323,7 +317,7 @@ impl Writer<'_> {
     }
 
     /// Queues an archive object for deletion.
-    pub(in crate::state) fn tombstone(&mut self, name: String) {
+    pub(crate) fn tombstone(&mut self, name: String) {
         let row = TombstoneRow { name };
         self.put(Table::Tombstone, row.name.as_bytes(), &row);
     }
@@ -350,7 +344,7 @@ impl Writer<'_> {
 impl State {
     /// Notes an event of the entry being applied. If it follows from the command of a person or
     /// program, it names the author.
-    pub(in crate::state) fn event(
+    pub(crate) fn event(
         &mut self,
         kind: &str,
         entity: impl ToString,
@@ -371,7 +365,7 @@ impl State {
     }
 
     /// Writes rows at once, not at the end of the entry.
-    pub(in crate::state) fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
+    pub(crate) fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
         Writer {
             rows,
             hasher: &mut self.batch.written,
@@ -382,10 +376,10 @@ impl State {
 }
 
 /// Rows read at once.
-pub(in crate::state) const PAGE: usize = 1_024;
+pub(crate) const PAGE: usize = 1_024;
 
 /// Reads every row of a table.
-pub(in crate::state) fn for_each<T: DeserializeOwned>(
+pub(crate) fn for_each<T: DeserializeOwned>(
     rows: &dyn RowsRead,
     table: Table,
     mut take: impl FnMut(T),
@@ -401,7 +395,7 @@ pub(in crate::state) fn for_each<T: DeserializeOwned>(
     }
 }
 
-pub(in crate::state) fn timer_of(key: &[u8]) -> Option<(TimeMs, Deadline)> {
+pub(crate) fn timer_of(key: &[u8]) -> Option<(TimeMs, Deadline)> {
     let (due, deadline) = key.split_at_checked(8)?;
     let due = TimeMs(u64::from_be_bytes(due.try_into().ok()?));
     decode_row(deadline).map(|deadline| (due, deadline))

@@ -38,7 +38,7 @@ pub trait RowKey: Clone + Ord {
 }
 
 /// A part of the state that is stored.
-pub(in crate::state) trait Stored {
+pub(crate) trait Stored {
     /// Reads all of it.
     fn load(&mut self, rows: &dyn RowsRead);
 
@@ -57,7 +57,7 @@ pub struct RowTable<R: StateRow> {
 
 impl<R: StateRow> RowTable<R> {
     /// The row with this key, to be changed. It is written even if nothing changes.
-    pub(in crate::state) fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
+    pub(crate) fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
         note(&mut self.changed, key);
         note(&mut self.fresh, key);
@@ -65,25 +65,21 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// The row with this key, to note something in it that no rule looks at.
-    pub(in crate::state) fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
+    pub(crate) fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
         note(&mut self.changed, key);
         Some(row)
     }
 
     /// The row with this key, to be changed; made by `new` if there is none.
-    pub(in crate::state) fn get_or_insert_with(
-        &mut self,
-        key: &R::Key,
-        new: impl FnOnce() -> R,
-    ) -> &mut R {
+    pub(crate) fn get_or_insert_with(&mut self, key: &R::Key, new: impl FnOnce() -> R) -> &mut R {
         note(&mut self.changed, key);
         note(&mut self.fresh, key);
         self.rows.entry(key.clone()).or_insert_with(new)
     }
 
     /// The rows for which `is_meant` holds, to be changed.
-    pub(in crate::state) fn iter_mut_if(
+    pub(crate) fn iter_mut_if(
         &mut self,
         is_meant: impl Fn(&R) -> bool,
     ) -> impl Iterator<Item = &mut R> {
@@ -109,7 +105,7 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// Removes the row with this key, if there is one.
-    pub(in crate::state) fn remove(&mut self, key: &R::Key) -> Option<R> {
+    pub(crate) fn remove(&mut self, key: &R::Key) -> Option<R> {
         let row = self.rows.remove(key)?;
         note(&mut self.changed, key);
         note(&mut self.fresh, key);
@@ -117,17 +113,17 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// Lets the rules look at a row that has not changed itself.
-    pub(in crate::state) fn look_again(&mut self, key: &R::Key) {
+    pub(crate) fn look_again(&mut self, key: &R::Key) {
         note(&mut self.fresh, key);
     }
 
     /// The rows that the rules have to look at: those that have changed since the last time.
-    pub(in crate::state) fn take_fresh(&mut self) -> BTreeSet<R::Key> {
+    pub(crate) fn take_fresh(&mut self) -> BTreeSet<R::Key> {
         std::mem::take(&mut self.fresh)
     }
 
     /// The rows that the entry has changed so far.
-    pub(in crate::state) fn changed(&self) -> impl Iterator<Item = &R::Key> {
+    pub(crate) fn changed(&self) -> impl Iterator<Item = &R::Key> {
         self.changed.iter()
     }
 }

@@ -1,0 +1,18 @@
+//! ACD: queues, agents, skills-based routing and callbacks.
+
+pub mod abandoned;
+pub mod agent;
+pub mod assignment;
+pub mod callback;
+pub mod dispatch;
+pub mod estimator;
+pub mod explanation;
+pub mod last_contact;
+pub mod monitoring;
+pub mod rules;
+pub mod saved_position;
+pub mod skill;
+pub mod stages;
+pub mod survey;
+pub mod wait_reason;
+pub mod waiting_line;

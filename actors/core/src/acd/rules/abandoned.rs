@@ -1,0 +1,221 @@
+//! Callers who gave up and were not reached since. Supervisors see one line for each customer, and
+//! somebody calls the customer.
+//!
+//! Invariants: a customer has one row for each client company, however often and in whichever queues the
+//! customer gave up; the row goes with the record of the first talk, on whichever side that began; strangers,
+//! who may claim any number, neither push out nor change anybody who has proved one.
+
+use crate::acd::abandoned::UnreachedRow;
+use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::call::cdr::CdrRow;
+use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
+use crate::ids::{CallId, CustomerId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::state::State;
+use crate::state::command::Refusal;
+
+impl State {
+    /// Takes in the record of a call: its caller gave up, or somebody has talked with a customer.
+    pub(crate) fn note_reached(&mut self, call: &CallRow, cdr: &CdrRow) {
+        if cdr.answered_at.is_some() {
+            self.was_reached(call, cdr);
+        } else if cdr.disposition == Disposition::Abandoned
+            && cdr.cause != Cause::UNHEARD
+            && call.callback.is_none()
+        {
+            self.gave_up(call, cdr);
+        }
+    }
+
+    fn was_reached(&mut self, call: &CallRow, cdr: &CdrRow) {
+        if self.unreached.is_empty() {
+            return;
+        }
+        let claimed = numbers_of(&call.from);
+        let answered = call.legs.iter().filter(|leg| leg.answered_at.is_some());
+        let answered = answered.filter(|leg| leg.role != LegRole::Caller);
+        let answered = answered.map(|leg| self.party(call, leg).number);
+        let numbers: Vec<String> = answered.chain([call.to.clone()]).collect();
+        let customer = cdr.customer.as_ref();
+        let is_reached = |row: &&UnreachedRow| {
+            let is_told = call.from.is_proven() || !row.from.is_proven();
+            row.tenant == call.tenant
+                && row.is_reached_for(cdr.client.as_ref(), cdr.queue.as_ref())
+                && (row.is_with(customer, &numbers) || is_told && row.is_with(None, &claimed))
+        };
+        let reached = self.unreached.values().filter(is_reached);
+        let reached: Vec<CallId> = reached.map(|row| row.id).collect();
+        for id in reached {
+            self.unreached.remove(&id);
+        }
+    }
+
+    fn gave_up(&mut self, call: &CallRow, cdr: &CdrRow) {
+        let from = self.served(call);
+        let is_number = from.number.bytes().any(|byte| byte.is_ascii_digit());
+        let Some(queue) = cdr.queue.clone().filter(|_| is_number && !from.hidden) else {
+            return;
+        };
+        let (now, customer) = (self.meta.now, cdr.customer.clone());
+        let waited_ms = cdr.wait_ms().unwrap_or(0);
+        let numbers = numbers_of(&from);
+        let is_known = |row: &&UnreachedRow| {
+            row.tenant == call.tenant
+                && row.client == cdr.client
+                && row.is_with(customer.as_ref(), &numbers)
+        };
+        let known = self.unreached.values().find(is_known);
+        let known = known.map(|row| row.id);
+        if let Some(id) = known {
+            // Somebody who only claims the number changes nothing about its owner.
+            let row = self.unreached.get(&id);
+            let is_claim = row.is_some_and(|row| row.from.is_proven() && !from.is_proven());
+            if !is_claim && let Some(row) = self.unreached.get_mut(&id) {
+                row.times = row.times.saturating_add(1);
+                row.waited_ms = row.waited_ms.saturating_add(waited_ms);
+                row.last_at = now;
+                row.customer = customer.or_else(|| row.customer.take());
+                (row.queue, row.from, row.to) = (queue, from, call.to.clone());
+            }
+        } else if self.has_room_for(&from) {
+            self.unreached.insert(UnreachedRow {
+                id: call.id,
+                tenant: call.tenant.clone(),
+                queue,
+                from,
+                to: call.to.clone(),
+                customer,
+                client: cdr.client.clone(),
+                times: 1,
+                waited_ms,
+                since: now,
+                last_at: now,
+            });
+        }
+    }
+
+    /// Makes room for another caller: the one goes who gave up longest ago. Strangers get only the half,
+    /// and push out nobody.
+    fn has_room_for(&mut self, from: &Caller) -> bool {
+        if !from.is_proven() {
+            return self.unreached.len() < limits::UNREACHED / 2;
+        }
+        if self.unreached.len() >= limits::UNREACHED {
+            let oldest = self
+                .unreached
+                .values()
+                .min_by_key(|row| (row.last_at, row.id));
+            if let Some(id) = oldest.map(|row| row.id) {
+                self.unreached.remove(&id);
+            }
+        }
+        true
+    }
+
+    /// Forgets callers who gave up so long ago that nobody will call them any more.
+    pub(crate) fn drop_old_unreached(&mut self) {
+        let now = self.meta.now;
+        let old = self.unreached.values();
+        let old = old.filter(|row| now.since(row.last_at) > limits::UNREACHED_KEPT_MS);
+        let old: Vec<CallId> = old.map(|row| row.id).collect();
+        for id in old {
+            self.unreached.remove(&id);
+        }
+    }
+
+    /// Forgets a customer who is deleted.
+    pub(crate) fn forget_unreached(&mut self, tenant: &TenantId, customer: &CustomerId) {
+        let own = self.unreached.values();
+        let own =
+            own.filter(|row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
+        let own: Vec<CallId> = own.map(|row| row.id).collect();
+        for id in own {
+            self.unreached.remove(&id);
+        }
+    }
+
+    /// The number that a phone of the house dials to call this caller; `None` if no route leads there.
+    pub fn way_to_unreached(&self, row: &UnreachedRow) -> Option<String> {
+        match &row.from.extension {
+            Some(extension) => Some(extension.to_string()),
+            None => self.dialled_back(&row.tenant, &row.from),
+        }
+    }
+
+    /// The callback that this caller has in the queue.
+    pub fn callback_of_unreached(&self, row: &UnreachedRow) -> Option<CallId> {
+        self.own_callback(&row.tenant, &row.queue, &row.from)
+    }
+
+    /// Why a caller who gave up cannot be put among the callbacks: the `queue` has none, or no `route` leads there.
+    pub fn no_callback_for(&self, row: &UnreachedRow) -> Option<&'static str> {
+        let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
+        let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
+            return Some("queue");
+        };
+        let is_possible = self.can_be_dialled(&row.tenant, &row.from, rule);
+        (!is_possible).then_some("route")
+    }
+
+    /// Puts a caller who gave up among the callbacks of the queue, behind those who wait there.
+    pub(crate) fn call_back_unreached(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Refusal> {
+        let row = self.unreached.get(&id).filter(|row| row.tenant == *tenant);
+        let row = row.cloned();
+        let row = row.ok_or_else(|| Refusal::NotFound(UnreachedRow::missing(id)))?;
+        let (queue, number) = (&row.queue, &row.from.number);
+        let spec = self.queue_spec(&(tenant.clone(), queue.clone()));
+        let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
+        let Some(rule) = rule else {
+            let what = format!("queue {queue} has no callbacks in the site");
+            return Err(Refusal::Conflict(what));
+        };
+        if !self.can_be_dialled(tenant, &row.from, rule) {
+            let what = format!("no route for callbacks leads to {number}, or it is not proved");
+            return Err(Refusal::Conflict(what));
+        }
+        if self.callback_of_unreached(&row).is_some() || self.callbacks.contains_key(&id) {
+            return Err(Refusal::Conflict(format!("{number} is called back anyway")));
+        }
+        if self.callbacks.len() >= limits::CALLBACKS {
+            return Err(Refusal::Conflict("there are too many callbacks".to_owned()));
+        }
+        let fields = [
+            ("queue", Value::from(queue.as_str())),
+            ("number", number.as_str().into()),
+        ];
+        self.event("callback.taken", id, fields);
+        let (now, order) = (self.meta.now, self.mint());
+        self.callbacks.insert(CallbackRow {
+            id,
+            tenant: row.tenant,
+            queue: row.queue,
+            from: row.from,
+            to: row.to,
+            order,
+            since: now,
+            priority: 0,
+            step: 0,
+            customer: row.customer,
+            taken_at: now,
+            attempts: 0,
+            passed_over: Vec::new(),
+            state: CallbackState::Waiting,
+            message: None,
+            came_in: None,
+            has_talked: false,
+        });
+        self.index_callback(id);
+        Ok(())
+    }
+}
+
+/// The numbers under which a caller is known.
+fn numbers_of(from: &Caller) -> Vec<String> {
+    let complete = from.e164.map(|number| number.to_string());
+    [from.number.clone()].into_iter().chain(complete).collect()
+}

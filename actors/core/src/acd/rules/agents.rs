@@ -1,0 +1,476 @@
+//! Agents: sign-in and sign-out, pauses, wrap-up, and the events that report their state.
+
+use crate::acd::agent::{Activity, AgentState, MISSED, PhoneState};
+use crate::call::{CallRow, Cause, LegTarget};
+use crate::ids::{AgentId, CallId, Extension, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::rules::station::no_agent;
+use crate::security::access::Role;
+use crate::state::command::Refusal;
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// Signs an agent in at the given extension, else at the site's.
+    pub(crate) fn sign_in(
+        &mut self,
+        key: &Of<AgentId>,
+        extension: Option<Extension>,
+    ) -> Result<(), Refusal> {
+        let site = self.site(&key.0).cloned();
+        let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
+        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("agent {}", key.1)))?;
+        let station = extension.or_else(|| spec.extension.clone());
+        if let (Some(wanted), Some(site)) = (&station, &site) {
+            if !site.extensions.contains_key(wanted) {
+                return Err(Refusal::NotFound(format!("extension {wanted}")));
+            }
+            if let Some(other) = self.other_at(&(key.0.clone(), wanted.clone()), &key.1) {
+                return Err(Refusal::Conflict(format!(
+                    "agent {other} is signed in at extension {wanted}"
+                )));
+            }
+        }
+        let now = self.meta.now;
+        let by_supervisor = self.batch.role == Some(Role::Supervisor);
+        let seated_by_other = by_supervisor && station != spec.extension;
+        self.leave_station(key);
+        if let Some(agent) = self.agents.get_mut(key) {
+            if !agent.signed_in {
+                agent.signed_in = true;
+                agent.calls = 0;
+                agent.talk_ms = 0;
+                agent.missed = 0;
+                agent.idle_since = now;
+            }
+            agent.paused = None;
+            agent.unreachable_until = None;
+            agent.extension = station;
+            agent.seated_by_other = seated_by_other;
+        }
+        self.take_station(key);
+        Ok(())
+    }
+
+    /// Another agent who is signed in at this extension.
+    fn other_at(&self, station: &Of<Extension>, agent: &AgentId) -> Option<&AgentId> {
+        self.stations
+            .get(station)
+            .into_iter()
+            .flatten()
+            .find(|other| {
+                *other != agent
+                    && self
+                        .agents
+                        .get(&(station.0.clone(), (*other).clone()))
+                        .is_some_and(|row| row.signed_in)
+            })
+    }
+
+    /// Signs an agent out and back to the site's extension, where the next sign-in by
+    /// feature code is expected; a live call goes on.
+    pub(crate) fn sign_out(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
+        let site = self.site(&key.0);
+        let home = site
+            .and_then(|site| site.agents.get(&key.1))
+            .and_then(|spec| spec.extension.clone());
+        self.leave_station(key);
+        let agent = self.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| no_agent(key))?;
+        agent.extension = home.or_else(|| agent.extension.take());
+        agent.signed_in = false;
+        agent.paused = None;
+        agent.missed = 0;
+        agent.workplace.help = None;
+        agent.workplace.messages.clear();
+        if matches!(agent.activity, Activity::WrapUp(_)) {
+            agent.activity = Activity::Idle;
+        }
+        self.take_station(key);
+        self.outcome_missing(key);
+        Ok(())
+    }
+
+    /// Pauses an agent; takes effect after a live call. If the site lists reasons, it must be one
+    /// of them.
+    pub(crate) fn pause(&mut self, key: &Of<AgentId>, reason: String) -> Result<(), Refusal> {
+        let listed = self.site(&key.0).map(|site| site.pauses.as_slice());
+        let listed = listed.unwrap_or_default();
+        // No reason given means the first one listed, as with the feature code.
+        let reason = match listed.first() {
+            Some(first) if reason.is_empty() => first.reason.clone(),
+            None if reason.is_empty() => "operator".to_owned(),
+            _ => reason,
+        };
+        let known = listed.is_empty() || listed.iter().any(|pause| pause.reason == reason);
+        let now = self.meta.now;
+        self.check_signed_in(key)?;
+        if !known {
+            let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
+            let words = words.join(", ");
+            let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
+            return Err(Refusal::Conflict(what));
+        }
+        let agent = self.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| no_agent(key))?;
+        agent.paused = Some(reason.clone());
+        if agent.shown == AgentState::Paused {
+            // A pause for another reason is timed separately.
+            agent.close_stretch(now);
+            let fields = [("state", "paused".into()), ("reason", reason.into())];
+            self.event("agent.state", &key.1, fields);
+            self.begin_pause(key);
+        }
+        Ok(())
+    }
+
+    /// The reason for a pause by feature code, by its place in the site's list; a fixed word when
+    /// the site lists none.
+    pub(crate) fn pause_reason(&self, tenant: &TenantId, place: usize) -> Option<String> {
+        let pauses = &self.site(tenant)?.pauses;
+        if pauses.is_empty() {
+            return (place == 0).then(|| String::from("phone"));
+        }
+        pauses.get(place).map(|pause| pause.reason.clone())
+    }
+
+    /// If the state shown is now a pause, its limit runs from here.
+    fn begin_pause(&mut self, key: &Of<AgentId>) {
+        self.count_time(key);
+        let now = self.meta.now;
+        let Some(agent) = self.agents.get(key) else {
+            return;
+        };
+        let reason = agent
+            .paused
+            .as_ref()
+            .filter(|_| agent.shown == AgentState::Paused);
+        let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
+        let counted = reason.and_then(|reason| self.pause_category(key, reason));
+        let productive = spec.is_some_and(|pause| pause.productive);
+        let until = spec
+            .and_then(|pause| pause.limit_ms)
+            .map(|limit| now.plus(limit));
+        if let Some(until) = until {
+            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        }
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.pause_until = until;
+            agent.overdue = false;
+            agent.productive = productive;
+            agent.counted_pause = counted;
+        }
+    }
+
+    /// Lengthens the wrap-up under way.
+    pub(crate) fn extend_wrap_up(&mut self, key: &Of<AgentId>, by_ms: u64) -> Result<(), Refusal> {
+        let latest = self.meta.now.plus(limits::WRAP_MAX_MS);
+        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        let Activity::WrapUp(until) = agent.activity else {
+            let what = format!("agent {} is not in wrap-up", key.1);
+            return Err(Refusal::Conflict(what));
+        };
+        let until = until.max(until.plus(by_ms).min(latest));
+        let now = self.meta.now;
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.activity = Activity::WrapUp(until);
+            if let Some(last) = &mut agent.workplace.last {
+                let wraps_until = last.wraps_until.max(now).plus(by_ms);
+                last.wraps_until = wraps_until.min(latest);
+            }
+        }
+        self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        Ok(())
+    }
+
+    /// Gives a waiting caller another priority.
+    pub(crate) fn prioritize(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        weight: i64,
+    ) -> Result<(), Refusal> {
+        self.check_waits(tenant, call)?;
+        self.rank(call, weight);
+        let visit = self.calls.get(&call).and_then(|row| row.visit.as_ref());
+        let shown = visit.map_or(0, |visit| visit.priority).to_string();
+        self.event("call.prioritized", call, [("weight", shown.into())]);
+        Ok(())
+    }
+
+    /// Places a waiting caller anew among the others of the queue, by this priority.
+    pub(crate) fn rank(&mut self, call: CallId, weight: i64) {
+        let Some(row) = self.calls.get_mut(&call) else {
+            return;
+        };
+        let tenant = row.tenant.clone();
+        let Some(visit) = &mut row.visit else {
+            return;
+        };
+        let before = visit.priority;
+        visit.priority = weight.clamp(-limits::PRIORITY_MAX, limits::PRIORITY_MAX);
+        visit.put_back = 0;
+        let queue = (tenant, visit.queue.clone());
+        let (priority, since, order) = (visit.priority, visit.since, visit.order);
+        if let Some(line) = self.lines.get_mut(&queue) {
+            line.remove(before, since, order);
+            line.insert(priority, since, order);
+        }
+    }
+
+    /// Keeps a waiting caller for an agent, for as long as the queue grants.
+    pub(crate) fn prefer(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        agent: AgentId,
+    ) -> Result<(), Refusal> {
+        self.check_waits(tenant, call)?;
+        if !self.keep_for(call, &agent) {
+            let what = format!("agent {agent} cannot be waited for in this queue now");
+            return Err(Refusal::Conflict(what));
+        }
+        if let Some(visit) = self.visit_mut(call) {
+            visit.preferred = Some(agent.clone());
+        }
+        self.event(
+            "call.preferred",
+            call,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        Ok(())
+    }
+
+    /// Refuses an action on a call that does not wait in a queue.
+    fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Refusal> {
+        let row = self.calls.get(&call).filter(|row| row.tenant == *tenant);
+        let row = row.ok_or_else(|| Refusal::NotFound(call.to_string()))?;
+        if row.visit.is_none() || !row.is_waiting() {
+            return Err(Refusal::Conflict(format!("{call} does not wait")));
+        }
+        Ok(())
+    }
+
+    /// Refuses an action of an agent who is not signed in.
+    pub(crate) fn check_signed_in(&self, key: &Of<AgentId>) -> Result<(), Refusal> {
+        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        if !agent.signed_in {
+            return Err(Refusal::Conflict(format!("agent {} is signed out", key.1)));
+        }
+        Ok(())
+    }
+
+    /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
+    pub(crate) fn ready(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
+        self.check_signed_in(key)?;
+        self.may_end_wrap_up(key)?;
+        let agent = self.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| no_agent(key))?;
+        agent.paused = None;
+        agent.unreachable_until = None;
+        agent.missed = 0;
+        if matches!(agent.activity, Activity::WrapUp(_)) {
+            agent.activity = Activity::Idle;
+            agent.idle_since = self.meta.now;
+        }
+        self.outcome_missing(key);
+        Ok(())
+    }
+
+    /// A deadline of an agent may have passed: for wrap-up, for a pause, or for a failed phone.
+    pub(crate) fn agent_due(&mut self, key: &Of<AgentId>) {
+        let now = self.meta.now;
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        if agent.activity == Activity::Idle || matches!(agent.activity, Activity::WrapUp(_)) {
+            if matches!(agent.activity, Activity::WrapUp(until) if until <= now) {
+                agent.activity = Activity::Idle;
+                agent.idle_since = now;
+            }
+            if agent.unreachable_until.is_some_and(|until| until <= now) {
+                agent.unreachable_until = None;
+            }
+        }
+        if !agent.overdue && agent.pause_until.is_some_and(|until| until <= now) {
+            agent.overdue = true;
+            let reason = Value::from(agent.paused.clone());
+            self.event("agent.pause_overdue", &key.1, [("reason", reason)]);
+        }
+        self.outcome_missing(key);
+    }
+
+    /// Frees the agent of `call`: to wrap-up after a talk, else to idle.
+    pub(crate) fn release_agent(&mut self, key: &Of<AgentId>, call: &CallRow) {
+        let now = self.meta.now;
+        let talk = call.talk_of(&key.1, now);
+        // An agent who took the caller over from a colleague wraps up for the same queue.
+        let queue = talk.queue.as_ref().or_else(|| call.passed_on_from());
+        let site = self.site(&key.0);
+        let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
+        let wrap_ms = own.unwrap_or_else(|| {
+            let spec = queue.and_then(|queue| site?.queues.get(queue));
+            spec.map_or(0, |spec| spec.wrap_ms)
+        });
+        let last = self.last_talk(key, call, (queue, wrap_ms));
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        if agent.activity == Activity::Talking(call.id) {
+            agent.talk_ms += talk.talk_ms;
+        }
+        match agent.activity {
+            // The customer of a callback never answered, or the caller had hung up before the two could
+            // hear each other: there is nothing to wrap up, and the agent's turn for the next caller
+            // stays as it was.
+            Activity::Talking(at)
+                if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) =>
+            {
+                agent.activity = Activity::Idle;
+            }
+            Activity::Talking(at) if at == call.id => {
+                let until = last.ends_at();
+                agent.workplace.last = Some(last);
+                if until > now && agent.signed_in {
+                    agent.activity = Activity::WrapUp(until);
+                    self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+                } else {
+                    agent.activity = Activity::Idle;
+                    agent.idle_since = now;
+                    self.outcome_missing(key);
+                }
+            }
+            Activity::Offered(at) if at == call.id => agent.activity = Activity::Idle,
+            _ => {}
+        }
+    }
+
+    /// An offer was not taken: count it and pause the agent when that is too often.
+    pub(crate) fn count_missed(&mut self, key: &Of<AgentId>, max: u32) {
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        agent.missed += 1;
+        if max > 0 && agent.missed >= max {
+            let missed = agent.missed;
+            agent.paused = Some(format!("{MISSED}{missed}"));
+            agent.missed = 0;
+            self.event(
+                "agent.missed",
+                &key.1,
+                [("missed", Value::from(u64::from(missed)))],
+            );
+        }
+    }
+
+    pub(crate) fn take_station(&mut self, key: &Of<AgentId>) {
+        let Some(extension) = self
+            .agents
+            .get(key)
+            .and_then(|agent| agent.extension.clone())
+        else {
+            return;
+        };
+        self.stations
+            .entry((key.0.clone(), extension))
+            .or_default()
+            .insert(key.1.clone());
+    }
+
+    pub(crate) fn leave_station(&mut self, key: &Of<AgentId>) {
+        let Some(extension) = self
+            .agents
+            .get(key)
+            .and_then(|agent| agent.extension.clone())
+        else {
+            return;
+        };
+        let station = (key.0.clone(), extension);
+        self.wake_watchers(&station);
+        if let Some(agents) = self.stations.get_mut(&station) {
+            agents.remove(&key.1);
+            if agents.is_empty() {
+                self.stations.remove(&station);
+            }
+        }
+    }
+
+    /// Says in an event, once, when the state shown of a touched agent has changed.
+    pub(crate) fn note_agents(&mut self) {
+        for key in std::mem::take(&mut self.batch.noted) {
+            let Some(agent) = self.agents.get(&key) else {
+                continue;
+            };
+            let state = self.agent_state(agent);
+            if state == agent.shown {
+                continue;
+            }
+            if agent.shown == AgentState::WrapUp {
+                let last = agent.workplace.last.as_ref();
+                let last = last.map(|last| last.call);
+                self.batch.own_crm.wrapped_up.extend(last);
+            }
+            let reason = match state {
+                AgentState::Paused => agent.paused.clone(),
+                AgentState::NoPhone => Some(self.no_phone_reason(agent)),
+                _ => None,
+            };
+            self.turn_agent(&key, state);
+            let fields = [
+                ("state", state.as_str().into()),
+                ("reason", Value::from(reason)),
+            ];
+            self.event("agent.state", &key.1, fields);
+        }
+        // A state that is shown changes nothing for the rules.
+        self.agents.take_fresh();
+    }
+
+    /// Counts the time of the state shown so far and shows another one.
+    fn turn_agent(&mut self, key: &Of<AgentId>, state: AgentState) {
+        let now = self.meta.now;
+        self.count_time(key);
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        agent.close_stretch(now);
+        agent.turn_to(state, now);
+        self.begin_pause(key);
+    }
+
+    /// Where an extension is rung: its bindings, best first, or its fixed contact.
+    pub(crate) fn extension_targets(&self, key: &Of<Extension>) -> Vec<LegTarget> {
+        let fixed = self
+            .site(&key.0)
+            .and_then(|site| site.extensions.get(&key.1))
+            .and_then(|spec| spec.contact.clone());
+        if let Some(uri) = fixed {
+            return vec![LegTarget { uri, flow: None }];
+        }
+        let now = self.meta.now;
+        let row = self.registrations.get(key);
+        let mut bindings: Vec<_> = row
+            .into_iter()
+            .flat_map(|row| &row.bindings)
+            .filter(|binding| binding.expires_at > now)
+            .collect();
+        bindings.sort_by_key(|binding| std::cmp::Reverse(binding.q));
+        let targets = bindings.into_iter().map(|binding| binding.target());
+        targets.take(limits::FORKS_PER_CALL).collect()
+    }
+
+    /// The phone state of an agent by key; unreachable when there is no such agent.
+    pub fn phone_of(&self, key: &Of<AgentId>) -> PhoneState {
+        self.agents
+            .get(key)
+            .map_or(PhoneState::Unreachable, |agent| self.phone_state(agent))
+    }
+}
+
+/// True if the only talk of a call was none: the caller's BYE has crossed the answer. The call counts as
+/// answered all the same, since an answer is final (RFC 3261 §9.1).
+fn left_unheard(call: &CallRow) -> bool {
+    let caller = call.caller().filter(|leg| leg.answered_at.is_some());
+    let cause = caller.and_then(|leg| leg.cause);
+    cause == Some(Cause::CANCELLED) && call.transfers.is_empty()
+}

@@ -1,0 +1,435 @@
+//! Assignment: after each change of an agent or a caller, waiting callers are offered to ready
+//! agents, in the order of the callers' turns.
+//!
+//! Invariants: after each command, no caller seeks an agent while one is ready who may serve this
+//! caller; only queues that the command concerns are looked at. Strangers from whom nothing comes do not
+//! seek: see `strangers`.
+
+use std::collections::BTreeMap;
+
+use crate::acd::agent::{AgentRow, AgentState};
+use crate::acd::assignment::{Precedence, TurnFactors};
+use crate::acd::dispatch::{Cursor, Dispatch, Presence, Search, Seeker};
+use crate::acd::rules::queues::claim;
+use crate::call::CallRow;
+use crate::ids::{AgentId, CallId, QueueName};
+use crate::limits;
+use crate::site::Strategy;
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// Offers waiting calls to ready agents as far as either has changed.
+    pub(crate) fn assign(&mut self) {
+        self.assign_within(limits::ASSIGN_ROUNDS);
+    }
+
+    /// The same in at most so many rounds.
+    fn assign_within(&mut self, rounds: usize) {
+        for round in 0.. {
+            self.place_changed();
+            let searches = self.dispatch.take_stirred();
+            if searches.is_empty() {
+                return;
+            }
+            if round == rounds {
+                return self.search_later(&searches);
+            }
+            self.pair(searches);
+        }
+    }
+
+    /// Leaves these searches to a tick. Their deadlines are rows, so that a node which starts anew
+    /// meanwhile decides like the others.
+    fn search_later(&mut self, searches: &[Search]) {
+        let now = self.meta.now;
+        for search in searches {
+            let next = self.dispatch.next_caller(search, Cursor::Start, now);
+            let Some((_, caller, _)) = next else { continue };
+            let deadline = if self.callback_in_turn(caller).is_some() {
+                Deadline::Callback(caller)
+            } else {
+                Deadline::Call(caller)
+            };
+            self.at(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
+        }
+    }
+
+    /// Brings the pools up to date with the rows that have changed.
+    fn place_changed(&mut self) {
+        // Agents first: an agent who has left work frees the callers kept for this agent for
+        // others.
+        for key in self.agents.take_fresh() {
+            self.place_agent(&key);
+            self.batch.noted.insert(key);
+        }
+        let mut seekers = self.calls.take_fresh();
+        for call in &seekers {
+            self.note_segments(*call);
+            self.note_recording(*call);
+            self.note_listeners(*call);
+        }
+        seekers.extend(self.callbacks.take_fresh());
+        for seeker in seekers {
+            self.place_call(seeker);
+        }
+    }
+
+    fn place_agent(&mut self, key: &Of<AgentId>) {
+        let presence = self.presence_of(key);
+        let working = presence.as_ref().is_some_and(|one| one.working);
+        self.dispatch.place_agent(key, presence);
+        if working {
+            return;
+        }
+        // Callers kept for this agent would wait in vain, so anybody suitable may serve them now.
+        let meant: Vec<CallId> = self.dispatch.meant_for(key).collect();
+        for call in meant {
+            if let Some(visit) = self.visit_mut(call) {
+                visit.meant_until = None;
+            }
+        }
+    }
+
+    fn place_call(&mut self, call: CallId) {
+        let callback = self.callbacks.get(&call);
+        let seeker = callback.and_then(|row| self.callback_seeker(row, &self.dispatch));
+        let caller = || self.calls.get(&call).and_then(|row| self.seeker_of(row));
+        // A caller who took a callback has left the queue; the id then stands for the callback.
+        let seeker = seeker.or_else(caller);
+        self.dispatch.place_call(call, seeker);
+    }
+
+    /// The pools, worked out from the rows.
+    pub(crate) fn derived_dispatch(&self) -> Dispatch {
+        let mut dispatch = Dispatch::new(self.sites.values().map(|row| &*row.site));
+        // Pools are searched by number, so calls must be placed in the new ones.
+        for key in self.agents.keys() {
+            dispatch.place_agent(key, self.presence_of(key));
+        }
+        for (queue, places) in &self.waiting {
+            for call in places.values() {
+                let row = self.calls.get(call);
+                let seeker = row.and_then(|row| self.seeker_in(row, queue, &dispatch));
+                dispatch.place_call(*call, seeker);
+            }
+        }
+        for row in self.callbacks.values() {
+            let seeker = self.callback_seeker(row, &dispatch);
+            if seeker.is_some() {
+                dispatch.place_call(row.id, seeker);
+            }
+        }
+        dispatch.take_stirred();
+        dispatch
+    }
+
+    /// A site has been put in force: pools are made anew, and everybody is looked at.
+    pub(crate) fn site_dispatch(&mut self) {
+        let waiting: Vec<CallId> = self
+            .waiting
+            .values()
+            .flat_map(BTreeMap::values)
+            .copied()
+            .collect();
+        for call in &waiting {
+            self.take_steps(*call);
+        }
+        self.dispatch = self.derived_dispatch();
+        for call in waiting {
+            self.keep_only_for_who_may_serve(call);
+        }
+        self.dispatch.stir_all();
+    }
+
+    /// How the pools see an agent; `None` when the site does not know the agent.
+    fn presence_of(&self, key: &Of<AgentId>) -> Option<Presence> {
+        let agent = self.agents.get(key)?;
+        let spec = self.site(&key.0)?.agents.get(&key.1)?;
+        let state = agent.state(self.phone_state_by_rows(agent));
+        let at_work = agent.signed_in && agent.paused.is_none();
+        Some(Presence {
+            working: at_work && state != AgentState::NoPhone,
+            ready: (state == AgentState::Ready).then(|| turn_factors(agent, spec.place)),
+        })
+    }
+
+    fn seeker_of(&self, row: &CallRow) -> Option<Seeker> {
+        let visit = row.visit.as_ref()?;
+        let queue = (row.tenant.clone(), visit.queue.clone());
+        self.seeker_in(row, &queue, &self.dispatch)
+    }
+
+    /// Where a call seeks an agent, if it does.
+    fn seeker_in(
+        &self,
+        row: &CallRow,
+        queue: &Of<QueueName>,
+        dispatch: &Dispatch,
+    ) -> Option<Seeker> {
+        let visit = row.visit.as_ref()?;
+        let seeks = row.is_waiting()
+            && !row.awaits_card()
+            && row.unheard().is_none()
+            && visit.offers.is_empty()
+            && row.caller().is_some_and(|leg| leg.is_live());
+        let spec = self.queue_spec(queue).filter(|_| seeks)?;
+        let search = match (&visit.preferred, visit.meant_until) {
+            (Some(agent), Some(_)) => Search::Agent((row.tenant.clone(), agent.clone())),
+            _ => Search::Pool(dispatch.pool_of(queue, visit.step)?),
+        };
+        Some(Seeker {
+            search,
+            claim: claim(visit, spec),
+        })
+    }
+
+    /// Serves callers in the order of their turns over all these searches.
+    fn pair(&mut self, searches: Vec<Search>) {
+        let mut heads: BTreeMap<(Precedence, CallId), (Search, Cursor)> = BTreeMap::new();
+        for search in searches {
+            self.push_head(&mut heads, search, Cursor::Start);
+        }
+        while let Some(((_, call), (search, cursor))) = heads.pop_last() {
+            let agents = self.choose(&search, call);
+            if let Some(first) = agents.first() {
+                let callback = self.callback_in_turn(call).map(|row| row.tenant.clone());
+                let tenant = callback.clone().or_else(|| {
+                    let row = self.calls.get(&call);
+                    row.map(|row| row.tenant.clone())
+                });
+                if callback.is_some() {
+                    self.call_back(call, &search, first);
+                } else {
+                    self.offer(call, &search, &agents);
+                }
+                for agent in agents {
+                    if let Some(tenant) = tenant.clone() {
+                        self.place_agent(&(tenant, agent));
+                    }
+                }
+                self.place_call(call);
+            }
+            let more = match &search {
+                Search::Pool(id) => self
+                    .dispatch
+                    .pool(*id)
+                    .is_some_and(|pool| !pool.ready.is_empty()),
+                // The agent is busy now or cannot be reached: the other callers kept for
+                // this agent go on waiting.
+                Search::Agent(_) => false,
+            };
+            if more {
+                self.push_head(&mut heads, search, cursor);
+            }
+        }
+    }
+
+    fn push_head(
+        &self,
+        heads: &mut BTreeMap<(Precedence, CallId), (Search, Cursor)>,
+        search: Search,
+        cursor: Cursor,
+    ) {
+        let next = self.dispatch.next_caller(&search, cursor, self.meta.now);
+        if let Some((precedence, call, cursor)) = next {
+            heads.insert((precedence, call), (search, cursor));
+        }
+    }
+
+    /// The agents who are offered this caller: none, one, or several by ring-all.
+    pub(crate) fn choose(&self, search: &Search, call: CallId) -> Vec<AgentId> {
+        let callback = self.callback_in_turn(call).is_some();
+        if !callback && !self.calls.contains_key(&call) {
+            return Vec::new();
+        }
+        match search {
+            Search::Agent(key) => {
+                let ready = self
+                    .dispatch
+                    .presence(key)
+                    .is_some_and(|one| one.ready.is_some());
+                let fits = ready && self.is_ready_now(key);
+                fits.then(|| key.1.clone()).into_iter().collect()
+            }
+            Search::Pool(id) => {
+                let Some(pool) = self.dispatch.pool(*id) else {
+                    return Vec::new();
+                };
+                let most = match pool.strategy {
+                    Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
+                    _ => 1,
+                };
+                self.suitable(pool, call).take(most).cloned().collect()
+            }
+        }
+    }
+
+    /// How many agents could take a caller of this queue now, after as many steps of its rule as
+    /// the callers who wait have passed.
+    pub fn free_agents(&self, queue: &Of<QueueName>) -> usize {
+        let steps = self.waiting(queue).filter_map(|call| call.visit.as_ref());
+        let steps = steps.map(|visit| visit.step).max();
+        let pool = self.dispatch.pool_of(queue, steps.unwrap_or(0));
+        let ready = pool.and_then(|id| self.dispatch.pool(id));
+        let ready = ready.into_iter().flat_map(|pool| &pool.ready);
+        let free = ready.filter(|(_, agent)| self.is_ready_now(&(queue.0.clone(), agent.clone())));
+        free.count()
+    }
+}
+
+fn turn_factors(agent: &AgentRow, place: u32) -> TurnFactors {
+    TurnFactors {
+        idle_since: agent.idle_since,
+        last_offer: agent.last_offer,
+        calls: agent.calls,
+        talk_ms: agent.talk_ms,
+        place,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::net::IpAddr;
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::call::Caller;
+    use crate::ids::{Extension, NodeId, TenantId};
+    use crate::ports::{Row, Rows, RowsRead, Table};
+    use crate::site::{AgentSpec, ExtensionSpec, NumberSpec, QueueSpec, Site, Target};
+    use crate::state::FEATURE_LEVEL;
+    use crate::state::command::{CallArrived, Command, Reply, SiteApply};
+
+    const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(127, 0, 1, 1));
+
+    /// A disk that keeps nothing.
+    struct Forgetful;
+
+    impl RowsRead for Forgetful {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            Vec::new()
+        }
+    }
+
+    impl Rows for Forgetful {
+        fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
+
+        fn delete(&mut self, _: Table, _: &[u8]) {}
+    }
+
+    /// Carries out a command without the rules that follow from it.
+    fn carry_out(state: &mut State, command: Command) -> Reply {
+        state.meta.index += 1;
+        state.carry_out(&mut Forgetful, command)
+    }
+
+    /// A queue with one agent, who is ready as soon as the site is in force.
+    fn site() -> Site {
+        let queue = QueueName::from("support");
+        let agent = AgentSpec {
+            contact: Some("sip:amy@127.0.0.91".to_owned()),
+            queues: BTreeSet::from([queue.clone()]),
+            signed_in: true,
+            qualify_s: 0,
+            ..AgentSpec::default()
+        };
+        let number = NumberSpec {
+            target: Target::Queue(queue.clone()),
+            public: true,
+            greeting: None,
+            hours: None,
+            record: None,
+        };
+        let spec = QueueSpec::plain(Strategy::LongestIdle, 15_000, 0, 0);
+        let caller = (Extension::from("1001"), ExtensionSpec::default());
+        Site {
+            tenant: TenantId::from("acme"),
+            service_addresses: vec![ADDRESS],
+            extensions: BTreeMap::from([caller]),
+            numbers: BTreeMap::from([("4008".to_owned(), number)]),
+            queues: BTreeMap::from([(queue, spec)]),
+            agents: BTreeMap::from([(AgentId::from("amy"), agent)]),
+            ..Site::default()
+        }
+    }
+
+    /// An exchange of one node with that site.
+    fn exchange() -> State {
+        let mut state = State::default();
+        let node = Command::NodeUp {
+            node: NodeId(1),
+            incarnation: 1,
+            address: IpAddr::from([127, 0, 2, 1]),
+            version: String::new(),
+            level: FEATURE_LEVEL,
+            witness: false,
+        };
+        assert_eq!(carry_out(&mut state, node), Reply::Done);
+        let site = Command::SiteApply(SiteApply {
+            site: Arc::new(site()),
+            text: String::new(),
+            base: 0,
+            secrets: Vec::new(),
+            times: Vec::new(),
+        });
+        assert_eq!(carry_out(&mut state, site), Reply::Site { version: 1 });
+        state.assign();
+        state
+    }
+
+    /// 1001 calls the queue.
+    fn call(state: &mut State) -> CallId {
+        let arrived = CallArrived {
+            tenant: TenantId::from("acme"),
+            address: ADDRESS,
+            node: NodeId(1),
+            epoch: state.addresses[&ADDRESS].epoch,
+            from: Caller {
+                number: "1001".to_owned(),
+                display: String::new(),
+                extension: Some(Extension::from("1001")),
+                trunk: None,
+                e164: None,
+                hidden: false,
+            },
+            to: "4008".to_owned(),
+            sip_call_id: "a".to_owned(),
+            remote: None,
+            called: None,
+            checkpoint: None,
+            replaces: None,
+            known_as: Vec::new(),
+            is_stranger: false,
+            source: None,
+            ack: Default::default(),
+        };
+        match carry_out(state, Command::CallArrived(arrived)) {
+            Reply::Call { call, .. } => call,
+            refused => panic!("the call is admitted: {refused:?}"),
+        }
+    }
+
+    #[test]
+    fn callers_left_over_are_offered_by_a_later_tick() {
+        let mut state = exchange();
+        let call = call(&mut state);
+        let offers = |state: &State| {
+            let visit = state.calls[&call].visit.as_ref();
+            visit.map_or(0, |visit| visit.offers.len())
+        };
+        state.assign_within(0);
+        assert_eq!(offers(&state), 0);
+        assert_eq!(state.dispatch, state.derived_dispatch(), "as after a start");
+
+        state.flush(&mut Forgetful);
+        state.meta.now = state.meta.now.plus(limits::ASSIGN_AGAIN_MS);
+        assert_eq!(carry_out(&mut state, Command::Tick), Reply::Done);
+        state.assign();
+        assert_eq!(offers(&state), 1);
+    }
+}

@@ -1,0 +1,161 @@
+//! Callbacks begin: a caller takes one instead of waiting, and the queue calls that customer back in turn. Their
+//! rows and their order are kept by [`callback`](super::callback).
+
+use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::acd::dispatch::Search;
+use crate::call::{Cause, Disposition, LegRole, LegRow};
+use crate::ids::{AgentId, CallId, HoursName, QueueName};
+use crate::ivr::speech::Announcement;
+use crate::limits;
+use crate::operations::event::Value;
+use crate::site::{RungFirst, Site};
+use crate::state::{Of, State};
+
+impl State {
+    /// A waiting caller takes a callback; false when the caller may not, or not yet.
+    pub(crate) fn take_callback(&mut self, id: CallId) -> bool {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&id) else {
+            return false;
+        };
+        let (Some(rule), Some(visit)) = (self.callback_rule(call), call.visit.as_ref()) else {
+            return false;
+        };
+        if now.since(visit.entered_at) < rule.after_ms {
+            return false;
+        }
+        // A customer whom an extension has called and passed on knows the number of that extension.
+        let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
+        let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
+        let known = if was_called {
+            &call.from.number
+        } else {
+            &call.to
+        };
+        let row = CallbackRow {
+            id,
+            tenant: call.tenant.clone(),
+            queue: visit.queue.clone(),
+            from: self.served(call),
+            to: known.clone(),
+            order: visit.order,
+            since: visit.since,
+            priority: visit.priority,
+            step: visit.step,
+            customer: call.customer.clone(),
+            taken_at: now,
+            attempts: 0,
+            passed_over: Vec::new(),
+            state: CallbackState::Waiting,
+            message: None,
+            came_in: None,
+            has_talked: false,
+        };
+        // A caller who asks twice is called once, at the place of the first request.
+        let stands = self.own_callback(&row.tenant, &row.queue, &row.from);
+        let stands = stands.is_some();
+        if !stands && self.callbacks.len() >= limits::CALLBACKS {
+            return false;
+        }
+        let language = self
+            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
+            .map(|spec| spec.treatment.language)
+            .unwrap_or_default();
+        self.take_offers_back(id);
+        self.depart(id, Disposition::CallbackTaken);
+        let ending = (Disposition::CallbackTaken, Cause::NORMAL);
+        self.tell(id, (language, Announcement::CallbackKept), ending);
+        let fields = [
+            ("queue", Value::from(row.queue.as_str())),
+            ("number", row.from.number.as_str().into()),
+        ];
+        self.event("callback.taken", id, fields);
+        if !stands {
+            // In a flow before, the caller may have left a message for another queue. One call is enough, and that
+            // message stays in its mailbox.
+            self.drop_callback(id);
+            self.callbacks.insert(row);
+            self.index_callback(id);
+        }
+        true
+    }
+
+    /// Hours have opened or closed: callbacks that go by them take part again, or no more.
+    pub(crate) fn turn_callbacks(&mut self, hours: &Of<HoursName>) {
+        let Some(site) = self.site(&hours.0).cloned() else {
+            return;
+        };
+        for (name, spec) in &site.queues {
+            let rule = spec.treatment.callback.as_ref();
+            if rule.and_then(|rule| rule.hours.as_ref()) == Some(&hours.1) {
+                let queue = (hours.0.clone(), name.clone());
+                for callback in self.callback_index.in_turn(&queue) {
+                    self.callbacks.look_again(&callback);
+                }
+                self.stop_asking(&queue);
+            }
+        }
+    }
+
+    /// An agent is free for a callback. Either the customer is dialled while the agent is kept for
+    /// the answer, or the agent is rung first.
+    pub(crate) fn call_back(&mut self, origin: CallId, search: &Search, agent: &AgentId) {
+        let row = self.callbacks.get(&origin);
+        // The agent hears the message before the customer is dialled.
+        let has_message = row.is_some_and(|row| row.message.is_some());
+        let queue = row.map(|row| (row.tenant.clone(), row.queue.clone()));
+        let spec = queue.and_then(|queue| self.queue_spec(&queue));
+        let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
+        match rule.map(|rule| rule.first) {
+            _ if has_message => self.offer_callback(origin, search, agent),
+            Some(RungFirst::Agent) => self.offer_callback(origin, search, agent),
+            Some(RungFirst::Customer) | None => self.begin_attempt(origin, agent),
+        }
+    }
+
+    /// A site has been put in force: callbacks of queues that offer none any more are suspended,
+    /// and those of queues that offer them again resume. An attempt in progress goes on.
+    pub(crate) fn site_callbacks(&mut self, site: &Site) {
+        let stands = |row: &CallbackRow| {
+            let spec = site.queues.get(&row.queue);
+            spec.is_some_and(|spec| spec.treatment.callback.is_some())
+                || matches!(row.state, CallbackState::Dialling { .. })
+        };
+        let is_suspended = |row: &CallbackRow| matches!(row.state, CallbackState::Suspended { .. });
+        let rows = self
+            .callbacks
+            .values()
+            .filter(|row| row.tenant == site.tenant);
+        let changed = rows.filter(|row| stands(row) == is_suspended(row));
+        let changed: Vec<_> = changed
+            .map(|row| (row.id, stands(row), row.state.call()))
+            .collect();
+        for (id, resumes, offer) in changed {
+            if resumes {
+                self.rest_callback(id);
+            } else {
+                self.suspend_callback(id);
+            }
+            if let Some(offer) = offer {
+                self.clear_call(offer, (Disposition::Rejected, Cause::REMOVED));
+            }
+        }
+        for name in site.queues.keys() {
+            self.stop_asking(&(site.tenant.clone(), name.clone()));
+        }
+    }
+
+    /// Takes back the offers of callbacks of a queue that may not be dialled now.
+    fn stop_asking(&mut self, queue: &Of<QueueName>) {
+        if self.calls_back_now(queue) {
+            return;
+        }
+        let turns = self.callback_index.in_turn(queue);
+        let rows = turns.filter_map(|id| self.callbacks.get(&id));
+        let asked = rows.filter(|row| matches!(row.state, CallbackState::Offered { .. }));
+        let asked: Vec<CallId> = asked.filter_map(|row| row.state.call()).collect();
+        for call in asked {
+            self.offer_callback_anew(call);
+        }
+    }
+}

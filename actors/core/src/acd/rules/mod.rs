@@ -1,0 +1,21 @@
+//! ACD: the rules that `apply` runs.
+
+pub(crate) mod abandoned;
+pub(crate) mod agent_transfer;
+pub(crate) mod agents;
+pub(crate) mod assign;
+pub(crate) mod callback;
+pub(crate) mod callback_cancel;
+pub(crate) mod callback_start;
+pub(crate) mod long_hold;
+pub mod monitoring;
+pub(crate) mod offer;
+pub mod queue_order;
+pub(crate) mod queued_extensions;
+pub(crate) mod queued_guests;
+pub(crate) mod queues;
+pub(crate) mod redial;
+pub(crate) mod silent_guests;
+pub(crate) mod survey;
+pub(crate) mod tiers;
+pub mod treatment;

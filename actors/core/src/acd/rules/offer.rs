@@ -1,0 +1,401 @@
+//! Offers: a choice made is carried out, answered, missed or taken back, and explained.
+//!
+//! Invariants: an offer and the agent who is offered it name each other; a caller has
+//! several offers only by ring-all; the explanation is written with the offer.
+
+use crate::acd::agent::Activity;
+use crate::acd::assignment::Claim;
+use crate::acd::callback::CallbackRow;
+use crate::acd::dispatch::{Pool, Search};
+use crate::acd::explanation::{Considered, Counts, Exclusion, Explanation};
+use crate::acd::rules::callback::callback_claim;
+use crate::acd::rules::queues::claim;
+use crate::call::{
+    CallRow, Cause, Desired, Disposition, LegRole, LegRow, LegTarget, Observed, Offer, PassedOver,
+};
+use crate::ids::{AgentId, CallId, LegId, QueueName};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::state::{Deadline, Of, State};
+use crate::statistics::tally::Fact;
+
+/// Candidates an explanation begins with; it keeps those that fit.
+const CANDIDATES: usize = 32;
+
+/// A caller or callback that seeks an agent, as the explanation of the choice needs it.
+struct Wish {
+    /// The call, or the callback.
+    seeker: CallId,
+    queue: Of<QueueName>,
+    claim: Claim,
+    /// Steps of the queue's rule passed.
+    step: usize,
+    priority: i64,
+}
+
+impl State {
+    /// Commits the choice of `agents` for `call`: rings every phone of each.
+    pub(crate) fn offer(&mut self, call: CallId, search: &Search, agents: &[AgentId]) {
+        let Some(mut explanation) = self.explain_call(call, search, agents) else {
+            return;
+        };
+        let tenant = explanation.tenant.clone();
+        let queue = (tenant.clone(), explanation.queue.clone());
+        let ring_ms = self
+            .queue_spec(&queue)
+            .map_or(limits::EXTENSION_RING_MS, |queue| queue.ring_ms);
+        let until = self.meta.now.plus(ring_ms);
+        let mut first: Option<LegId> = None;
+        for agent in agents {
+            let key = (tenant.clone(), agent.clone());
+            let Some(leg) = self.ring_agent(call, &key) else {
+                break;
+            };
+            first.get_or_insert(leg);
+            if let Some(visit) = self.visit_mut(call) {
+                let agent = agent.clone();
+                visit.offers.push(Offer { agent, until });
+            }
+            let fields = [("agent", Value::from(agent.as_str()))];
+            self.event("call.offered", call, fields);
+        }
+        let Some(first) = first else {
+            // The row is full of legs that are still to end.
+            self.clear_call(call, (Disposition::Failed, Cause::CONGESTION));
+            return;
+        };
+        if let Some(visit) = self.visit_mut(call) {
+            visit.meant_until = None;
+        }
+        self.at(until, Deadline::Call(call));
+        explanation.leg = first;
+        self.batch.explanations.push(explanation);
+    }
+
+    /// Adds a leg for each phone of an agent; the first one's id, or `None` when the row
+    /// has no room for them.
+    fn ring_agent(&mut self, call: CallId, key: &Of<AgentId>) -> Option<LegId> {
+        let targets = self.agent_targets(key);
+        if targets.is_empty() || !self.make_leg_room(call, targets.len()) {
+            return None;
+        }
+        let mut first = None;
+        for target in targets {
+            self.add_leg(call, LegRole::Agent(key.1.clone()), target);
+            let added = self.calls.get(&call).and_then(|row| row.legs.last());
+            first = first.or(added.map(|leg| leg.id));
+        }
+        let first = first?;
+        let queue = self.calls.get(&call)?.visit.as_ref()?.queue.clone();
+        self.engage(call, key, &queue, first);
+        Some(first)
+    }
+
+    /// Notes and counts that a call rings at an agent, by this leg first.
+    pub(crate) fn engage(
+        &mut self,
+        call: CallId,
+        key: &Of<AgentId>,
+        queue: &QueueName,
+        first: LegId,
+    ) {
+        self.count_time(key);
+        self.count_queue(&key.0, queue, Fact::Offered);
+        self.count_agent(key, Fact::Offered);
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.activity = Activity::Offered(call);
+            agent.serving = Some(queue.clone());
+            agent.last_offer = first.0;
+        }
+    }
+
+    /// Lets the oldest legs that were rung in vain go when the row would grow beyond its
+    /// bound; false when that is not enough.
+    fn make_leg_room(&mut self, call: CallId, wanted: usize) -> bool {
+        let Some(row) = self.calls.get_mut(&call) else {
+            return false;
+        };
+        let mut excess = (row.legs.len() + wanted).saturating_sub(limits::LEGS_PER_CALL);
+        row.legs.retain(|leg| {
+            let in_vain = excess > 0
+                && matches!(leg.role, LegRole::Agent(_))
+                && leg.seen == Observed::Ended
+                && !leg.late;
+            excess -= usize::from(in_vain);
+            !in_vain
+        });
+        excess == 0
+    }
+
+    /// Where an agent is rung: the phones of the station or else the fixed device, and the further
+    /// devices.
+    pub(crate) fn agent_targets(&self, key: &Of<AgentId>) -> Vec<LegTarget> {
+        let station = self
+            .agents
+            .get(key)
+            .and_then(|agent| agent.extension.clone());
+        let station = station.map(|extension| (key.0.clone(), extension));
+        let station = station.filter(|station| !self.is_station_failing(station));
+        let seated = station.map(|station| self.extension_targets(&station));
+        let mut targets = seated.unwrap_or_default();
+        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let fixed = spec.and_then(|spec| spec.contact.as_ref());
+        let fixed = fixed.filter(|_| targets.is_empty()).into_iter();
+        let further = spec.into_iter().flat_map(|spec| &spec.devices);
+        targets.extend(fixed.chain(further).map(|uri| LegTarget {
+            uri: uri.clone(),
+            flow: None,
+        }));
+        targets.truncate(limits::FORKS_PER_CALL);
+        targets
+    }
+
+    /// Says why this caller is offered to these agents. Taken before the offer is made.
+    fn explain_call(
+        &self,
+        call: CallId,
+        search: &Search,
+        agents: &[AgentId],
+    ) -> Option<Explanation> {
+        let row = self.calls.get(&call)?;
+        let visit = row.visit.as_ref()?;
+        let queue = (row.tenant.clone(), visit.queue.clone());
+        let wish = Wish {
+            seeker: call,
+            claim: claim(visit, self.queue_spec(&queue)?),
+            queue,
+            step: visit.step,
+            priority: visit.priority,
+        };
+        self.explain(call, &wish, search, agents)
+    }
+
+    /// Says why `call` rings for a callback at this agent. Taken before it does.
+    pub(crate) fn explain_callback(
+        &self,
+        row: &CallbackRow,
+        call: CallId,
+        search: &Search,
+        agent: &AgentId,
+    ) -> Option<Explanation> {
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let wish = Wish {
+            seeker: row.id,
+            claim: callback_claim(row, self.queue_spec(&queue)?),
+            queue,
+            step: row.step,
+            priority: row.priority,
+        };
+        self.explain(call, &wish, search, std::slice::from_ref(agent))
+    }
+
+    fn explain(
+        &self,
+        call: CallId,
+        wish: &Wish,
+        search: &Search,
+        agents: &[AgentId],
+    ) -> Option<Explanation> {
+        let spec = self.queue_spec(&wish.queue)?;
+        let pool = self.dispatch.pool_of(&wish.queue, wish.step);
+        let pool = pool.and_then(|pool| self.dispatch.pool(pool))?;
+        let now = self.meta.now;
+        let claim = &wish.claim;
+        let meant = matches!(search, Search::Agent(_));
+        let suitable: Vec<&AgentId> = if meant {
+            agents.iter().collect()
+        } else {
+            self.suitable(pool, wish.seeker).take(CANDIDATES).collect()
+        };
+        let considered = suitable.iter().filter_map(|id| {
+            let agent = self.agents.get(&(wish.queue.0.clone(), (*id).clone()))?;
+            Some(Considered {
+                agent: (*id).clone(),
+                idle_ms: now.since(agent.idle_since),
+                calls: agent.calls,
+                talk_ms: agent.talk_ms,
+                last_offer: agent.last_offer,
+            })
+        });
+        let passed_over = self.passed_over(wish.seeker);
+        let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
+        let ready = pool.ready.iter().map(|(_, agent)| agent);
+        let passed = ready.filter(|agent| missed(agent)).count();
+        let passed = if suitable.iter().any(|agent| missed(agent)) {
+            0
+        } else {
+            passed
+        };
+        let candidates = if meant { 1 } else { pool.ready.len() - passed };
+        let mut explanation = Explanation {
+            index: self.meta.index,
+            at: now,
+            call,
+            leg: LegId::default(),
+            tenant: wish.queue.0.clone(),
+            queue: wish.queue.1.clone(),
+            step: u32::try_from(wish.step).unwrap_or(u32::MAX),
+            strategy: pool.strategy,
+            score: claim.score(now),
+            weight: spec.weight,
+            priority: wish.priority,
+            waited_ms: now.since(claim.entered_at),
+            aged: claim.is_aged(now),
+            meant,
+            winners: agents.to_vec(),
+            candidates: considered.collect(),
+            excluded: self.excluded(passed_over, pool, &suitable, meant),
+            counts: Counts {
+                candidates: count(candidates),
+                members: count(pool.members.len()),
+                working: count(pool.working.len()),
+                unfit: count(pool.unfit.len()),
+            },
+        };
+        explanation.bound();
+        Some(explanation)
+    }
+
+    /// Agents who were left out, and why: those who missed the caller, then the others of the queue
+    /// as far as it is looked at.
+    fn excluded(
+        &self,
+        passed_over: &[PassedOver],
+        pool: &Pool,
+        suitable: &[&AgentId],
+        meant: bool,
+    ) -> Vec<(AgentId, Exclusion)> {
+        let missed = passed_over
+            .iter()
+            .map(|passed| &passed.agent)
+            .filter(|agent| !suitable.contains(agent))
+            .map(|agent| (agent.clone(), Exclusion::Missed));
+        let members = pool.members.iter().take(limits::EXPLAINED_AGENTS);
+        let others = members.filter_map(|id| {
+            let is_missed = passed_over.iter().any(|passed| passed.agent == *id);
+            if suitable.contains(&id) || is_missed {
+                return None;
+            }
+            let key = (pool.queue.0.clone(), id.clone());
+            let state = self.agent_state(self.agents.get(&key)?);
+            match state {
+                crate::acd::agent::AgentState::Ready => {
+                    meant.then(|| (id.clone(), Exclusion::Meant))
+                }
+                state => Some((id.clone(), Exclusion::State(state))),
+            }
+        });
+        let unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
+        let unfit = unfit.map(|id| (id.clone(), Exclusion::Skills));
+        missed.chain(others).chain(unfit).collect()
+    }
+
+    /// A leg to a phone of an agent has ended. The agent is free when it was the last one.
+    pub(crate) fn leave_agent(&mut self, id: CallId, agent: &AgentId) {
+        let call = self.calls.get(&id);
+        let left = call.filter(|call| !Self::has_live_agent_leg(call, agent));
+        if let Some(call) = left.cloned() {
+            self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
+        }
+    }
+
+    /// True while a phone of the agent rings for `call`, or is about to.
+    pub(crate) fn rings_at(call: &CallRow, agent: &AgentId) -> bool {
+        let role = LegRole::Agent(agent.clone());
+        let mut legs = call.legs.iter().filter(|leg| leg.is_live());
+        legs.any(|leg| leg.want == Desired::Alert && leg.role == role)
+    }
+
+    /// No phone of an agent takes the caller: either the phones failed, or the agent did not
+    /// want to.
+    pub(crate) fn offer_refused(&mut self, call: &CallRow, key: &Of<AgentId>, cause: Cause) {
+        if is_failure(cause) {
+            self.phone_failed(key, cause);
+        } else {
+            self.miss(call, key);
+        }
+    }
+
+    /// Offers that have rung long enough are missed.
+    pub(crate) fn offers_due(&mut self, id: CallId) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&id).cloned() else {
+            return;
+        };
+        let offers = call.visit.iter().flat_map(|visit| &visit.offers);
+        for offer in offers.filter(|offer| offer.until <= now) {
+            let key = (call.tenant.clone(), offer.agent.clone());
+            self.end_offer(id, &offer.agent);
+            self.miss(&call, &key);
+        }
+    }
+
+    /// Takes the offer to an agent back: the phones that ring for it are to stop. The caller keeps
+    /// the place in the queue. A leg on which the agent talks is no offer any more, and stays.
+    pub(crate) fn end_offer(&mut self, id: CallId, agent: &AgentId) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(visit) = call.visit.as_mut() else {
+            return;
+        };
+        visit.offers.retain(|offer| offer.agent != *agent);
+        let role = LegRole::Agent(agent.clone());
+        let rings =
+            |leg: &&mut LegRow| leg.role == role && leg.is_live() && leg.want == Desired::Alert;
+        for leg in call.legs.iter_mut().filter(rings) {
+            leg.want = Desired::End(Cause::NO_ANSWER);
+        }
+    }
+
+    /// Counts a missed offer and passes the agent over for this caller.
+    fn miss(&mut self, call: &CallRow, key: &Of<AgentId>) {
+        let until = self.meta.now.plus(limits::MISSED_SKIP_MS);
+        if let Some(visit) = self.visit_mut(call.id) {
+            visit.passed_over.retain(|passed| passed.agent != key.1);
+            visit.passed_over.push(PassedOver {
+                agent: key.1.clone(),
+                until: Some(until),
+            });
+        }
+        self.at(until, Deadline::Call(call.id));
+        let queue = call
+            .visit
+            .as_ref()
+            .map(|visit| (key.0.clone(), visit.queue.clone()));
+        let max = queue
+            .and_then(|queue| self.queue_spec(&queue))
+            .map_or(0, |queue| queue.missed_max);
+        if let Some(visit) = &call.visit {
+            self.count_queue(&key.0, &visit.queue, Fact::Missed);
+        }
+        self.count_agent(key, Fact::Missed);
+        let queue = call.visit.as_ref().map(|visit| &visit.queue);
+        self.note_counted(call.id, queue, Some(&key.1), Fact::Missed);
+        let fields = [("agent", Value::from(key.1.as_str()))];
+        self.event("call.missed", call.id, fields);
+        self.count_missed(key, max);
+    }
+}
+
+/// True when a phone could not be rung; any other answer is a person's, or a phone's for a person.
+pub(crate) fn is_failure(cause: Cause) -> bool {
+    matches!(cause.status, 404 | 408 | 410 | 500..=599)
+}
+
+/// Why none of an agent's phones took the call. One that was refused by hand says so for the agent,
+/// whichever of the phones was the last to end.
+pub(crate) fn refusal(call: &CallRow, agent: &AgentId, last: Cause) -> Cause {
+    let role = LegRole::Agent(agent.clone());
+    let is_own = |leg: &&LegRow| leg.role == role;
+    let legs = || call.legs.iter().filter(is_own);
+    // The phones of one offer are rung in one commit.
+    let began = legs().map(|leg| leg.started_at).max();
+    let own = legs().filter(|leg| Some(leg.started_at) == began && leg.want == Desired::Alert);
+    let mut causes = own.filter_map(|leg| leg.cause);
+    causes.find(|cause| !is_failure(*cause)).unwrap_or(last)
+}
+
+fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}

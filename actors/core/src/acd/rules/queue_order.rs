@@ -1,0 +1,112 @@
+//! Waiting callers, as supervisors are told of them: who is served next, and why each still waits. Records
+//! keep the reason for which a caller had to wait.
+//!
+//! Nothing is decided here: both follow from the facts by which `assign` decides.
+
+use crate::acd::agent::AgentState;
+use crate::acd::dispatch::{Pool, PoolId};
+use crate::acd::rules::queues::claim;
+use crate::call::CallRow;
+use crate::ids::{AgentId, QueueName};
+use crate::limits;
+use crate::state::{Of, State};
+
+/// Why a caller still waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delay<'s> {
+    /// The call rings at this agent.
+    Rings(&'s AgentId),
+    /// The caller waits for this agent, who is in this state.
+    Kept(&'s AgentId, AgentState),
+    /// Nobody who could serve the caller is at work.
+    NobodyAtWork,
+    /// Everybody who could serve the caller is busy.
+    NobodyFree,
+    /// Agents of the queue are free, and none of them has the skills.
+    Skills,
+    /// Every free agent has missed this caller before.
+    Missed,
+    /// An agent is free: it is the caller's turn, or that of others before.
+    Turn,
+    /// The caller has proved nothing, and nothing has come from there yet.
+    Unheard,
+}
+
+impl Delay<'_> {
+    /// The word in the interface.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Rings(_) => "rings",
+            Self::Kept(..) => "kept",
+            Self::NobodyAtWork => "nobody_at_work",
+            Self::NobodyFree => "nobody_free",
+            Self::Skills => "skills",
+            Self::Missed => "missed",
+            Self::Turn => "turn",
+            Self::Unheard => "unheard",
+        }
+    }
+}
+
+impl State {
+    /// The callers who wait in a queue, in the order in which they are served if nobody comes who goes
+    /// first.
+    pub fn next_served(&self, queue: &Of<QueueName>) -> Vec<&CallRow> {
+        let Some(spec) = self.queue_spec(queue) else {
+            return Vec::new();
+        };
+        let waiting = self.waiting(queue).filter_map(|call| {
+            let claim = claim(call.visit.as_ref()?, spec);
+            Some((claim.precedence(self.meta.now), call))
+        });
+        let mut waiting: Vec<_> = waiting.collect();
+        // The greatest precedence is served first.
+        waiting.sort_by(|(one, _), (other, _)| other.cmp(one));
+        waiting.into_iter().map(|(_, call)| call).collect()
+    }
+
+    /// Why the caller of a call still waits; `None` if the call does not wait in a queue.
+    pub fn delay_of<'s>(&'s self, call: &'s CallRow) -> Option<Delay<'s>> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        if let Some(offer) = visit.offers.first() {
+            return Some(Delay::Rings(&offer.agent));
+        }
+        if call.unheard().is_some() {
+            return Some(Delay::Unheard);
+        }
+        if let (Some(agent), Some(_)) = (&visit.preferred, visit.meant_until) {
+            let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
+            let state = row.map_or(AgentState::SignedOut, |row| self.agent_state(row));
+            return Some(Delay::Kept(agent, state));
+        }
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let pool = self.dispatch.pool_of(&queue, visit.step);
+        let pool = pool.and_then(|id: PoolId| self.dispatch.pool(id));
+        let Some(pool) = pool else {
+            return Some(Delay::NobodyAtWork);
+        };
+        if self.suitable(pool, call.id).next().is_some() {
+            return Some(Delay::Turn);
+        }
+        if !pool.ready.is_empty() {
+            return Some(Delay::Missed);
+        }
+        Some(if self.has_free_unfit(pool) {
+            Delay::Skills
+        } else if pool.working.is_empty() {
+            Delay::NobodyAtWork
+        } else {
+            Delay::NobodyFree
+        })
+    }
+
+    /// True if an agent is free who serves the queue and lacks the skills.
+    fn has_free_unfit(&self, pool: &Pool) -> bool {
+        let mut unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
+        unfit.any(|agent| {
+            let key = (pool.queue.0.clone(), agent.clone());
+            let presence = self.dispatch.presence(&key);
+            presence.is_some_and(|one| one.ready.is_some())
+        })
+    }
+}

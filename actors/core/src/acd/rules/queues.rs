@@ -1,0 +1,175 @@
+//! Queues as the rest of the core asks about them: their place in the site, the callers who wait there, and the
+//! agents who may serve them.
+
+use crate::acd::agent::AgentState;
+use crate::acd::assignment::{Claim, Turn, beginning};
+use crate::acd::callback::CallbackRow;
+use crate::acd::dispatch::Pool;
+use crate::acd::waiting_line::Line;
+use crate::call::{CallRow, PassedOver, Visit};
+use crate::ids::{AgentId, CallId, QueueName};
+use crate::operations::event::Value;
+use crate::site::{QueueSpec, Strategy};
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// Place of a waiting call in its queue, from 1: behind the callers and the callbacks
+    /// that are served before it, if nobody comes who goes first.
+    pub fn position(&self, call: &CallRow) -> Option<u64> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let claim = claim(visit, self.queue_spec(&queue)?);
+        let ahead = |line: &Line| line.ahead(visit.priority, &claim, self.meta.now);
+        let callers = ahead(self.lines.get(&queue)?);
+        // Outside their hours callbacks take no turn.
+        let line = self.callback_index.line(&queue);
+        let callbacks = line
+            .filter(|_| self.calls_back_now(&queue))
+            .map_or(0, ahead);
+        u64::try_from(callers + callbacks)
+            .ok()
+            .map(|before| before + 1)
+    }
+
+    /// A queue's part of the site.
+    pub(crate) fn queue_spec(&self, queue: &Of<QueueName>) -> Option<&QueueSpec> {
+        self.site(&queue.0)?.queues.get(&queue.1)
+    }
+
+    pub(crate) fn visit_mut(&mut self, call: CallId) -> Option<&mut Visit> {
+        self.calls.get_mut(&call)?.visit.as_mut()
+    }
+
+    /// The callback that seeks an agent under this id; `None` if that is a caller.
+    pub(crate) fn callback_in_turn(&self, seeker: CallId) -> Option<&CallbackRow> {
+        self.callbacks.get(&seeker).filter(|row| !row.is_resting())
+    }
+
+    /// Agents who missed a caller, or did not take a callback.
+    pub(crate) fn passed_over(&self, seeker: CallId) -> &[PassedOver] {
+        if let Some(row) = self.callback_in_turn(seeker) {
+            return &row.passed_over;
+        }
+        let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
+        visit.map_or(&[], |visit| &visit.passed_over)
+    }
+
+    /// Ready members of a pool who may be offered this caller or callback, in the order of
+    /// asking.
+    pub(crate) fn suitable<'s>(
+        &'s self,
+        pool: &'s Pool,
+        seeker: CallId,
+    ) -> impl Iterator<Item = &'s AgentId> {
+        let begin = match pool.strategy {
+            Strategy::Random => beginning(self.meta.index, seeker.0),
+            _ => Turn(0, 0),
+        };
+        let from = (begin, AgentId::from(""));
+        let passed_over = self.passed_over(seeker);
+        let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
+        // Agents who missed the caller are asked again only when every agent at work has done so.
+        let again =
+            !passed_over.is_empty() && pool.working.iter().all(|agent| missed_by(agent).is_some());
+        let turns = pool
+            .ready
+            .range(from.clone()..)
+            .chain(pool.ready.range(..from));
+        turns.map(|(_, agent)| agent).filter(move |agent| {
+            missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
+                && self.is_ready_now(&(pool.queue.0.clone(), (*agent).clone()))
+        })
+    }
+
+    /// True when an agent is ready at this very time: bindings may have ended since.
+    pub(crate) fn is_ready_now(&self, key: &Of<AgentId>) -> bool {
+        self.agents
+            .get(key)
+            .is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
+    }
+
+    /// Stops keeping a caller for a preferred agent who may no longer serve the caller: a step of
+    /// the queue's rule or another site may ask for other skills.
+    pub(crate) fn keep_only_for_who_may_serve(&mut self, call: CallId) {
+        let Some(row) = self.calls.get(&call) else {
+            return;
+        };
+        let Some(visit) = row
+            .visit
+            .as_ref()
+            .filter(|visit| visit.meant_until.is_some())
+        else {
+            return;
+        };
+        let queue = (row.tenant.clone(), visit.queue.clone());
+        let pool = self.dispatch.pool_of(&queue, visit.step);
+        let pool = pool.and_then(|pool| self.dispatch.pool(pool));
+        let serves = visit
+            .preferred
+            .as_ref()
+            .is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
+        if serves {
+            return;
+        }
+        if let Some(visit) = self.visit_mut(call) {
+            visit.meant_until = None;
+        }
+    }
+
+    /// Takes the steps of the queue's rule that the wait has reached, and sets the
+    /// deadline of the next one.
+    pub(crate) fn take_steps(&mut self, call: CallId) {
+        let now = self.meta.now;
+        let Some(row) = self.calls.get(&call).filter(|row| row.is_waiting()) else {
+            return;
+        };
+        let Some(visit) = &row.visit else { return };
+        let Some(spec) = self.queue_spec(&(row.tenant.clone(), visit.queue.clone())) else {
+            return;
+        };
+        let step = spec.step_at(now.since(visit.since));
+        let next = spec
+            .relax
+            .get(step)
+            .map(|step| visit.since.plus(step.after_ms));
+        let rule = spec.skills_at(step).to_string();
+        let changed = step != visit.step;
+        if let Some(due) = next {
+            self.at(due, Deadline::Call(call));
+        }
+        if !changed {
+            return;
+        }
+        if let Some(visit) = self.visit_mut(call) {
+            visit.step = step;
+        }
+        self.keep_only_for_who_may_serve(call);
+        let step = u64::try_from(step).unwrap_or(u64::MAX);
+        let fields = [("step", Value::from(step)), ("skills", rule.into())];
+        self.event("call.relaxed", call, fields);
+    }
+
+    /// True when customers of a queue may be called back now, as far as that was noted.
+    pub fn calls_back_now(&self, queue: &Of<QueueName>) -> bool {
+        let rule = self.queue_spec(queue);
+        let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
+        rule.is_some_and(|rule| match &rule.hours {
+            None => true,
+            Some(hours) => {
+                let row = self.hours.get(&(queue.0.clone(), hours.clone()));
+                row.is_some_and(|row| row.noted)
+            }
+        })
+    }
+}
+
+/// The facts that decide a caller's turn in a queue.
+pub(crate) fn claim(visit: &Visit, spec: &QueueSpec) -> Claim {
+    Claim {
+        order: visit.order,
+        entered_at: visit.since,
+        weight: spec.weight.saturating_add(visit.priority),
+        slope: spec.slope,
+        age_max_ms: spec.age_max_ms,
+    }
+}

@@ -1,0 +1,95 @@
+//! Calling again soon: a caller who left a queue without an answer has the place back when the same
+//! number enters the same queue in time.
+//!
+//! Invariants: a place is taken up once and by one call; no caller waits at a place that is still
+//! kept for somebody else. The kept place decides about turn and score only: figures and records count
+//! each call from its own entry.
+
+use crate::acd::saved_position::{PlaceKey, PlaceRow, known_by};
+use crate::ids::{CallId, QueueName};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::state::{Deadline, State};
+use crate::time::TimeMs;
+
+impl State {
+    /// A caller has left the queue without an answer: the place is kept for a while. Of two calls
+    /// from one number the better place is kept.
+    pub(crate) fn keep_place(&mut self, id: CallId) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let (Some(visit), Some(number)) = (&call.visit, known_by(&self.served(call))) else {
+            return;
+        };
+        let spec = self.queue_spec(&(call.tenant.clone(), visit.queue.clone()));
+        let Some(kept_ms) = spec
+            .map(|spec| spec.treatment.redial_ms)
+            .filter(|ms| *ms > 0)
+        else {
+            return;
+        };
+        let mut row = PlaceRow {
+            tenant: call.tenant.clone(),
+            queue: visit.queue.clone(),
+            number,
+            order: visit.order,
+            since: visit.since,
+            until: self.meta.now.plus(kept_ms),
+        };
+        let key = row.key();
+        match self.places.get(&key) {
+            Some(before) if before.until > self.meta.now && before.order < row.order => {
+                (row.order, row.since) = (before.order, before.since);
+            }
+            Some(_) => {}
+            None if self.places.len() >= limits::PLACES_KEPT => return,
+            None => {}
+        }
+        let deadline = Deadline::Place(key.0.clone(), key.1.clone(), key.2.clone());
+        self.at(row.until, deadline);
+        self.places.insert(row);
+    }
+
+    /// Removes the place kept for this call and returns it, with the time from which the wait counts.
+    pub(crate) fn take_place(&mut self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs)> {
+        let call = self.calls.get(&id)?;
+        let key = (
+            call.tenant.clone(),
+            queue.clone(),
+            known_by(&self.served(call))?,
+        );
+        let row = self.places.remove(&key)?;
+        if row.until <= self.meta.now {
+            return None;
+        }
+        let fields = [
+            ("queue", Value::from(queue.as_str())),
+            ("since", Value::from(row.since.0)),
+        ];
+        self.event("call.place_resumed", id, fields);
+        Some((row.order, row.since))
+    }
+
+    /// A place may have been kept long enough.
+    pub(crate) fn place_due(&mut self, key: PlaceKey) {
+        let over = |row: &PlaceRow| row.until <= self.meta.now;
+        if self.places.get(&key).is_some_and(over) {
+            self.places.remove(&key);
+        }
+    }
+
+    /// Says what is broken about kept places.
+    pub(crate) fn check_places(&self, broken: &mut Vec<String>) {
+        for row in self.places.values() {
+            let queue = (row.tenant.clone(), row.queue.clone());
+            let places = self.waiting.get(&queue);
+            if places.is_some_and(|places| places.contains_key(&row.order)) {
+                broken.push(format!("a place kept in {} is taken", row.queue));
+            }
+        }
+        if self.places.len() > limits::PLACES_KEPT {
+            broken.push(String::from("more places are kept than may be"));
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Strangers in queues from whom nothing has come get only what the other callers leave over.
+
+use crate::acd::agent::Activity;
+use crate::acd::dispatch::Search;
+use crate::call::{CallRow, Cause, Disposition, Visit};
+use crate::ids::{AgentId, CallId, QueueName};
+use crate::limits;
+use crate::state::{Deadline, Of, State};
+use crate::time::TimeMs;
+
+impl State {
+    /// The rule for silent strangers. In each queue, one of them at a time may have an agent: the one who has
+    /// waited longest, after [`limits::SILENT_LOOK_MS`], and an agent whom no other caller could have. The others
+    /// wait. After [`limits::UNHEARD_MS`] their calls end, but not that of the next one while an agent is free.
+    ///
+    /// This runs when all other callers have been served, so an agent who is free then is left over. True if
+    /// anything has changed.
+    pub(crate) fn serve_silent(&mut self) -> bool {
+        let mut has_changed = false;
+        for id in std::mem::take(&mut self.batch.silent) {
+            has_changed |= self.look_at_silent(id);
+        }
+        has_changed
+    }
+
+    fn look_at_silent(&mut self, id: CallId) -> bool {
+        let now = self.meta.now;
+        let call = self.calls.get(&id).filter(|call| call.is_waiting());
+        let Some(call) = call.filter(|call| call.unheard().is_some()) else {
+            return false;
+        };
+        let Some(visit) = &call.visit else {
+            return false;
+        };
+        let waited_ms = now.since(visit.entered_at);
+        if waited_ms < limits::SILENT_LOOK_MS {
+            return false;
+        }
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let is_rung = !visit.offers.is_empty();
+        let left_over = self.left_over_for(call, visit, &queue);
+        if !is_rung && left_over.is_none() && waited_ms >= limits::UNHEARD_MS {
+            self.clear_call(id, (Disposition::Abandoned, Cause::UNHEARD));
+            return true;
+        }
+        // All are looked at together, so that many of them cost no more entries of the log than one.
+        let pause_ms = limits::SILENT_LOOK_MS;
+        let next = TimeMs(now.0 - now.0 % pause_ms + pause_ms);
+        self.at(next, Deadline::Call(id));
+        let free = left_over.filter(|_| !self.serves_silent(&queue));
+        let Some((search, agents)) = free else {
+            return false;
+        };
+        self.offer(id, &search, &agents);
+        true
+    }
+
+    /// The free agents for a silent stranger who is the next one in a queue.
+    fn left_over_for(
+        &self,
+        call: &CallRow,
+        visit: &Visit,
+        queue: &Of<QueueName>,
+    ) -> Option<(Search, Vec<AgentId>)> {
+        let silent = self.waiting(queue).filter(|call| call.unheard().is_some());
+        let mut unrung = silent.filter(|call| {
+            let visit = call.visit.as_ref();
+            visit.is_some_and(|visit| visit.offers.is_empty())
+        });
+        unrung.next().filter(|next| next.id == call.id)?;
+        let search = Search::Pool(self.dispatch.pool_of(queue, visit.step)?);
+        let agents = self.choose(&search, call.id);
+        (!agents.is_empty()).then_some((search, agents))
+    }
+
+    /// True while a silent stranger of a queue rings at an agent or talks with one.
+    fn serves_silent(&self, queue: &Of<QueueName>) -> bool {
+        self.agents.values().any(|agent| {
+            let (Activity::Offered(call) | Activity::Talking(call)) = &agent.activity else {
+                return false;
+            };
+            let call = self.calls.get(call).filter(|call| call.tenant == queue.0);
+            let silent = call.filter(|call| call.unheard().is_some());
+            let visit = silent.and_then(|call| call.visit.as_ref());
+            visit.is_some_and(|visit| visit.queue == queue.1)
+        })
+    }
+}

@@ -1,0 +1,376 @@
+//! The customer of a callback is dialled.
+//!
+//! An agent is kept free for the answer, or was rung first and listens. An attempt begins with a
+//! commit and a callback has at most one under way, so nobody is dialled twice.
+
+use std::net::IpAddr;
+
+use crate::acd::agent::Activity;
+use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::call::cdr::without_line;
+use crate::call::reconcile::{Audio, CallObserved, whispered};
+use crate::call::stage::{Dialling, Stage};
+use crate::call::stages::Step;
+use crate::call::{
+    AckProof, CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed, Visit,
+};
+use crate::call_state::CallState;
+use crate::desktop::notes::Summary;
+use crate::ids::{AgentId, CallId, LegId, NodeId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::recording::Recording;
+use crate::state::{Deadline, State};
+use crate::statistics::rules::counted::Contact;
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+use crate::trunk::rules::channels::NoWay;
+
+impl Step for Dialling {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        if self.near == Some(leg.id) {
+            // The customer's early media is played to the agent, but not that of the agent's own
+            // phone.
+            let early = observed.early.filter(|early| *early != leg.id);
+            let dials = early.map_or(Audio::Ringing, Audio::Bridge);
+            return whispered(call, observed).map_or(dials, Audio::Whisper);
+        }
+        let near = self.near.filter(|_| observed.early == Some(leg.id));
+        near.map_or(Audio::Silence, Audio::Bridge)
+    }
+
+    /// The callback begins another attempt instead.
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => {
+                state.customer_answered(call, leg.id, self.near);
+            }
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                state.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => state.attempt_failed(call, leg),
+            // The agent has hung up before the customer's answer.
+            LegRole::Agent(_) if self.near == Some(leg.id) => {
+                state.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
+            }
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {}
+        }
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.unreached(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+    }
+
+    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_silent(call, leg);
+    }
+}
+
+impl State {
+    /// Dials the customer, and keeps the agent for the answer.
+    pub(crate) fn begin_attempt(&mut self, origin: CallId, agent: &AgentId) {
+        let now = self.meta.now;
+        let Some(anchor) = self.anchor() else {
+            return self.rest_callback(origin);
+        };
+        let id = CallId(self.mint());
+        let Some(row) = self.callbacks.get_mut(&origin) else {
+            return;
+        };
+        row.attempts += 1;
+        row.state = CallbackState::Dialling {
+            call: id,
+            agent: agent.clone(),
+        };
+        let row = row.clone();
+        let until = now.plus(limits::EXTENSION_RING_MS);
+        let stage = Stage::Dialling(Dialling { until, near: None });
+        let mut call = CallRow::attempt(&row, id, anchor, now, stage);
+        call.attempt = row.attempts;
+        let site = self.site(&row.tenant);
+        call.hold_music = site.and_then(|site| site.hold_music(Some(&row.queue)));
+        let client = site.and_then(|site| site.client_of_queue(&row.queue));
+        call.client = client.cloned();
+        let key = (row.tenant.clone(), agent.clone());
+        self.calls.insert(call);
+        self.batch.touched.called_back.push(id);
+        self.count_time(&key);
+        if let Some(agent) = self.agents.get_mut(&key) {
+            agent.activity = Activity::Offered(id);
+            agent.serving = Some(row.queue.clone());
+        }
+        self.index_callback(origin);
+        self.tell_dialled(&row, id, agent);
+        self.at(until, Deadline::Call(id));
+        if let Err(cause) = self.dial_customer(id, &row) {
+            self.close_call(id, (Disposition::Failed, cause));
+        }
+    }
+
+    /// Says that an attempt begins.
+    pub(crate) fn tell_dialled(&mut self, row: &CallbackRow, call: CallId, agent: &AgentId) {
+        let fields = [
+            ("call", Value::from(call.to_string())),
+            ("agent", agent.as_str().into()),
+            ("attempt", u64::from(row.attempts).into()),
+        ];
+        self.event("callback.dialled", row.id, fields);
+    }
+
+    /// Rings the customer of a callback.
+    pub(crate) fn dial_customer(&mut self, id: CallId, row: &CallbackRow) -> Result<(), Cause> {
+        let Some(extension) = row.from.extension.clone() else {
+            let dialled = self.dial_out(id, None);
+            return dialled.map_err(|no_way| match no_way {
+                NoWay::Limited(limit) => limit.cause(),
+                NoWay::Full | NoWay::Tried => Cause::CONGESTION,
+            });
+        };
+        let key = (row.tenant.clone(), extension);
+        let targets = self.extension_targets(&key);
+        if targets.is_empty() {
+            return Err(Cause::NOT_REGISTERED);
+        }
+        for target in targets {
+            self.add_leg(id, LegRole::Extension(key.1.clone()), target);
+        }
+        Ok(())
+    }
+
+    /// The customer has answered, and talks with the agent who was rung first, if one was.
+    /// Otherwise the customer becomes a caller again, at the place of the callback. The agent who
+    /// was kept is free, and serves this caller unless somebody with an earlier turn waits.
+    fn customer_answered(&mut self, id: CallId, leg: LegId, near: Option<LegId>) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let (Some(origin), Some(place)) = (
+            call.callback,
+            call.legs.iter().position(|one| one.id == leg),
+        ) else {
+            return;
+        };
+        let mut own = call.legs.remove(place);
+        if let LegRole::Trunk(name, _) = &own.role {
+            // From now on the caller's leg holds the customer's channel.
+            call.from.trunk = Some(name.clone());
+        }
+        own.role = LegRole::Caller;
+        let others = call.legs.iter_mut().filter(|one| Some(one.id) != near);
+        for other in others.filter(|one| one.seen != Observed::Ended) {
+            other.want = Desired::End(Cause::ELSEWHERE);
+        }
+        call.legs.insert(0, own);
+        let tenant = call.tenant.clone();
+        let Some(row) = self.drop_callback(origin) else {
+            return self.clear_call(id, (Disposition::Failed, Cause::FAILURE));
+        };
+        self.event(
+            "callback.reached",
+            origin,
+            [("call", Value::from(id.to_string()))],
+        );
+        if let Some(near) = near {
+            return self.join(id, near, &row);
+        }
+        self.let_go(&row, id);
+        let queue = (tenant, row.queue);
+        let Some(music) = self.queue_spec(&queue).map(|spec| spec.music) else {
+            return self.clear_call(id, (Disposition::Failed, Cause::REMOVED));
+        };
+        self.enter_queue_at(id, queue.1, music, (row.order, row.since));
+    }
+
+    /// The customer is dialled while the agent listens.
+    pub(crate) fn dial_for_agent(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
+        let now = self.meta.now;
+        let until = now.plus(limits::EXTENSION_RING_MS);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let origin = call.callback.unwrap_or_default();
+        let Some(row) = self.callbacks.get_mut(&origin) else {
+            return self.clear_call(id, (Disposition::Failed, Cause::FAILURE));
+        };
+        row.attempts += 1;
+        row.passed_over.clear();
+        row.state = CallbackState::Dialling {
+            call: id,
+            agent: agent.clone(),
+        };
+        call.attempt = row.attempts;
+        call.stage = Stage::Dialling(Dialling {
+            until,
+            near: Some(leg),
+        });
+        let row = row.clone();
+        let announcement = self.announcement_of(&(row.tenant.clone(), row.queue.clone()));
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.announcement = announcement;
+        }
+        let key = (row.tenant.clone(), agent.clone());
+        self.count_time(&key);
+        if let Some(agent) = self.agents.get_mut(&key) {
+            agent.activity = Activity::Talking(id);
+            agent.missed = 0;
+        }
+        self.index_callback(origin);
+        self.at(until, Deadline::Call(id));
+        self.tell_dialled(&row, id, agent);
+        if let Err(cause) = self.dial_customer(id, &row) {
+            self.clear_call(id, (Disposition::Failed, cause));
+        }
+    }
+
+    /// The customer has answered, and the agent is there: they talk.
+    pub(crate) fn join(&mut self, id: CallId, near: LegId, row: &CallbackRow) {
+        let now = self.meta.now;
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let Some(agent) = row.state.agent().cloned() else {
+            return;
+        };
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.agent = Some(agent.clone());
+        // The customer does not wait for an announcement: the agent heard it while the customer was
+        // dialled.
+        call.announcement = None;
+        call.visit = Some(Visit {
+            queue: queue.1.clone(),
+            order: row.order,
+            entered_at: now,
+            since: row.since,
+            priority: row.priority,
+            step: row.step,
+            preferred: None,
+            meant_until: None,
+            offers: Vec::new(),
+            passed_over: Vec::new(),
+            music: None,
+            advert: None,
+            adverts: 0,
+            expected_ms: None,
+            forwarded_by: Vec::new(),
+            put_back: 0,
+        });
+        self.count_queue(&queue.0, &queue.1, Fact::Entered);
+        let fact = self.count_departure(&queue, 0, Disposition::Answered);
+        let key = (queue.0, agent);
+        self.count_agent(&key, fact);
+        self.note_counted(id, Some(&queue.1), None, Fact::Entered);
+        self.note_counted(id, Some(&queue.1), Some(&key.1), fact);
+        self.batch.contacts.push(Contact {
+            call: id,
+            queue: queue.1,
+            agent: Some(key.1.clone()),
+        });
+        if let Some(agent) = self.agents.get_mut(&key) {
+            agent.calls += 1;
+        }
+        self.bridge(id, near);
+    }
+}
+
+/// A service address with its epoch, and the node that holds it.
+pub(crate) type Anchor = (IpAddr, u32, NodeId);
+
+impl CallRow {
+    /// The number that calls, and the one that is called, as [`CdrRow::ends`](crate::call::cdr::CdrRow::ends) has them.
+    pub fn ends(&self) -> (&str, &str) {
+        match self.callback {
+            Some(_) => (&self.to, &self.from.number),
+            None => (&self.from.number, without_line(&self.to, &self.legs)),
+        }
+    }
+
+    /// A call to reach the customer of a callback, without legs yet.
+    pub(crate) fn attempt(
+        row: &CallbackRow,
+        id: CallId,
+        (address, epoch, owner): Anchor,
+        now: TimeMs,
+        stage: Stage,
+    ) -> Self {
+        Self {
+            placed_by: None,
+            id,
+            tenant: row.tenant.clone(),
+            address,
+            address_epoch: epoch,
+            epoch,
+            owner,
+            moved: false,
+            from: row.from.clone(),
+            to: row.to.clone(),
+            customer: row.customer.clone(),
+            priority: row.priority,
+            preferred: None,
+            callback: Some(row.id),
+            attempt: 0,
+            started_at: now,
+            stage,
+            legs: Vec::new(),
+            transfers: Vec::new(),
+            forward: None,
+            not_forwarded: Vec::new(),
+            emergency: None,
+            outside: None,
+            visit: None,
+            greeting: None,
+            hold_music: None,
+            announcement: None,
+            exits: Vec::new(),
+            segments: Vec::new(),
+            answered_at: None,
+            talk_ended_at: None,
+            agent: None,
+            held_since: None,
+            held_ms: 0,
+            alone_ms: 0,
+            ending: None,
+            recorded: false,
+            joined: None,
+            stranger: None,
+            source: None,
+            ack: AckProof::default(),
+            listeners: Vec::new(),
+            recording: Recording::default(),
+            menus: Vec::new(),
+            prompts: 0,
+            survey: None,
+            summary: Summary::default(),
+            client: None,
+            counted: Vec::new(),
+            hindrance: None,
+            last_minute: None,
+            card: None,
+            tier: None,
+            task: None,
+            case: None,
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! A callback rings at an agent: an offer without a caller. Then the customer is dialled while the
+//! agent listens, and the customer's answer joins both at once.
+//!
+//! Invariants: the customer is dialled only after the agent's answer, in the commit of that
+//! answer; an offer that is not taken is no attempt and leaves no record; whatever becomes of
+//! an attempt before the customer's answer is not counted against the agent.
+
+use crate::acd::callback::CallbackState;
+use crate::acd::dispatch::Search;
+use crate::acd::rules::offer::{is_failure, refusal};
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Offering, Stage};
+use crate::call::stages::Step;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call_state::CallState;
+use crate::ids::{AgentId, CallId, LegId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::state::{Deadline, Of, State};
+use crate::statistics::tally::Fact;
+
+impl Step for Offering {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Offered
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    /// The callback is offered anew instead.
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        if leg.role == LegRole::Agent(self.agent.clone()) {
+            state.agent_before_customer(call, leg.id, &self.agent);
+        } else {
+            state.mark_ending(call, leg.id, Cause::ELSEWHERE);
+        }
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        if leg.role == LegRole::Agent(self.agent.clone()) {
+            state.asked_leg_ended(call, &self.agent, leg.cause.unwrap_or(Cause::CANCELLED));
+        }
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.callback_refused(call, &self.agent);
+        }
+    }
+}
+
+impl State {
+    /// An agent is free for a callback whose customer is dialled after the agent: rings
+    /// every phone of the agent.
+    pub(crate) fn offer_callback(&mut self, origin: CallId, search: &Search, agent: &AgentId) {
+        let now = self.meta.now;
+        let Some(row) = self.callbacks.get(&origin).cloned() else {
+            return;
+        };
+        let key = (row.tenant.clone(), agent.clone());
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let targets = self.agent_targets(&key);
+        let Some(anchor) = self.anchor().filter(|_| !targets.is_empty()) else {
+            return self.rest_callback(origin);
+        };
+        let id = CallId(self.mint());
+        let explanation = self.explain_callback(&row, id, search, agent);
+        let spec = self.queue_spec(&queue);
+        let ring_ms = spec.map_or(limits::EXTENSION_RING_MS, |spec| spec.ring_ms);
+        let site = self.site(&row.tenant);
+        let music = site.and_then(|site| site.hold_music(Some(&row.queue)));
+        let client = site.and_then(|site| site.client_of_queue(&row.queue));
+        let client = client.cloned();
+        let until = now.plus(ring_ms);
+        let stage = Stage::Offering(Offering {
+            agent: agent.clone(),
+            until,
+        });
+        let mut call = CallRow::attempt(&row, id, anchor, now, stage);
+        (call.hold_music, call.client) = (music, client);
+        self.calls.insert(call);
+        self.batch.touched.called_back.push(id);
+        let mut first = None;
+        for target in targets {
+            let leg = self.add_leg(id, LegRole::Agent(agent.clone()), target);
+            first.get_or_insert(leg);
+        }
+        if let Some(row) = self.callbacks.get_mut(&origin) {
+            row.state = CallbackState::Offered {
+                call: id,
+                agent: agent.clone(),
+            };
+        }
+        let first = first.unwrap_or_default();
+        self.engage(id, &key, &queue.1, first);
+        self.index_callback(origin);
+        self.at(until, Deadline::Call(id));
+        let fields = [
+            ("agent", Value::from(agent.as_str())),
+            ("callback", origin.to_string().into()),
+        ];
+        self.event("call.offered", id, fields);
+        if let Some(mut explanation) = explanation {
+            explanation.leg = first;
+            self.batch.explanations.push(explanation);
+        }
+    }
+
+    /// The agent has answered, and hears the message of the customer if there is one. Then the customer is
+    /// dialled.
+    pub(crate) fn agent_before_customer(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let (Some(origin), Some(place)) = (
+            call.callback,
+            call.legs.iter().position(|one| one.id == leg),
+        ) else {
+            return;
+        };
+        // The agent's leg takes the first place, which the customer's leg gets with the answer.
+        let near = call.legs.remove(place);
+        call.legs.insert(0, near);
+        for one in &mut call.legs {
+            one.want = match one.seen {
+                _ if one.id == leg => Desired::Answer,
+                Observed::Ended => one.want,
+                _ => Desired::End(Cause::ELSEWHERE),
+            };
+        }
+        let row = self.callbacks.get(&origin);
+        let message = row.and_then(|row| self.unheard_message(row).or(row.message));
+        // It may have been deleted since.
+        match message.filter(|message| self.message(*message).is_some()) {
+            Some(message) => self.hears_message(id, agent, message),
+            None if self.may_not_call(id) => {}
+            None => self.dial_for_agent(id, leg, agent),
+        }
+    }
+
+    /// A leg to a phone of the agent has ended. The other phones ring on.
+    fn asked_leg_ended(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
+        let call = self.calls.get(&id);
+        let Some(call) = call.filter(|call| !Self::has_live_agent_leg(call, agent)) else {
+            return;
+        };
+        let cause = refusal(call, agent, cause);
+        if is_failure(cause) {
+            let key = (call.tenant.clone(), agent.clone());
+            self.phone_failed(&key, cause);
+            self.offer_callback_anew(id);
+        } else {
+            self.callback_refused(id, agent);
+        }
+    }
+
+    /// An offer of a callback is missed as any other: the agent is passed over for it, and
+    /// it is offered to the next one at its place.
+    pub(crate) fn callback_refused(&mut self, id: CallId, agent: &AgentId) {
+        let origin = self.calls.get(&id).and_then(|call| call.callback);
+        let Some(row) = origin.and_then(|origin| self.callbacks.get(&origin)) else {
+            return;
+        };
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let key: Of<AgentId> = (row.tenant.clone(), agent.clone());
+        let max = self.queue_spec(&queue).map_or(0, |spec| spec.missed_max);
+        self.pass_over(row.id, agent);
+        self.count_queue(&queue.0, &queue.1, Fact::Missed);
+        self.count_agent(&key, Fact::Missed);
+        self.note_counted(id, Some(&queue.1), Some(agent), Fact::Missed);
+        let fields = [
+            ("agent", Value::from(agent.as_str())),
+            ("callback", origin.map(|origin| origin.to_string()).into()),
+        ];
+        self.event("call.missed", id, fields);
+        self.count_missed(&key, max);
+        self.offer_callback_anew(id);
+    }
+
+    /// Takes the offer of a callback back; the callback waits on at its place.
+    pub(crate) fn offer_callback_anew(&mut self, id: CallId) {
+        let origin = self.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.callbacks.get_mut(&origin));
+        if let Some(row) = row
+            && matches!(&row.state, CallbackState::Offered { call, .. } if *call == id)
+        {
+            row.state = CallbackState::Waiting;
+            let origin = row.id;
+            self.index_callback(origin);
+        }
+        self.clear_call(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        let call = self.calls.get_mut(&id);
+        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        for leg in legs.filter(|leg| leg.is_live()) {
+            leg.want = Desired::End(Cause::NO_ANSWER);
+        }
+    }
+}

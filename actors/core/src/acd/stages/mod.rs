@@ -1,0 +1,5 @@
+//! ACD: the stages of a call.
+
+pub(crate) mod callback_dial;
+pub(crate) mod callback_offer;
+pub(crate) mod waiting;

@@ -1,0 +1,134 @@
+//! The callers who wait in a queue, sorted so that the place of one is found without looking at all
+//! of them.
+//!
+//! Within one queue the order depends on the priority and on the beginning of the wait (see
+//! [`Claim`]). Among callers of one priority it is the order of arrival. So each priority has a set
+//! of its own, and the callers ahead are the first ones of each set.
+//!
+//! The priority is the caller's own part of [`Claim::weight`]. The other part is the weight of the
+//! queue, which is the same for all callers here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::assignment::Claim;
+use super::saved_position::ahead;
+use crate::time::TimeMs;
+
+/// A waiting caller: since when, and the number by arrival.
+type Stand = (TimeMs, u64);
+
+/// The waiting callers of one queue.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Line(BTreeMap<i64, BTreeSet<Stand>>);
+
+impl Line {
+    /// Adds a caller.
+    pub fn insert(&mut self, priority: i64, since: TimeMs, order: u64) {
+        self.0.entry(priority).or_default().insert((since, order));
+    }
+
+    /// Removes a caller who waits no more.
+    pub fn remove(&mut self, priority: i64, since: TimeMs, order: u64) {
+        if let Some(stands) = self.0.get_mut(&priority) {
+            stands.remove(&(since, order));
+            if stands.is_empty() {
+                self.0.remove(&priority);
+            }
+        }
+    }
+
+    /// How many callers wait.
+    pub fn len(&self) -> usize {
+        self.0.values().map(BTreeSet::len).sum()
+    }
+
+    /// True when nobody waits.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// How many callers are served before one with this priority and claim, if nobody else comes
+    /// and no priority changes.
+    pub fn ahead(&self, priority: i64, claim: &Claim, now: TimeMs) -> usize {
+        let own = (claim.entered_at, claim.order);
+        let groups = self.0.iter().map(|(other, stands)| {
+            // Callers of the other priority who are before this place are served first.
+            let bound = if claim.is_aged(now) {
+                own
+            } else {
+                // Callers past the ageing ceiling go first, whatever their priority.
+                let aged = now.0.checked_sub(claim.age_max_ms);
+                let aged = aged.map_or((TimeMs(0), 0), |last| (TimeMs(last + 1), 0));
+                let higher = other.saturating_sub(priority);
+                first_behind(higher, claim.slope, own).max(aged)
+            };
+            ahead(stands.len(), stands.range(..bound), stands.range(bound..))
+        });
+        groups.sum()
+    }
+}
+
+/// The first place among the callers of another priority that is not served before the place given
+/// last. `higher` says by how much the other priority is higher; it is negative if that one is
+/// lower. A higher priority makes up for a later arrival, by `higher` × 1,000 / `slope` ms.
+fn first_behind(higher: i64, slope: u32, (since, order): Stand) -> Stand {
+    let worth = i128::from(higher) * 1_000;
+    let Some(slope) = Some(i128::from(slope)).filter(|slope| *slope > 0) else {
+        return match higher.signum() {
+            // Only the priority counts, and among equals the arrival.
+            0 => (since, order),
+            1 => (TimeMs(u64::MAX), u64::MAX),
+            _ => (TimeMs(0), 0),
+        };
+    };
+    let equal = i128::from(since.0) * slope + worth;
+    let at = u64::try_from(equal.div_euclid(slope).max(0)).unwrap_or(u64::MAX);
+    if equal < 0 {
+        (TimeMs(0), 0)
+    } else if equal % slope == 0 {
+        (TimeMs(at), order)
+    } else {
+        (TimeMs(at.saturating_add(1)), 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn places_are_those_of_the_order_of_service() {
+        for slope in [0, 1, 3, 10] {
+            let mut line = Line::default();
+            let mut claims = Vec::new();
+            for order in 0..120_u64 {
+                // A few priorities, and often the same moment.
+                let priority = [0, 0, 0, 7, -2, 50][(order * 7 % 6) as usize];
+                let since = TimeMs(10_000 + order / 3 * 1_000);
+                line.insert(priority, since, order);
+                let claim = Claim {
+                    order,
+                    entered_at: since,
+                    weight: 5 + priority,
+                    slope,
+                    age_max_ms: 60_000,
+                };
+                claims.push((priority, claim));
+            }
+            for now in [TimeMs(50_000), TimeMs(95_000), TimeMs(500_000)] {
+                for (priority, claim) in &claims {
+                    let own = claim.precedence(now);
+                    let before = claims
+                        .iter()
+                        .filter(|(_, other)| other.precedence(now) > own);
+                    let found = line.ahead(*priority, claim, now);
+                    assert_eq!(found, before.count(), "slope {slope} at {now:?}: {claim:?}");
+                }
+            }
+            for (priority, claim) in &claims {
+                line.remove(*priority, claim.entered_at, claim.order);
+            }
+            assert!(line.is_empty());
+        }
+    }
+}

@@ -1,0 +1,509 @@
+//! The record of a call that has ended, with every leg.
+
+use serde::{Deserialize, Serialize};
+
+use crate::acd::survey::Survey;
+use crate::acd::wait_reason::Hindrance;
+use crate::call::segment::Segment;
+use crate::call::{CallRow, Cause, Disposition, Exit, Forwarded, LegRole, LegRow};
+use crate::crm::Direction;
+use crate::desktop::notes::{ChosenOutcome, Summary};
+use crate::encoding::decode_row;
+use crate::ids::{
+    AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId,
+    TrunkName,
+};
+use crate::ivr::flow::MenuVisit;
+use crate::outbound::task::CallTask;
+use crate::pbx::transfer::{Talk, Transfer};
+use crate::ports::{RowsRead, Table};
+use crate::site::Script;
+use crate::statistics::counted::{Counted, CountedOutcome};
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+
+/// Between whom a call went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Course {
+    /// From outside to the house.
+    In,
+    /// From the house to somebody outside.
+    Out,
+    /// From outside through the house to somebody outside.
+    Through,
+    /// Between phones of the house.
+    Internal,
+}
+
+impl Course {
+    /// The word in lists.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::In => "in",
+            Self::Out => "out",
+            Self::Through => "through",
+            Self::Internal => "internal",
+        }
+    }
+}
+
+/// The side that has answered a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AnsweredBy {
+    /// Somebody who talked with the caller.
+    Person,
+    /// A mailbox, into which the caller could speak.
+    Mailbox,
+    /// The exchange itself: a menu, an announcement, a feature code.
+    Exchange,
+}
+
+impl AnsweredBy {
+    /// The word in lists.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Person => "person",
+            Self::Mailbox => "mailbox",
+            Self::Exchange => "exchange",
+        }
+    }
+}
+
+/// A caller's wait in one queue.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueWait<'r> {
+    /// The queue.
+    pub queue: &'r QueueName,
+    /// When the caller entered it.
+    pub since: TimeMs,
+    /// The length of the wait.
+    pub ms: u64,
+    /// The agent who answered, if one did.
+    pub agent: Option<&'r AgentId>,
+}
+
+/// A call detail record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CdrRow {
+    /// Its id; also its place in the list, since ids rise with the log.
+    pub id: CdrId,
+    /// The call.
+    pub call: CallId,
+    /// The call's tenant.
+    pub tenant: TenantId,
+    /// Caller's number.
+    pub from: String,
+    /// Dialled number.
+    pub to: String,
+    /// How many letters at the beginning of `to` only get a line outside, in a call that was refused. Its legs may not
+    /// say so, because no trunk was tried.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub line: usize,
+    /// Outgoing if a phone of ours called, or if the exchange called back.
+    pub direction: Direction,
+    /// The callback that the call was an attempt of, if it was one.
+    pub callback: Option<CallId>,
+    /// The customer at the other end.
+    pub customer: Option<CustomerId>,
+    /// When it arrived.
+    pub started_at: TimeMs,
+    /// When it entered the queue.
+    pub queued_at: Option<TimeMs>,
+    /// When two-way talk began.
+    pub answered_at: Option<TimeMs>,
+    /// When it ended.
+    pub ended_at: TimeMs,
+    /// Length of two-way talk.
+    pub talk_ms: u64,
+    /// Queue.
+    pub queue: Option<QueueName>,
+    /// The agent who answered in that queue; without a queue, the one who placed or answered the call.
+    pub agent: Option<AgentId>,
+    /// Node that owned the call.
+    pub node: NodeId,
+    /// How it ended.
+    pub disposition: Disposition,
+    /// Final SIP status towards the caller and Q.850 cause.
+    pub cause: Cause,
+    /// Queues left for another destination by rule, oldest first.
+    pub exits: Vec<Exit>,
+    /// Transfers that its parties asked for, oldest first.
+    pub transfers: Vec<Transfer>,
+    /// Its parts, in the order in which they began.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub segments: Vec<Segment>,
+    /// Forwards that led nowhere, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub not_forwarded: Vec<Forwarded>,
+    /// Every leg it had, without checkpoints and without supervisors who only listened.
+    pub legs: Vec<LegRow>,
+    /// The call in which a party of this one talked on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub joined: Option<CallId>,
+    /// Its recording.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recording: Option<RecordingId>,
+    /// Its caller did not want to be recorded, or a party has come from a call that is not to be recorded.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recording_refused: bool,
+    /// Menus and flows in which its callers were, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub menus: Vec<MenuVisit>,
+    /// The caller's answers after the talk.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub survey: Option<Survey>,
+    /// Outcomes and note of its agents. They may still change.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub summary: Summary,
+    /// The client company for which it was answered.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// Facts of it that figures count, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub counted: Vec<Counted>,
+    /// Why the caller had to wait in the last queue.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hindrance: Option<Hindrance>,
+    /// The trunk over which the caller came.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub trunk: Option<TrunkName>,
+    /// The task of a campaign for which the customer was called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub task: Option<CallTask>,
+    /// The person outside was erased. What is left is a call of the house, so that sums and bills still agree.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_erased: bool,
+    /// Each agent's outcome counts. In a CDR of feature level 1 only the last one does.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_outcome_per_agent: bool,
+    /// The caller withheld the number (CLIR).
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_withheld: bool,
+    /// When it was committed, if the call was connected without quorum.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub committed_at: Option<TimeMs>,
+}
+
+impl CdrRow {
+    /// The record of `call`, ended now with `ending`. It speaks of the last queue, or else of the
+    /// first talk.
+    pub fn of(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
+        let before = || call.transfers.iter().filter_map(|one| one.talk.as_ref());
+        let last = Talk::of(call, now);
+        let talk_ms = before().map(|talk| talk.talk_ms).sum::<u64>() + last.talk_ms;
+        let mut queued = before().rev().filter(|talk| talk.queue.is_some());
+        let earlier = queued.next().or_else(|| before().next());
+        let talk = match earlier {
+            Some(talk) if last.queue.is_none() => talk.clone(),
+            _ => last,
+        };
+        // A customer who is called back becomes the caller with the answer.
+        let is_reached = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
+        let ending = match ending.0 {
+            // The customer has given up nothing.
+            Disposition::Abandoned if call.callback.is_some() && !is_reached => {
+                (Disposition::NoAnswer, ending.1)
+            }
+            // The parties have talked, whatever became of a transfer.
+            Disposition::Abandoned
+            | Disposition::Busy
+            | Disposition::NoAnswer
+            | Disposition::Rejected
+            | Disposition::Failed
+                if talk.answered_at.is_some() && !call.transfers.is_empty() =>
+            {
+                (Disposition::Answered, Cause::NORMAL)
+            }
+            _ => ending,
+        };
+        // An agent who calls for a campaign is the caller, and no queue has offered the call.
+        let own = call.task.as_ref().filter(|_| talk.answered_at.is_some());
+        let caller = own.map(|task| task.agent.clone());
+        let menus = call.menus.iter().cloned().map(|mut visit| {
+            visit.to.get_or_insert(now);
+            visit
+        });
+        let parties = call.legs.iter().filter(|leg| !leg.is_supervisors());
+        let legs = parties.cloned().map(|mut leg| {
+            leg.checkpoint = None;
+            leg.ended_at = leg.ended_at.or(Some(now));
+            leg
+        });
+        Self {
+            id,
+            call: call.id,
+            tenant: call.tenant.clone(),
+            from: call.from.number.clone(),
+            to: call.to.clone(),
+            line: 0,
+            direction: match call.from.extension {
+                _ if call.callback.is_some() => Direction::Out,
+                Some(_) => Direction::Out,
+                None => Direction::In,
+            },
+            callback: call.callback,
+            customer: call.customer.clone(),
+            started_at: call.started_at,
+            queued_at: talk.queued_at,
+            answered_at: talk.answered_at,
+            ended_at: now,
+            talk_ms,
+            queue: talk.queue,
+            agent: talk.agent.or(caller),
+            node: call.owner,
+            exits: call.exits.clone(),
+            disposition: ending.0,
+            cause: ending.1,
+            transfers: call.transfers.clone(),
+            segments: call.segments_ended(now),
+            not_forwarded: call.not_forwarded.clone(),
+            legs: legs.collect(),
+            joined: call.joined,
+            recording: call.recording.id,
+            recording_refused: call.recording.is_refused,
+            menus: menus.collect(),
+            survey: call.survey.clone(),
+            summary: call.summary.clone(),
+            client: call.client.clone(),
+            counted: call.counted.clone(),
+            hindrance: call.hindrance.clone(),
+            trunk: call.from.trunk.clone(),
+            task: call.task.clone(),
+            is_erased: false,
+            has_outcome_per_agent: false,
+            is_withheld: false,
+            committed_at: None,
+        }
+    }
+
+    /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there: the
+    /// other party was never called, and has noticed nothing.
+    pub fn was_untaken(&self) -> bool {
+        let is_own = |leg: &LegRow| match &leg.role {
+            LegRole::Extension(extension) => extension.as_str() == self.from,
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
+                false
+            }
+        };
+        self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
+    }
+
+    /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.
+    pub fn calls_outside(&self) -> bool {
+        let is_trunks = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
+        let is_out = self.direction == Direction::Out && self.callback.is_none();
+        is_out && (self.was_untaken() || self.legs.iter().any(is_trunks))
+    }
+
+    /// The number that called, and the one that was called. A customer who is called back sees the number that the
+    /// customer had dialled.
+    pub fn ends(&self) -> (&str, &str) {
+        match self.callback {
+            Some(_) => (&self.to, &self.from),
+            None => {
+                let to = self.to.get(self.line..).unwrap_or(&self.to);
+                (&self.from, without_line(to, &self.legs))
+            }
+        }
+    }
+
+    /// The trunk over which the call went outside: the one that answered, or the last that was tried. `None` if
+    /// the house has answered while phones outside only rang.
+    pub fn way_out(&self) -> Option<&TrunkName> {
+        let legs = self.legs.iter().filter_map(|leg| match &leg.role {
+            LegRole::Trunk(name, _) => Some((leg.answered_at, name)),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => None,
+        });
+        let last = legs.max_by_key(|(answered_at, _)| *answered_at);
+        let is_answered = self.disposition == Disposition::Answered;
+        let went = last.filter(|(answered_at, _)| answered_at.is_some() || !is_answered);
+        went.map(|(_, name)| name)
+    }
+
+    /// Between whom the call went.
+    pub fn course(&self) -> Course {
+        let goes_out = self.way_out().is_some();
+        match (self.callback, self.direction) {
+            // The customer has called over a trunk before.
+            (Some(_), _) if self.trunk.is_some() || goes_out => Course::Out,
+            (Some(_), _) => Course::Internal,
+            (None, Direction::Out) if goes_out => Course::Out,
+            (None, Direction::Out) => Course::Internal,
+            (None, Direction::In) if goes_out => Course::Through,
+            (None, Direction::In) => Course::In,
+        }
+    }
+
+    /// The side that has answered; `None` for a call that ended otherwise.
+    pub fn answered_by(&self) -> Option<AnsweredBy> {
+        if self.first_answered_at().is_some() {
+            return Some(AnsweredBy::Person);
+        }
+        let is_answered = matches!(
+            self.disposition,
+            Disposition::Answered | Disposition::SelfService
+        );
+        let left =
+            |visit: &MenuVisit| matches!(visit.script, Script::Mailbox(_)) && !visit.collects;
+        is_answered.then(|| match self.menus.last() {
+            Some(last) if left(last) => AnsweredBy::Mailbox,
+            _ => AnsweredBy::Exchange,
+        })
+    }
+
+    /// True if somebody who called the house has left before an answer, or a customer who was called back and waited. A
+    /// phone of the house that hangs up while it rings outside is none.
+    pub fn has_given_up(&self) -> bool {
+        self.disposition == Disposition::Abandoned && !self.calls_outside()
+    }
+
+    /// True if the call came or went over this trunk, or was to go there.
+    pub fn uses_trunk(&self, name: &str) -> bool {
+        let is_legs =
+            |leg: &LegRow| matches!(&leg.role, LegRole::Trunk(own, _) if own.as_str() == name);
+        self.legs.iter().any(is_legs) || self.trunk.as_ref().is_some_and(|own| own.as_str() == name)
+    }
+
+    /// The talks that ended with a transfer.
+    pub fn talks(&self) -> impl Iterator<Item = &Talk> {
+        self.transfers.iter().filter_map(|one| one.talk.as_ref())
+    }
+
+    /// The agents who placed or answered the call. One may occur twice.
+    pub fn agents(&self) -> impl Iterator<Item = &AgentId> {
+        let placed = self
+            .counted
+            .iter()
+            .filter(|one| matches!(one.fact, Fact::Outbound { .. }));
+        let placed = placed.filter_map(|one| one.agent.as_ref());
+        let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
+        placed.chain(earlier).chain(&self.agent)
+    }
+
+    /// The queues in which its caller was.
+    pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
+        let talks = self.talks().filter_map(|talk| talk.queue.as_ref());
+        let left = self.exits.iter().map(|exit| &exit.queue);
+        self.queue.iter().chain(talks).chain(left)
+    }
+
+    /// The outcomes that count and are billed, oldest first: each agent's last one. One that a supervisor
+    /// sets for the whole call replaces them all.
+    pub fn final_outcomes(&self) -> Vec<&ChosenOutcome> {
+        let mut outcomes: Vec<&ChosenOutcome> = Vec::new();
+        for new in &self.summary.outcomes {
+            outcomes.retain(|old| {
+                let agents = old.agent.as_ref().zip(new.agent.as_ref());
+                self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
+            });
+            outcomes.push(new);
+        }
+        outcomes
+    }
+
+    /// The final outcomes, each with the agent and queue for which it counts.
+    pub fn counted_outcomes(&self) -> Vec<CountedOutcome> {
+        let outcomes = self.final_outcomes().into_iter();
+        outcomes
+            .filter_map(|chosen| self.counted_outcome(chosen))
+            .collect()
+    }
+
+    /// The queue for which an agent last answered the call, directly or by taking over from a colleague.
+    fn queue_of(&self, agent: &AgentId) -> Option<&QueueName> {
+        let answers = self
+            .counted
+            .iter()
+            .filter(|one| matches!(one.fact, Fact::Answered { .. }));
+        let mut earlier = answers
+            .rev()
+            .skip_while(|one| one.agent.as_ref() != Some(agent));
+        earlier.find_map(|one| one.queue.as_ref())
+    }
+
+    fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
+        let talks = || self.talks().filter(|talk| talk.answered_at.is_some());
+        let is_answered = self.answered_at.is_some();
+        let agent = self.agent.as_ref().filter(|_| is_answered);
+        let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
+        let queue = self.queue.as_ref().filter(|_| is_answered);
+        let queue = queue.or_else(|| talks().filter_map(|talk| talk.queue.as_ref()).last());
+        let own = chosen.agent.as_ref().filter(|_| self.has_outcome_per_agent);
+        let queue = own.map_or(queue, |agent| self.queue_of(agent));
+        Some(CountedOutcome {
+            name: chosen.name.clone(),
+            agent: chosen.agent.as_ref().or(agent)?.clone(),
+            queue: queue.cloned(),
+        })
+    }
+
+    /// When the call was first answered, before any transfer.
+    pub fn first_answered_at(&self) -> Option<TimeMs> {
+        self.talks()
+            .find_map(|talk| talk.answered_at)
+            .or(self.answered_at)
+    }
+
+    /// The caller's wait before the first answer in a queue, or before the end.
+    pub fn first_wait(&self) -> Option<QueueWait<'_>> {
+        let before_transfer = self.talks().find_map(|talk| {
+            Some(QueueWait {
+                queue: talk.queue.as_ref()?,
+                since: talk.queued_at?,
+                ms: talk.answered_at?.since(talk.queued_at?),
+                agent: talk.agent.as_ref(),
+            })
+        });
+        before_transfer.or_else(|| {
+            Some(QueueWait {
+                queue: self.queue.as_ref()?,
+                since: self.queued_at?,
+                ms: self.wait_ms()?,
+                agent: self.agent.as_ref(),
+            })
+        })
+    }
+
+    /// The wait in all queues together, including those left by overflow, ms.
+    pub fn total_wait_ms(&self) -> u64 {
+        let earlier = self.talks().filter(|talk| talk.queued_at != self.queued_at);
+        let earlier = earlier.filter_map(|talk| Some(talk.answered_at?.since(talk.queued_at?)));
+        // The last queue may be among the exits too.
+        let exits = self
+            .exits
+            .iter()
+            .filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);
+        earlier
+            .chain(exits.map(|exit| exit.waited_ms))
+            .chain(self.wait_ms())
+            .sum()
+    }
+
+    /// Milliseconds waited in the last queue, to the answer or to the end.
+    pub fn wait_ms(&self) -> Option<u64> {
+        self.queued_at
+            .map(|queued| self.answered_at.unwrap_or(self.ended_at).since(queued))
+    }
+}
+
+/// A dialled number without the digits before it that only get a line outside: the number that was called.
+pub(crate) fn without_line<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
+    let called = legs.iter().find_map(|leg| match &leg.role {
+        LegRole::Trunk(_, number) => dialled.ends_with(number.as_str()).then_some(number.len()),
+        LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+            None
+        }
+    });
+    let called = called.filter(|length| *length > 0);
+    let called = called.and_then(|length| dialled.get(dialled.len().checked_sub(length)?..));
+    called.unwrap_or(dialled)
+}
+
+/// The record of a call that has ended; `None` if it is still live, or too old to be kept.
+pub fn record_of(rows: &(impl RowsRead + ?Sized), call: CallId) -> Option<CdrRow> {
+    let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
+    decode_row(&rows.get(Table::Cdr, &key)?)
+}

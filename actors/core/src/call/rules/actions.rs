@@ -1,0 +1,305 @@
+//! Actions by command: somebody at a screen, or a program, does something to an agent, a call or a node. The transfers
+//! among them are carried out here: a party is passed on.
+//!
+//! A transfer works as if a party of the talk had pressed the transfer button, with that party's rights to
+//! dial. Only, that party is let go by the exchange, because its phone has not asked. Others are added
+//! to a talk here as well.
+
+use crate::call::{CallRow, Caller, Cause, LegRow};
+use crate::ids::{CallId, Extension, LegId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::rules::transfer::Asks;
+use crate::pbx::transfer::Progress;
+use crate::ports::Rows;
+use crate::state::State;
+use crate::state::command::{Action, Refusal, Reply};
+
+/// The party with whose rights a transfer is dialled.
+const PASSES_ON: &str = "the party that passes it on";
+/// The same where somebody is added to a talk.
+const ADDS: &str = "the party that adds it";
+
+/// Why nobody takes the call, in words. `by` is the party with whose rights it was dialled.
+fn words(cause: Cause, by: &str) -> String {
+    let words = match cause {
+        Cause::PLACE_TAKEN => "another call is parked there",
+        Cause::MANY_PARKED => return format!("{by} has too many others parked"),
+        Cause::CALLS_OUT => return format!("{by} has too many calls over trunks"),
+        Cause::NUMBER_CLOSED => return format!("{by} may not call this number outside"),
+        Cause::HOURS_CLOSED => return format!("{by} may not call outside at this time"),
+        Cause::LIMIT => "a limit for calls outside is reached (`strowger limit list`)",
+        Cause::CLOSED => "it is closed",
+        Cause::QUEUED => "that extension has as many calls in queues as it may",
+        _ => match cause.status {
+            403 => return format!("{by} may not call there"),
+            404 => "no extension, number or route of the site takes it",
+            480 => "no phone is registered there",
+            482 => "it leads to a party of this call",
+            486 => "it is busy",
+            status => return format!("it failed with status {status}"),
+        },
+    };
+    words.to_owned()
+}
+
+impl State {
+    /// The leg of the party that passes the other one on: the one at `by`, or else the called party
+    /// rather than the caller.
+    fn passes_on(&self, call: &CallRow, by: Option<&Extension>) -> Option<LegId> {
+        let is_meant = |leg: &&LegRow| {
+            let own = by.is_none_or(|by| self.party(call, leg).extension.as_ref() == Some(by));
+            own && self.may_transfer(call, leg.id)
+        };
+        let talking = call.talking().filter(is_meant);
+        talking.last().map(|leg| leg.id)
+    }
+
+    /// Passes on a party of a talk, at once or after a question.
+    pub(crate) fn transfer(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        (to, asks): (String, Asks),
+        by: Option<&Extension>,
+    ) -> Result<(), Refusal> {
+        // The answer is the same as for a call that never existed.
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let leg = self.passes_on(call, by).ok_or_else(|| {
+            Refusal::Conflict(match by {
+                Some(by) => format!("{by} cannot pass on a party of {id} now"),
+                None => format!("nobody can pass on a party of {id} now"),
+            })
+        })?;
+        self.referred(id, (leg, 0), to.clone(), asks);
+        let last = self.calls.get(&id).and_then(|call| call.transfers.last());
+        match last.map(|last| last.progress) {
+            Some(Progress::Over(cause)) if cause != Cause::NORMAL => Err(Refusal::Conflict(
+                format!("{to} does not take {id}: {}", words(cause, PASSES_ON)),
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Parks a party of a talk: at this place, or at the first that is free.
+    pub(crate) fn park_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        place: Option<String>,
+        by: Option<&Extension>,
+    ) -> Result<(), Refusal> {
+        let site = self.site(tenant);
+        let places = site.map(|site| site.parking.keys()).into_iter().flatten();
+        let count = places.clone().count();
+        let mut free = places.filter(|place| self.parked_call(tenant, place).is_none());
+        let place = place.or_else(|| free.next().cloned()).ok_or_else(|| {
+            Refusal::Conflict(match count {
+                0 => String::from("the site has no parking places; add [[park]]"),
+                1 => String::from("the only parking place is taken"),
+                _ => format!("all {count} parking places are taken"),
+            })
+        })?;
+        if self.return_ms(tenant, &place).is_none() {
+            return Err(Refusal::NotFound(format!("parking place {place}")));
+        }
+        self.transfer(tenant, id, (place, Asks::Nobody), by)
+    }
+
+    /// The leg of the party that asks a third one in this call, and has dialled its number.
+    fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Refusal> {
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let asks = call.asking().filter(|leg| !call.dials_number(*leg));
+        asks.ok_or_else(|| Refusal::Conflict(format!("nobody is being asked in {id}")))
+    }
+
+    /// Connects the party on hold with the one that was asked, and lets go the one that asked. While
+    /// it still rings there, the party on hold is passed on as if nobody had asked.
+    pub(crate) fn complete(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Refusal> {
+        let leg = self.asks_there(tenant, id)?;
+        let asked = self.calls.get(&id).and_then(|call| call.counterpart(leg));
+        match asked.map(|asked| asked.id) {
+            Some(asked) => self.connect_asked(id, asked),
+            None => self.mark_ending(id, leg, Cause::NORMAL),
+        }
+        Ok(())
+    }
+
+    /// The party of a talk that adds others to it: the one at `by`, or else the called party rather
+    /// than the caller.
+    fn adds(&self, call: &CallRow, by: Option<&Extension>) -> Option<Caller> {
+        let is_meant = |leg: &&LegRow| {
+            let own = self.party(call, leg).extension;
+            own.is_some() && by.is_none_or(|by| own.as_ref() == Some(by))
+        };
+        let is_free = call.introducing().is_none() && call.emergency.is_none();
+        let talks = call.talking().all(|leg| leg.answered_at.is_some());
+        let own = call.talking().filter(is_meant);
+        let adds = own.last().filter(|_| is_free && talks);
+        adds.map(|leg| self.party(call, leg))
+    }
+
+    /// Lets more than two talk: the party that was asked in this call, or else the one at the number
+    /// `to`, which is called now.
+    pub(crate) fn join_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        to: Option<String>,
+        by: Option<&Extension>,
+    ) -> Result<(), Refusal> {
+        let Some(to) = to else {
+            self.asks_there(tenant, id)?;
+            let what = format!("nobody has answered yet who is asked in {id}");
+            return self
+                .join_asked(id)
+                .then_some(())
+                .ok_or(Refusal::Conflict(what));
+        };
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        if let Some(room) = call.way_in() {
+            // Its PIN, its tones and its limit hold for everybody.
+            return Err(Refusal::Conflict(format!("{id} is in {room}")));
+        }
+        let parties = call.talking().count();
+        if parties >= limits::CONFERENCE_PARTIES {
+            let what = format!("{parties} parties talk in {id} already");
+            return Err(Refusal::Conflict(what));
+        }
+        let by = self.adds(call, by).ok_or_else(|| {
+            Refusal::Conflict(match by {
+                Some(by) => format!("{by} cannot add anybody to {id} now"),
+                None => format!("nobody can be added to {id} now"),
+            })
+        })?;
+        let added = self.add_party(id, &by, &to);
+        added.map_err(|cause| {
+            Refusal::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS)))
+        })
+    }
+
+    /// Ends the question: the party that asked talks with the one on hold again, or with the one that was to type
+    /// secret digits.
+    pub(crate) fn reconnect(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Refusal> {
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        if call.is_some_and(|call| call.awaits_secret().is_some()) {
+            self.talk_on(id);
+            return Ok(());
+        }
+        self.asks_there(tenant, id)?;
+        self.ask_no_more(id);
+        Ok(())
+    }
+
+    /// Carries out an operator's or agent's action and reports its outcome.
+    pub(crate) fn act(
+        &mut self,
+        rows: &dyn Rows,
+        id: String,
+        tenant: &TenantId,
+        action: Action,
+    ) -> Reply {
+        let permitted = self.may_write_about(rows, tenant, &action);
+        let offered = match &action {
+            Action::Offer { call, .. } => self.has_offer(rows, *call),
+            _ => Ok(()),
+        };
+        let result = permitted.and(offered);
+        let result = result.and_then(|()| self.act_inner(tenant, action));
+        if !id.is_empty() {
+            let (word, error) = match &result {
+                Ok(()) => ("done", None),
+                Err(refusal) => ("refused", Some(refusal.to_string())),
+            };
+            let fields = [("outcome", word.into()), ("error", Value::from(error))];
+            self.event("command.outcome", id, fields);
+        }
+        match result {
+            Ok(()) => Reply::Done,
+            Err(refusal) => Reply::Refused(refusal),
+        }
+    }
+
+    fn act_inner(&mut self, tenant: &TenantId, action: Action) -> Result<(), Refusal> {
+        match action {
+            Action::SignIn { agent, extension } => {
+                self.sign_in(&(tenant.clone(), agent), extension)
+            }
+            Action::SignOut { agent } => self.sign_out(&(tenant.clone(), agent)),
+            Action::Pause { agent, reason } => self.pause(&(tenant.clone(), agent), reason),
+            Action::Ready { agent } => self.ready(&(tenant.clone(), agent)),
+            Action::Hangup { call } => self.hang_up(tenant, call),
+            Action::Drain { node, on } => self.drain(node, on),
+            Action::Forget { node } => self.forget(node),
+            Action::Prioritize { call, weight } => self.prioritize(tenant, call, weight),
+            Action::Prefer { call, agent } => self.prefer(tenant, call, agent),
+            Action::ExtendWrapUp { agent, by_ms } => {
+                self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
+            }
+            Action::Override { hours, open, until } => {
+                self.override_hours(tenant, hours, open, until)
+            }
+            Action::Withdraw { callback } => self.withdraw(tenant, callback),
+            Action::CallBack { caller } => self.call_back_unreached(tenant, caller),
+            Action::UseTrunk { trunk, on } => self.use_trunk(&(tenant.clone(), trunk), on),
+            Action::Forward { extension, wish } => {
+                self.set_forwards(&(tenant.clone(), extension), wish)
+            }
+            Action::DoNotDisturb { extension, on } => {
+                self.set_do_not_disturb(&(tenant.clone(), extension), on)
+            }
+            Action::Transfer { call, to, by } => {
+                self.transfer(tenant, call, (to, Asks::Nobody), by.as_ref())
+            }
+            Action::Consult { call, to, by } => {
+                self.transfer(tenant, call, (to, Asks::Here), by.as_ref())
+            }
+            Action::Complete { call } => self.complete(tenant, call),
+            Action::Reconnect { call } => self.reconnect(tenant, call),
+            Action::Join { call, to, by } => self.join_by_command(tenant, call, to, by.as_ref()),
+            Action::Listen { call, at, mode } => self.listen(tenant, call, at, mode),
+            Action::Park { call, place, by } => {
+                self.park_by_command(tenant, call, place, by.as_ref())
+            }
+            Action::Record { call, on } => self.record_by_command(tenant, call, on),
+            Action::Answer { call, agent } => self.answer_by_command(tenant, call, agent.as_ref()),
+            Action::Decline { call, agent } => {
+                self.decline_by_command(tenant, call, agent.as_ref())
+            }
+            Action::Hold { call, on, agent } => {
+                self.hold_by_command(tenant, call, (on, agent.as_ref()))
+            }
+            Action::AskForSecret {
+                call,
+                secret,
+                agent,
+            } => self.secret_by_command(tenant, call, (secret, agent.as_ref())),
+            Action::Leave { call, agent } => self.leave_by_command(tenant, call, &agent),
+            Action::Outcome {
+                call,
+                agent,
+                outcome,
+                note,
+            } => self.choose_outcome(tenant, (call, agent), (outcome, note)),
+            Action::Note { call, agent, text } => self.write_note(tenant, (call, agent), text),
+            Action::Offer {
+                call,
+                agent,
+                result,
+            } => self.answer_offer(tenant, (call, agent), result),
+            Action::Guide {
+                call,
+                agent,
+                guide,
+                answers,
+            } => self.follow_guide(tenant, (call, agent), (guide, answers)),
+            Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
+            Action::Help { agent, text } => self.call_for_help(&(tenant.clone(), agent), text),
+            Action::HelpSeen { agent } => self.help_seen(&(tenant.clone(), agent)),
+            Action::Message { agent, text } => self.send_memo(&(tenant.clone(), agent), text),
+        }
+    }
+}

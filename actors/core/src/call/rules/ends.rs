@@ -1,0 +1,124 @@
+//! The two ends of a call as lists name them. The caller and the dialled number of a row never change, but
+//! a party may have left: it has passed the other one on, or somebody else has answered for it.
+
+use crate::call::{CallRow, Caller, Cause, LegRole, LegRow};
+use crate::ids::Extension;
+use crate::pbx::transfer::{Progress, Transfer};
+use crate::state::State;
+
+/// The party at one end of a call, or the place for which the other end waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallEnd {
+    /// Its number, or the name of a queue.
+    pub number: String,
+    /// The name of its extension, or the one that came with the call; may be empty.
+    pub name: String,
+    /// The customer of the call is this party, if the call has one.
+    pub is_customer: bool,
+    /// It has answered.
+    pub talks: bool,
+}
+
+/// The ends of a call at which somebody else is than when the call began.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ChangedEnds {
+    /// The party in the place of the caller.
+    pub from: Option<CallEnd>,
+    /// The party in the place of the one that was dialled.
+    pub to: Option<CallEnd>,
+}
+
+impl CallRow {
+    /// The last transfer, without those that failed before the talk was over.
+    pub fn last_passing(&self) -> Option<&Transfer> {
+        self.transfers.iter().rev().find(|one| {
+            let has_failed =
+                matches!(one.progress, Progress::Over(cause) if cause != Cause::NORMAL);
+            !has_failed || one.talk.is_some()
+        })
+    }
+
+    /// True for the party that has begun the call. In a callback that is the agent.
+    fn is_origin(&self, leg: &LegRow) -> bool {
+        match self.callback {
+            Some(_) => matches!(leg.role, LegRole::Agent(_)),
+            None => leg.role == LegRole::Caller,
+        }
+    }
+
+    /// True for the party that was dialled, or an agent of the queue that was.
+    fn is_dialled(&self, leg: &LegRow) -> bool {
+        match &leg.role {
+            role if self.callback.is_some() => *role == LegRole::Caller,
+            LegRole::Extension(extension) => extension.as_str() == self.to,
+            LegRole::Trunk(..) => leg.forwarded.is_none() && leg.epochs == 0,
+            LegRole::Agent(_) => self.last_passing().is_none(),
+            LegRole::Caller | LegRole::Supervisor(_) => false,
+        }
+    }
+}
+
+impl State {
+    /// The parties that are in a call now instead of its caller and of the dialled party.
+    pub fn changed_ends(&self, call: &CallRow) -> ChangedEnds {
+        let Some(first) = call.caller() else {
+            return ChangedEnds::default();
+        };
+        // The other end of a conference room is the room.
+        let peer = call.peers(first.id).find(|_| call.room().is_none());
+        let other = peer.or_else(|| call.leg(call.asking()?));
+        if other.is_none() && call.last_passing().is_none() {
+            return ChangedEnds::default();
+        }
+        let is_agent = matches!(first.role, LegRole::Agent(_));
+        let was_called = !call.is_origin(first) && (is_agent || call.is_dialled(first));
+        let is_turned = was_called || other.is_some_and(|other| call.is_origin(other));
+        let (from, to) = if is_turned {
+            (other, Some(first))
+        } else {
+            (Some(first), other)
+        };
+        let changed = |leg: Option<&LegRow>, is_same: fn(&CallRow, &LegRow) -> bool| match leg {
+            Some(leg) => (!is_same(call, leg)).then(|| self.end_at(call, leg)),
+            None => self.awaited_end(call),
+        };
+        ChangedEnds {
+            from: changed(from, CallRow::is_origin),
+            to: changed(to, CallRow::is_dialled),
+        }
+    }
+
+    /// The party at the far end of a leg.
+    pub fn end_at(&self, call: &CallRow, leg: &LegRow) -> CallEnd {
+        let is_outside = |leg: &&LegRow| match leg.role {
+            LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),
+            LegRole::Trunk(..) => leg.answered_at.is_some(),
+            LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
+        };
+        let outside = call.legs.iter().filter(is_outside);
+        let party = self.party(call, leg);
+        CallEnd {
+            name: self.name_of(call, &party),
+            number: party.number,
+            is_customer: outside.map(|one| one.id).min() == Some(leg.id),
+            talks: leg.answered_at.is_some(),
+        }
+    }
+
+    /// Where a party that was passed on waits, or whose phones ring for it.
+    fn awaited_end(&self, call: &CallRow) -> Option<CallEnd> {
+        let last = call.last_passing()?;
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting());
+        let number = match (visit, last.progress) {
+            (Some(visit), _) => visit.queue.as_str(),
+            (None, Progress::Returns(_)) => last.by.as_str(),
+            (None, Progress::Rings | Progress::Over(_)) => last.to.as_str(),
+        };
+        Some(CallEnd {
+            number: number.to_owned(),
+            name: self.name_of(call, &Caller::at_extension(Extension::from(number))),
+            is_customer: false,
+            talks: false,
+        })
+    }
+}

@@ -1,0 +1,421 @@
+//! Two calls become one: a leg that is up goes on in another call. So a party that talks with two
+//! others, each in a call of its own, connects these two (attended transfer, RFC 5589 §7). Pickup and
+//! parking use it as well.
+//!
+//! Invariants: a leg is live in one call only; only a party of both calls joins them; the call that
+//! gave a party away ends, and its record names the call in which that party talks on.
+//!
+//! The owner of the other call takes the leg as it is, or from its checkpoint if another node had it.
+//! Events of the leg that the old owner still reports are merged into the other call.
+//! A leg that still rings has no checkpoint, so it joins only a call of the same node.
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::rules::legs::{host_part, is_called_in};
+use crate::call::stage::Stage;
+use crate::call::{
+    CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, LegTarget, Observed, Why,
+};
+use crate::ids::{CallId, LegId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::rules::transfer::Asks;
+use crate::pbx::transfer::{Progress, Talk, Transfer};
+use crate::state::{Deadline, State};
+
+/// A leg in another call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherLeg {
+    /// The call.
+    pub call: CallId,
+    /// The leg.
+    pub leg: LegId,
+}
+
+/// These two parties cannot be connected.
+const DECLINED: Cause = Cause {
+    status: 603,
+    q850: 21,
+};
+
+/// How readily a leg goes on in another call: the first of two does.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Moves {
+    /// Somebody we have called.
+    Gladly,
+    /// A caller. The call is about this party, so it stays if the other one can go.
+    IfNeeded,
+    /// An agent, whose talk belongs to the queue of the call; or a caller who has proved nothing.
+    Never,
+}
+
+impl CallRow {
+    fn moves(&self, leg: &LegRow) -> Moves {
+        match &leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => Moves::Gladly,
+            LegRole::Caller if self.from.is_proven() => Moves::IfNeeded,
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => Moves::Never,
+        }
+    }
+
+    /// The party at the far end of a leg, as another call names it.
+    pub(crate) fn role_elsewhere(&self, leg: &LegRow) -> LegRole {
+        let from = &self.from;
+        match (&leg.role, &from.extension, &from.trunk) {
+            (LegRole::Caller, Some(extension), _) => LegRole::Extension(extension.clone()),
+            (LegRole::Caller, None, Some(trunk)) => {
+                LegRole::Trunk(trunk.clone(), from.number.clone())
+            }
+            (role, ..) => role.clone(),
+        }
+    }
+}
+
+impl State {
+    /// The call that has this leg now.
+    pub fn call_with(&self, leg: LegId) -> Option<&CallRow> {
+        let joined = self.joined_by(leg).and_then(|call| self.calls.get(&call));
+        joined.or_else(|| self.calls.values().find(|call| call.leg(leg).is_some()))
+    }
+
+    /// True when two legs of two calls lead to the same party: to one extension, or to two lines of
+    /// one phone. A phone can write any host into its Contact, so the two lines must also have
+    /// registered from one host.
+    pub(crate) fn is_same_party(
+        &self,
+        (call, leg): (&CallRow, &LegRow),
+        (other, own): (&CallRow, &LegRow),
+    ) -> bool {
+        let one = self.party(call, leg).extension;
+        let two = self.party(other, own).extension;
+        let Some((one, two)) = one.zip(two) else {
+            return false;
+        };
+        let phones = leg.remote.as_deref().zip(own.remote.as_deref());
+        let is_one_host = phones.is_some_and(|(one, two)| host_part(one) == host_part(two));
+        let (one, two) = ((call.tenant.clone(), one), (other.tenant.clone(), two));
+        one == two || is_one_host && self.register_from_one_host(&one, &two)
+    }
+
+    /// True while a phone still rings for the call in which it was asked before the party of this
+    /// call was passed on. Many phones take no second call then, but a phone that talks there does.
+    pub fn rings_in_consult(&self, call: &CallRow, target: &LegTarget) -> bool {
+        let consult = call.transfers.last().and_then(|last| last.consult);
+        let consult = consult.and_then(|consult| self.calls.get(&consult));
+        let rung = consult.into_iter().flat_map(|consult| &consult.legs);
+        let mut rung = rung
+            .filter(|leg| leg.is_live() && leg.want != Desired::Answer)
+            .filter_map(|leg| leg.target.as_ref());
+        rung.any(|own| own.uri == target.uri)
+    }
+
+    /// The number of the party that is asked in another call, or was dialled there.
+    pub(crate) fn consulted(&self, other: OtherLeg) -> String {
+        let Some(call) = self.calls.get(&other.call) else {
+            return String::new();
+        };
+        if let Some(peer) = call.peers(other.leg).next() {
+            return self.party(call, peer).number;
+        }
+        let passed_on = call.transfers.last().and_then(|last| match last.progress {
+            Progress::Rings => Some(last.to.clone()),
+            Progress::Returns(_) => Some(last.by.clone()),
+            Progress::Over(_) => None,
+        });
+        passed_on.unwrap_or_else(|| call.to.clone())
+    }
+
+    /// The far end of `leg`, which has just asked for this transfer, connects the party it talks with
+    /// and the one in its other call. If nobody has answered there yet, the party is passed on to
+    /// the number dialled there.
+    pub(crate) fn connect(&mut self, id: CallId, leg: LegId, other: OtherLeg) -> Result<(), Cause> {
+        let call = self.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
+        let consult = self.calls.get(&other.call);
+        let consult = consult.filter(|one| one.tenant == call.tenant && one.id != id);
+        let consult = consult
+            .filter(|one| !one.is_over())
+            .ok_or(Cause::NO_DIALOG)?;
+        let own = consult.leg(other.leg).filter(|leg| leg.is_live());
+        let (asks, own) = (
+            call.leg(leg).ok_or(Cause::NO_DIALOG)?,
+            own.ok_or(Cause::NO_DIALOG)?,
+        );
+        if !self.is_same_party((call, asks), (consult, own)) {
+            return Err(DECLINED);
+        }
+        if let Some(last) = self.last_transfer(id) {
+            last.consult = Some(other.call);
+        }
+        let (Some(call), Some(consult)) = (self.calls.get(&id), self.calls.get(&other.call)) else {
+            return Err(Cause::NO_DIALOG);
+        };
+        if !self.may_transfer(consult, other.leg) {
+            let calls = consult
+                .caller()
+                .is_some_and(|caller| caller.id == other.leg);
+            let is_free = consult.emergency.is_none() && consult.asking().is_none();
+            let talks = consult.talking().chain(consult.apart()).next().is_some();
+            let rings = is_free && !talks;
+            return if calls && rings {
+                self.pass_on_to_dialled(id, leg, other.call)
+            } else {
+                Err(DECLINED)
+            };
+        }
+        let (Some(one), Some(two)) = (call.peers(leg).next(), consult.peers(other.leg).next())
+        else {
+            return Err(Cause::NO_DIALOG);
+        };
+        let (stays, comes) = (call.moves(one), consult.moves(two));
+        let (one, two) = (one.id, two.id);
+        if comes <= stays && comes != Moves::Never {
+            self.progress(id, Progress::Rings);
+            self.bring_together((id, one), (other.call, two));
+            return Ok(());
+        }
+        if stays == Moves::Never {
+            return Err(DECLINED);
+        }
+        self.connect_there((id, leg), other, (one, two));
+        Ok(())
+    }
+
+    /// As [`State::connect`], where the other call is the one that goes on. The phone that asked is
+    /// told here, and is then let go.
+    fn connect_there(
+        &mut self,
+        (id, leg): (CallId, LegId),
+        other: OtherLeg,
+        (one, two): (LegId, LegId),
+    ) {
+        let now = self.meta.now;
+        let to = self.consulted(OtherLeg { call: id, leg });
+        let by = self.last_transfer(id).map(|last| last.by.clone());
+        self.progress(id, Progress::Over(Cause::NORMAL));
+        if let Some(call) = self.calls.get_mut(&other.call) {
+            call.transfers.push(Transfer {
+                leg: other.leg,
+                request: 0,
+                by: by.unwrap_or_default(),
+                to,
+                at: now,
+                progress: Progress::Rings,
+                since: now,
+                talk: None,
+                consult: Some(id),
+                asks_first: false,
+            });
+        }
+        self.bring_together((other.call, two), (id, one));
+        if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
+            leg.want = Desired::Answer;
+        }
+        self.at(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
+    }
+
+    /// The party of a call that talks on there, and one of another call, talk with each other. The
+    /// other call ends.
+    fn bring_together(&mut self, (id, stays): (CallId, LegId), (from, comes): (CallId, LegId)) {
+        let now = self.meta.now;
+        let Some(source) = self.calls.get(&from) else {
+            return;
+        };
+        let Some(role) = source.leg(comes).map(|leg| source.role_elsewhere(leg)) else {
+            return;
+        };
+        let customer = source.customer.clone();
+        let offer = source.summary.strategy.clone();
+        let (tenant, talk) = (source.tenant.clone(), Talk::of(source, now));
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.put_first(stays);
+            call.stage = Stage::ringing(now);
+            call.note_hold(now);
+            if call.customer.is_none() {
+                (call.customer, call.summary.strategy) = (customer, offer);
+            }
+        }
+        self.inherit_recording(from, id);
+        self.move_leg((from, comes), id, role);
+        self.bridge(id, comes);
+        let is_agent = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
+        if let Some(call) = self.calls.get_mut(&id)
+            && call.caller().is_some_and(is_agent)
+            && call.leg(comes).is_some_and(|leg| !is_agent(leg))
+        {
+            // An agent serves the other party, which goes back to the queue if the agent's phone dies.
+            call.put_first(comes);
+            call.stage = Stage::bridged(stays);
+        }
+        // The party that comes is no agent, so an agent of the call that ends has passed it on.
+        self.count_transfer(from, &tenant, &talk);
+        self.event("call.joined", id, [("with", Value::from(from.to_string()))]);
+        self.leave_for(from, id, (Disposition::Answered, Cause::NORMAL));
+    }
+
+    /// Nobody has answered yet in the other call: its caller passes the party of this one on to the
+    /// number dialled there, and leaves it. Phones that ring there ring on if they can join this call.
+    fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
+        let call = self.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
+        let by = self.party(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
+        // It counts no more from now on, or the number dialled there would be found busy.
+        self.note_joined(other, Some(id));
+        let rung = self.legs_that_ring_on(id, other);
+        if !rung.is_empty() {
+            self.begin_passing(id, leg);
+            self.take_ringing(id, other, &rung);
+        } else if let Err(cause) = self.pass_on(id, leg, &by) {
+            self.note_joined(other, None);
+            return Err(cause);
+        }
+        let waits = self.calls.get(&other).is_some_and(CallRow::is_waiting);
+        let ending = if waits {
+            (Disposition::Overflowed, Cause::NORMAL)
+        } else {
+            (Disposition::Abandoned, Cause::CANCELLED)
+        };
+        self.leave_for(other, id, ending);
+        Ok(())
+    }
+
+    /// The legs that ring in the call `other`, if all of them can ring on in the call `id`; else none.
+    fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
+        let (Some(call), Some(consult)) = (self.calls.get(&id), self.calls.get(&other)) else {
+            return Vec::new();
+        };
+        let is_plain = consult.is_ringing() && consult.task.is_none() && consult.callback.is_none();
+        if !is_plain || consult.owner != call.owner {
+            return Vec::new();
+        }
+        let rung = consult.legs.iter().filter(|leg| is_called_in(leg));
+        let rung: Vec<LegRow> = rung.cloned().collect();
+        let can_move = |leg: &LegRow| {
+            let number = self.party(consult, leg).number;
+            let mut talking = call.talking();
+            let is_loop = talking.any(|one| self.party(call, one).number == number);
+            let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
+            // After a second move the row would not say under which epoch the INVITE was sent.
+            is_party && !is_loop && leg.seen == Observed::Fresh && leg.epochs == 0
+        };
+        let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
+        if has_room && rung.iter().all(can_move) {
+            rung
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Legs that ring in the call `other` ring on in the call `id`, as if its transfer had led to them.
+    fn take_ringing(&mut self, id: CallId, other: CallId, rung: &[LegRow]) {
+        let now = self.meta.now;
+        let Some(consult) = self.calls.get(&other).cloned() else {
+            return;
+        };
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.forward.clone_from(&consult.forward);
+            if let Some(until) = consult.group_rings_until() {
+                // The next members of the group ring when they would have.
+                call.stage = consult.stage.clone();
+                self.at(until, Deadline::Call(id));
+            }
+        }
+        let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
+        for old in rung {
+            self.move_leg((other, old.id), id, old.role.clone());
+            // If a trunk refuses, the next attempt dials the number that this names.
+            let payer = Self::payer(&consult, old);
+            let paid = payer.map(|(_, by)| Forwarded::on(&by, dialled, Why::Transfer, None));
+            let call = self.calls.get_mut(&id);
+            if let Some(leg) = call.and_then(|call| call.leg_mut(old.id)) {
+                (leg.want, leg.started_at) = (Desired::Alert, now);
+                leg.forwarded = old.forwarded.clone().or(paid);
+            }
+            self.charge(id);
+            if consult.ring_group().is_none() {
+                self.expect_answer(id, &old.role);
+            }
+        }
+    }
+
+    /// Ends a call whose party, or whose caller's wish, goes on in another one.
+    fn leave_for(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
+        self.note_joined(id, Some(other));
+        self.listeners_follow(id, other);
+        self.clear_call(id, ending);
+    }
+
+    /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
+    /// has asked in another call. A request that cannot be carried out is kept as well, so that its
+    /// sender is told.
+    pub(crate) fn referred(
+        &mut self,
+        id: CallId,
+        (leg, request): (LegId, u32),
+        to: String,
+        asks: Asks,
+    ) {
+        let now = self.meta.now;
+        let call = self.calls.get(&id);
+        let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
+            return;
+        };
+        let is_same = |one: &Transfer| request != 0 && (one.leg, one.request) == (leg, request);
+        if !row.is_live() || call.transfers.iter().any(is_same) {
+            return;
+        }
+        let by = self.party(call, row);
+        let may = self.may_transfer(call, leg);
+        let to = match asks {
+            Asks::There(other) => self.consulted(other),
+            Asks::Nobody | Asks::Here => to,
+        };
+        let transfer = Transfer {
+            leg,
+            request,
+            by: by.number.clone(),
+            to: to.clone(),
+            at: now,
+            progress: Progress::Over(Cause::FORBIDDEN),
+            since: now,
+            talk: None,
+            consult: None,
+            asks_first: asks == Asks::Here,
+        };
+        if may {
+            self.end_own_hold(id, leg);
+        }
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        if !may {
+            // Both parties asked at once: the last entry stays that of the first.
+            if (1..=limits::TRANSFERS_PER_CALL).contains(&call.transfers.len()) {
+                call.transfers.insert(0, transfer);
+            }
+            return;
+        }
+        // The last place is for one that succeeds: failed ones make room, the oldest first.
+        if call.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
+            && let Some(failed) = call.transfers.iter().position(Transfer::changed_nothing)
+        {
+            call.transfers.remove(failed);
+        }
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.forget_vain_legs();
+        }
+        call.transfers.push(transfer);
+        let fields = [("by", Value::from(by.number.as_str())), ("to", to.into())];
+        self.event("call.transferred", id, fields);
+        let refused = match asks {
+            Asks::There(other) => self.connect(id, leg, other).err(),
+            Asks::Nobody | Asks::Here => self.pass_on(id, leg, &by).err(),
+        };
+        match (refused, self.progress_of(id)) {
+            // Nothing has changed yet.
+            (Some(cause), Some(Progress::Over(_))) => self.progress(id, Progress::Over(cause)),
+            (Some(cause), _) => {
+                self.comes_back(id, cause);
+            }
+            (None, _) => {}
+        }
+    }
+}

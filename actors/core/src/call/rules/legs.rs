@@ -1,0 +1,244 @@
+//! The rows of new calls, and the legs of calls: new ones are added, others are to end, and a hold is noted.
+
+use crate::call::stage::Stage;
+use crate::call::{CallRow, Cause, Desired, LegRole, LegRow, LegTarget, Observed, Stranger};
+use crate::desktop::notes::Summary;
+use crate::ids::{AgentId, CallId, LegId};
+use crate::limits;
+use crate::pbx::rules::forward::rings;
+use crate::recording::Recording;
+use crate::security::ban::source_of;
+use crate::srtp::MediaKind;
+use crate::state::State;
+use crate::state::command::CallArrived;
+use crate::time::TimeMs;
+
+impl State {
+    pub(crate) fn new_call(&mut self, arrived: CallArrived) -> CallRow {
+        let now = self.meta.now;
+        let id = CallId(self.mint());
+        let site = self.site(&arrived.tenant);
+        let hold_music = site.and_then(|site| site.hold_music(None));
+        let client = site.and_then(|site| site.client_of_number(&arrived.to));
+        let client = client.cloned();
+        let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
+        let placed_by =
+            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
+        let leg = LegRow {
+            id: LegId(self.mint()),
+            role: LegRole::Caller,
+            target: None,
+            want: Desired::Alert,
+            seen: Observed::Fresh,
+            sip_call_id: arrived.sip_call_id,
+            remote: arrived.remote,
+            codec: None,
+            held: false,
+            started_at: now,
+            answered_at: None,
+            ended_at: None,
+            cause: None,
+            late: false,
+            checkpoint: arrived.checkpoint,
+            forwarded: None,
+            other_than: None,
+            epochs: 0,
+            address: None,
+            hidden: false,
+            was_served: false,
+            quality: None,
+            held_here: false,
+            answers: false,
+            after: None,
+            media: MediaKind::default(),
+            is_secure: false,
+        };
+        CallRow {
+            id,
+            tenant: arrived.tenant,
+            address: arrived.address,
+            address_epoch: arrived.epoch,
+            epoch: arrived.epoch,
+            owner: arrived.node,
+            moved: false,
+            from: arrived.from,
+            to: arrived.to,
+            customer: None,
+            priority: 0,
+            preferred: None,
+            callback: None,
+            attempt: 0,
+            started_at: now,
+            stage: Stage::ringing(now.plus(limits::EXTENSION_RING_MS)),
+            legs: vec![leg],
+            transfers: Vec::new(),
+            forward: None,
+            not_forwarded: Vec::new(),
+            emergency: None,
+            outside: None,
+            visit: None,
+            greeting: None,
+            hold_music,
+            announcement: None,
+            exits: Vec::new(),
+            segments: Vec::new(),
+            answered_at: None,
+            talk_ended_at: None,
+            agent: None,
+            held_since: None,
+            held_ms: 0,
+            alone_ms: 0,
+            ending: None,
+            recorded: false,
+            joined: None,
+            listeners: Vec::new(),
+            recording: Recording::default(),
+            menus: Vec::new(),
+            prompts: 0,
+            survey: None,
+            summary: Summary::default(),
+            client,
+            counted: Vec::new(),
+            hindrance: None,
+            last_minute: None,
+            card: None,
+            tier: None,
+            task: None,
+            case: None,
+            stranger: arrived.is_stranger.then_some(Stranger::Silent),
+            source: arrived.source.map(source_of),
+            ack: arrived.ack,
+            placed_by,
+        }
+    }
+
+    /// Adds an outgoing leg to be rung.
+    pub(crate) fn add_leg(&mut self, id: CallId, role: LegRole, target: LegTarget) -> LegId {
+        let leg_id = LegId(self.mint());
+        let leg = LegRow {
+            id: leg_id,
+            role,
+            remote: Some(target.uri.clone()),
+            target: Some(target),
+            want: Desired::Alert,
+            seen: Observed::Fresh,
+            sip_call_id: String::new(),
+            codec: None,
+            held: false,
+            started_at: self.meta.now,
+            answered_at: None,
+            ended_at: None,
+            cause: None,
+            late: false,
+            checkpoint: None,
+            forwarded: None,
+            other_than: None,
+            epochs: 0,
+            address: None,
+            hidden: false,
+            was_served: false,
+            quality: None,
+            held_here: false,
+            answers: false,
+            after: None,
+            media: MediaKind::default(),
+            is_secure: false,
+        };
+        let Some(call) = self.calls.get_mut(&id) else {
+            return leg_id;
+        };
+        let station = Self::station_of(call, &leg.role);
+        call.legs.push(leg);
+        if let Some(station) = station {
+            self.occupy(&station, id);
+        }
+        leg_id
+    }
+
+    /// The row says whether the far end of this leg holds the others; `changed` if it did not say so before.
+    pub(crate) fn hold_noted(&mut self, id: CallId, leg_id: LegId, at: TimeMs, changed: bool) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let held = call.leg(leg_id).is_some_and(|leg| leg.held);
+        if changed && !held {
+            call.talks_on(leg_id);
+        }
+        call.note_hold(at.max(call.answered_at.unwrap_or_default()));
+        let agent = call.agent.clone().map(|agent| (call.tenant.clone(), agent));
+        if let Some(key) = agent {
+            self.agents.look_again(&key);
+        }
+        if changed {
+            let kind = if held { "call.held" } else { "call.resumed" };
+            self.event(kind, id, [("leg", leg_id.to_string().into())]);
+            self.limit_hold(id);
+        }
+    }
+
+    pub(crate) fn mark_ending(&mut self, id: CallId, leg: LegId, cause: Cause) {
+        if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
+            leg.want = Desired::End(cause);
+        }
+    }
+
+    /// The call that a leg has joined; `None` for a leg that is where it began.
+    pub fn joined_by(&self, leg: LegId) -> Option<CallId> {
+        self.joined.get(&leg).copied()
+    }
+
+    /// True when the far end of a leg is in another call too. It may be about to connect the other
+    /// parties, so the end of this leg says nothing about theirs before it is committed.
+    pub fn is_in_other_call(&self, call: &CallRow, leg: LegId) -> bool {
+        let party = call.leg(leg).map(|leg| self.party(call, leg));
+        let extension = party.and_then(|party| party.extension);
+        extension.is_some_and(|extension| {
+            self.has_other_call(&(call.tenant.clone(), extension), Some(call.id))
+        })
+    }
+
+    pub(crate) fn note_joined(&mut self, id: CallId, other: Option<CallId>) {
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.joined = other;
+        }
+    }
+
+    /// True while a leg to the agent's phone is up or being made for `call`.
+    pub(crate) fn has_live_agent_leg(row: &CallRow, agent: &AgentId) -> bool {
+        let role = LegRole::Agent(agent.clone());
+        row.legs
+            .iter()
+            .any(|leg| leg.role == role && leg.seen != Observed::Ended)
+    }
+
+    /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would
+    /// hear nothing otherwise.
+    pub(crate) fn end_own_hold(&mut self, id: CallId, leg: LegId) {
+        let row = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
+        let Some(row) = row.filter(|row| row.held_here) else {
+            return;
+        };
+        (row.held, row.held_here) = (false, false);
+        self.hold_noted(id, leg, self.meta.now, true);
+    }
+
+    /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
+    pub(crate) fn add_nobody(&mut self, id: CallId) {
+        let call = self.calls.get_mut(&id);
+        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        for leg in legs.filter(|leg| is_called_in(leg)) {
+            leg.want = Desired::End(Cause::CANCELLED);
+        }
+    }
+}
+
+/// Host and port of a SIP URI as they are written.
+pub(crate) fn host_part(uri: &str) -> &str {
+    let rest = uri.rsplit_once('@').map_or(uri, |(_, rest)| rest);
+    rest.split([';', '?', '>']).next().unwrap_or(rest)
+}
+
+/// True for a phone that rings for somebody who is to be added.
+pub(crate) fn is_called_in(leg: &LegRow) -> bool {
+    rings(leg) && !leg.is_supervisors()
+}

@@ -1,0 +1,390 @@
+//! Calls: arrival, what was seen of their legs, and their end.
+
+use crate::call::quality::LegQuality;
+use crate::call::stage::Stage;
+use crate::call::{CallRow, Cause, Codec, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::ids::{CallId, HoursName, LegId};
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::rules::transfer::Asks;
+use crate::ports::Rows;
+use crate::state::State;
+use crate::state::command::{CallArrived, Late, Observation, Refusal, Reply};
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+
+/// Details of a leg that was answered.
+struct Answered {
+    sip_call_id: String,
+    remote: Option<String>,
+    codec: Codec,
+    checkpoint: Vec<u8>,
+    is_secure: bool,
+}
+
+impl State {
+    /// Admits a new call and decides what becomes of it.
+    pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
+        let current = self.addresses.get(&arrived.address);
+        let entitled = current
+            .is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
+        if !entitled {
+            return Reply::Refused(Refusal::Stale);
+        }
+        let Some(site) = self.site(&arrived.tenant).cloned() else {
+            return Reply::Refused(Refusal::NotFound(format!("tenant {}", arrived.tenant)));
+        };
+        let replaces = arrived.replaces;
+        let turned_away = self.turns_away(&arrived.tenant, &arrived.from, &arrived.to);
+        if let Some(cause) = turned_away.filter(|_| replaces.is_none()) {
+            return Reply::CallRefused(cause);
+        }
+        let source = arrived.source;
+        if source.is_some_and(|source| self.has_strangers_enough(source)) {
+            return Reply::CallRefused(Cause::STRANGERS);
+        }
+        let is_open = |hours: &HoursName| self.is_open(&arrived.tenant, hours);
+        let destination = route(&site, is_open, &arrived.from, &arrived.to);
+        if let Some(cause) = self.turned_away(&arrived.tenant, &arrived.from, &destination) {
+            return Reply::CallRefused(cause);
+        }
+        let is_emergency = matches!(destination, Destination::Emergency { .. });
+        let is_closed =
+            replaces.is_none() && self.comes_after_hours(&site, &arrived.to, &destination);
+        let crowded = self.refuse_crowded(&arrived.tenant, &arrived.from, &destination);
+        let party = self.find_party(rows, &arrived);
+        let called = arrived.called;
+        let mut call = self.new_call(arrived);
+        let (id, leg) = (
+            call.id,
+            call.legs.first().map(|leg| leg.id).unwrap_or_default(),
+        );
+        let fields = [
+            ("from", Value::from(call.from.number.as_str())),
+            ("to", Value::from(call.to.as_str())),
+        ];
+        self.event("call.arrived", id, fields);
+        if let Some(party) = party {
+            self.introduce(&mut call, &site, party);
+        }
+        let tenant = call.tenant.clone();
+        let caller = call.from.extension.clone();
+        self.calls.insert(call);
+        if is_closed {
+            self.note_counted(id, None, None, Fact::Closed);
+        }
+        self.batch.own_crm.callers.push((id, called));
+        if let Some(extension) = caller {
+            self.occupy(&(tenant.clone(), extension), id);
+        }
+        let seized = self.seize_incoming(id, is_emergency);
+        let refused = if let Some(cause) = crowded {
+            Some((Disposition::Rejected, cause))
+        } else if let Err(cause) = seized {
+            Some((Disposition::Failed, cause))
+        } else if let Some(other) = replaces {
+            self.fetch_leg(id, other)
+        } else {
+            self.lead(id, destination, called)
+        };
+        match refused {
+            Some(ending) => {
+                self.close_call(id, ending);
+                Reply::CallRefused(ending.1)
+            }
+            None => Reply::Call { call: id, leg },
+        }
+    }
+
+    /// Merges observations of the owner; of those of a former owner, only the ones that still hold.
+    /// Those of a leg that has joined another call are merged there.
+    pub(crate) fn call_observed(
+        &mut self,
+        id: CallId,
+        epoch: u32,
+        observations: Vec<Late>,
+    ) -> Reply {
+        let current = self.calls.get(&id).map(|call| call.epoch);
+        let is_stale = current.is_some_and(|current| current != epoch);
+        let mut is_out_of_date = is_stale;
+        for one in observations {
+            // An observation before this one may have let the leg join another call.
+            let joined = self.joined_by(one.observation.leg());
+            if let Some(other) = joined.filter(|other| *other != id) {
+                is_out_of_date |= !one.observation.outlives_owner();
+                // No call has this epoch: for the other call it comes from a former owner.
+                self.call_observed(other, u32::MAX, vec![one]);
+                continue;
+            }
+            if current.is_none() || is_stale && !one.observation.outlives_owner() {
+                continue;
+            }
+            let seen_at = self.meta.now.before(one.age_ms);
+            match one.observation {
+                Observation::LegAnswered {
+                    leg,
+                    sip_call_id,
+                    remote,
+                    codec,
+                    checkpoint,
+                    is_secure,
+                } => {
+                    let answered = Answered {
+                        sip_call_id,
+                        remote,
+                        codec,
+                        checkpoint,
+                        is_secure,
+                    };
+                    self.leg_answered(id, leg, answered);
+                }
+                Observation::LegEnded {
+                    leg,
+                    sip_call_id,
+                    cause,
+                    forward,
+                    other_than,
+                    quality,
+                } => {
+                    self.note_forward(id, leg, forward);
+                    self.note_other_addresses(id, leg, other_than);
+                    self.note_quality(id, leg, quality);
+                    self.leg_ended(id, leg, (seen_at, sip_call_id), cause);
+                }
+                Observation::LegHeld {
+                    leg,
+                    held,
+                    codec,
+                    checkpoint,
+                } => {
+                    self.leg_held(id, leg, (seen_at, held), (codec, checkpoint));
+                }
+                Observation::Confirmed { leg } => {
+                    if let Some(stage) = self.stage_of(id, leg) {
+                        stage.step().played(self, id);
+                    }
+                }
+                Observation::KeyPressed { leg, key } => {
+                    let caller = self.calls.get(&id).and_then(CallRow::caller);
+                    let is_callers = caller.is_some_and(|caller| caller.id == leg);
+                    let stage = self.stage_of(id, leg).filter(|_| is_callers);
+                    if let Some(stage) = stage.filter(|_| !self.refuses_recording(id, key)) {
+                        stage.step().key(self, id, key);
+                    }
+                }
+                Observation::LegSilent { leg, other_than } => {
+                    self.note_other_addresses(id, leg, other_than);
+                    if let Some(stage) = self.stage_of(id, leg) {
+                        stage.step().silent(self, id, leg);
+                    }
+                }
+                Observation::Introduced { leg } => self.introduced(id, leg),
+                Observation::LegMedia { leg, media } => self.note_media(id, leg, media),
+                Observation::LegHeard { leg } => {
+                    self.leg_heard(id, leg);
+                    if let Some(stage) = self.stage_of(id, leg) {
+                        stage.step().heard(self, id);
+                    }
+                }
+                Observation::Referred {
+                    leg,
+                    request,
+                    to,
+                    joins,
+                } => {
+                    let asks = joins.map_or(Asks::Nobody, Asks::There);
+                    self.referred(id, (leg, request), to, asks);
+                }
+                Observation::Dialled { leg, digits } => self.has_dialled(id, leg, digits),
+                Observation::PinTyped { leg, is_right } => self.pin_typed(id, leg, is_right),
+                Observation::MenuAnswered {
+                    leg,
+                    prompt,
+                    answer,
+                } => self.menu_answered(id, (leg, prompt), &answer),
+                Observation::DigitsTyped {
+                    leg,
+                    prompt,
+                    digits,
+                } => self.digits_typed(id, (leg, prompt), digits),
+                Observation::SoundKept {
+                    recording,
+                    is_safe,
+                    is_silent,
+                    ..
+                } => self.sound_kept(id, recording, (is_safe, is_silent)),
+                Observation::SoundMissing {
+                    leg,
+                    sound,
+                    is_lost,
+                } => self.sound_missing(id, leg, (sound, is_lost)),
+            }
+        }
+        if current.is_some() {
+            self.settle(id);
+        }
+        match current {
+            _ if is_out_of_date => Reply::Refused(Refusal::Stale),
+            None => Reply::Refused(Refusal::NotFound(id.to_string())),
+            Some(_) => Reply::Done,
+        }
+    }
+
+    /// Notes how the sound of a leg arrived, for the record.
+    fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
+        let leg = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
+        if let Some(leg) = leg.filter(|_| quality.is_some()) {
+            leg.quality = quality;
+        }
+    }
+
+    fn leg_answered(&mut self, id: CallId, leg_id: LegId, answered: Answered) {
+        let now = self.meta.now;
+        let call = self.calls.get(&id);
+        let Some(leg) = call.and_then(|call| call.leg(leg_id)) else {
+            return;
+        };
+        // The caller's leg may have been made ready for an answer that came too late.
+        let is_late = leg.role == LegRole::Caller && leg.want != Desired::Answer;
+        if leg.seen != Observed::Fresh || is_late {
+            return;
+        }
+        let call = self.calls.get_mut(&id);
+        let Some(leg) = call.and_then(|call| call.leg_mut(leg_id)) else {
+            return;
+        };
+        leg.seen = Observed::Answered;
+        leg.answered_at = Some(now);
+        leg.sip_call_id = answered.sip_call_id;
+        leg.remote = answered.remote.or_else(|| leg.remote.take());
+        leg.codec = Some(answered.codec);
+        leg.checkpoint = Some(answered.checkpoint);
+        leg.is_secure = answered.is_secure;
+        leg.late = matches!(leg.want, Desired::End(_));
+        let leg = leg.clone();
+        self.learn_from_leg(id, leg_id, None);
+        self.note_answer(id, &leg);
+        self.bill_runs(leg_id);
+        let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
+            return;
+        };
+        match leg.role {
+            LegRole::Caller => stage.step().caller_up(self, id),
+            LegRole::Supervisor(_) => self.listener_up(id, &leg),
+            _ => stage.step().answered(self, id, &leg),
+        }
+    }
+
+    fn leg_ended(
+        &mut self,
+        id: CallId,
+        leg_id: LegId,
+        (seen_at, sip_call_id): (TimeMs, String),
+        cause: Cause,
+    ) {
+        if !self.is_leg_live(id, leg_id) {
+            return;
+        }
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(leg) = call.leg_mut(leg_id) else {
+            return;
+        };
+        leg.seen = Observed::Ended;
+        (leg.held, leg.held_here) = (false, false);
+        // No leg ends before its committed start.
+        let ended_at = seen_at.max(leg.answered_at.unwrap_or(leg.started_at));
+        leg.ended_at = Some(ended_at);
+        leg.cause = Some(cause);
+        leg.checkpoint = None;
+        if leg.sip_call_id.is_empty() {
+            leg.sip_call_id = sip_call_id;
+        }
+        let leg = leg.clone();
+        let (stage, tenant) = (call.stage.clone(), call.tenant.clone());
+        let is_served = call.is_served(&leg);
+        call.note_hold(ended_at);
+        let trunk = Self::trunk_of(call, &leg);
+        self.joined.remove(&leg_id);
+        self.direct_talk_over(id, &leg);
+        self.vacate_leg(id, &leg.role);
+        self.discharge(id, &leg);
+        if let LegRole::Extension(extension) = &leg.role
+            && leg.answered_at.is_none()
+        {
+            self.note_response(&(tenant, extension.clone()), &leg);
+        }
+        if let Some(trunk) = trunk {
+            self.learn_from_leg(id, leg_id, Some(cause));
+            self.leave_channel(&trunk, (id, leg_id), cause);
+        }
+        if leg.answered_at.is_some() || !Self::is_worth_another(cause) {
+            // Before the call goes on elsewhere, so that it does not count twice.
+            self.close_bill(leg_id, ended_at);
+        }
+        match stage.step().caller_left(cause).filter(|_| is_served) {
+            Some(ending) => self.clear_call(id, ending),
+            // The talk goes on as if nobody had listened.
+            None if leg.is_supervisors() => {}
+            None => stage.step().left(self, id, &leg),
+        }
+        self.forget_listeners(id);
+        if let LegRole::Agent(agent) = &leg.role {
+            self.leave_agent(id, agent);
+        }
+        // Unless another attempt has taken its place, and its bill.
+        self.close_bill(leg_id, ended_at);
+    }
+
+    fn leg_held(
+        &mut self,
+        id: CallId,
+        leg_id: LegId,
+        (seen_at, held): (TimeMs, bool),
+        (codec, checkpoint): (Option<Codec>, Vec<u8>),
+    ) {
+        if !self.is_leg_live(id, leg_id) {
+            return;
+        }
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(leg) = call.leg_mut(leg_id) else {
+            return;
+        };
+        // A session that is only refreshed does not end a hold by command.
+        leg.held_here &= !held;
+        let held = held || leg.held_here;
+        let changed = leg.held != held;
+        leg.held = held;
+        leg.codec = codec.or(leg.codec);
+        leg.checkpoint = Some(checkpoint);
+        self.hold_noted(id, leg_id, seen_at, changed);
+    }
+
+    fn is_leg_live(&self, id: CallId, leg: LegId) -> bool {
+        let call = self.calls.get(&id);
+        let leg = call.and_then(|call| call.leg(leg));
+        leg.is_some_and(LegRow::is_live)
+    }
+
+    /// The stage of a call that has this leg.
+    fn stage_of(&self, id: CallId, leg: LegId) -> Option<Stage> {
+        let call = self.calls.get(&id)?;
+        call.leg(leg).map(|_| call.stage.clone())
+    }
+
+    /// A deadline of a call has passed.
+    pub(crate) fn call_due(&mut self, id: CallId) {
+        self.card_due(id);
+        self.transferrers_due(id);
+        self.listeners_due(id);
+        let call = self.calls.get(&id);
+        let now = call.map(|call| (call.stage.clone(), call.speaking().copied()));
+        if let Some((stage, speaking)) = now {
+            stage.step().due(self, id);
+            self.speaking_due(id, speaking);
+        }
+    }
+}

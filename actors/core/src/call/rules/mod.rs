@@ -1,0 +1,11 @@
+//! Call control: the rules that `apply` runs.
+
+pub(crate) mod actions;
+pub mod connected_party;
+pub mod ends;
+pub mod join;
+pub(crate) mod leg_move;
+pub(crate) mod legs;
+pub(crate) mod lifecycle;
+pub(crate) mod parties;
+pub(crate) mod segments;

@@ -1,0 +1,417 @@
+//! The stage of a call, as data. Its behaviour is in the `stages` folder of its domain.
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::{Cause, Confirmation, Disposition};
+use crate::desktop::notes::SecretOutcome;
+use crate::ids::{AgentId, BlobId, CallId, Extension, LegId, MailboxName, QueueName, RecordingId};
+use crate::ivr::feature_code_result::Report;
+use crate::ivr::flow::ScriptRun;
+use crate::ivr::flow::lookup::Question;
+use crate::ivr::speech::{Announcement, Language};
+use crate::ivr::text::SpokenText;
+use crate::number::E164;
+use crate::pbx::ring_group::GroupRing;
+use crate::site::RecordingOwner;
+use crate::time::TimeMs;
+use crate::voicemail::mailbox::{MailSound, Spoken};
+
+/// The stage that a call has reached. What each means stands in its file in `state/stages`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// Phones of the dialled party ring.
+    Ringing(Ringing),
+    /// In a queue with music; `visit.offers` says which agents are being rung.
+    Waiting,
+    /// Two parties hear each other.
+    Bridged(Bridged),
+    /// A tone says that there is no call to take up.
+    Confirming(Confirmation),
+    /// Over; legs are being cleared.
+    Clearing,
+    /// The caller hears an announcement, once; then the call ends.
+    Telling(Telling),
+    /// The customer of a callback is dialled; there is no caller's leg yet.
+    Dialling(Dialling),
+    /// A callback rings at an agent; the customer is dialled when the agent has answered.
+    Offering(Offering),
+    /// An extension is called so that it can begin a call.
+    #[serde(rename = "Prompting")]
+    Originating(Originating),
+    /// The caller is about to take up another call.
+    #[serde(rename = "Fetching")]
+    Pickup(Pickup),
+    /// A party hears music at a parking place until somebody takes it up.
+    Parked(Parked),
+    /// A party is on hold while the other one asks a third.
+    Consulting(Consulting),
+    /// Several parties hear each other.
+    Conference(Conference),
+    /// Somebody is to be let into a conference room.
+    #[serde(rename = "Entering")]
+    ConferencePin(ConferencePin),
+    /// The caller hears a recording.
+    Replaying(Replaying),
+    /// The caller is in a menu or flow.
+    #[serde(rename = "Guided")]
+    Ivr(Box<Ivr>),
+    /// The caller hears a text.
+    #[serde(rename = "Saying")]
+    TtsPreview(TtsPreview),
+    /// The caller leaves a message in a mailbox.
+    #[serde(rename = "Leaving")]
+    VoicemailDeposit(VoicemailDeposit),
+    /// The caller hears the messages of a mailbox.
+    #[serde(rename = "Collecting")]
+    VoicemailRetrieval(VoicemailRetrieval),
+    /// An agent hears the message of a customer who is then called back.
+    #[serde(rename = "Hearing")]
+    VoicemailPreview(VoicemailPreview),
+    /// A phone that has dialled a feature code hears what holds now.
+    Reporting(Report),
+    /// One of two parties types secret digits.
+    #[serde(rename = "Confiding")]
+    SecureDtmf(SecureDtmf),
+    /// The caller is answered, and enters a queue with the ACK.
+    Arriving(Arriving),
+}
+
+/// The caller enters a queue as soon as the ACK has come.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arriving {
+    /// The queue.
+    pub queue: QueueName,
+    /// Prompt played once there.
+    pub greeting: Option<BlobId>,
+    /// Music while waiting there.
+    pub music: Option<BlobId>,
+    /// The extensions that forwarded the call there, the first one first.
+    pub forwarded_by: Vec<Extension>,
+}
+
+/// Caller and this leg hear each other.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bridged {
+    /// The far leg.
+    pub far: LegId,
+}
+
+/// The owner of a mailbox hears its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Collecting")]
+pub struct VoicemailRetrieval {
+    /// The mailbox.
+    pub mailbox: MailboxName,
+    /// Language of the words of the exchange.
+    pub language: Language,
+    /// The messages in the order in which they are heard.
+    pub messages: Vec<RecordingId>,
+    /// Place of the present one among them.
+    pub place: usize,
+    /// The sound or question that the owner hears now.
+    pub step: RetrievalStep,
+    /// The sound of that.
+    pub hears: Option<MailSound>,
+    /// How often the owner has not given an answer in a row.
+    pub failed: u32,
+}
+
+/// A step of somebody who hears messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "CollectingStep")]
+pub enum RetrievalStep {
+    /// Is asked for the PIN.
+    Pin,
+    /// Hears how many messages there are.
+    Counted,
+    /// Hears who has left the present message.
+    Announced,
+    /// Hears the message.
+    Played,
+    /// Hears which keys there are.
+    Choices,
+    /// Dials the extension to which the message is passed on.
+    Dials,
+    /// Has heard all messages.
+    NoMore,
+    /// Is asked to speak a greeting.
+    Asked,
+    /// Speaks it, or has finished.
+    Speaks(Speaking),
+}
+
+/// Several parties hear each other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Conference {
+    /// The legs of the parties, in the order in which they came.
+    pub parties: Vec<LegId>,
+    /// The name of the conference room in which they are: its number, or that of an extension's own room.
+    /// `None` for a talk to which others were added.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub room: Option<String>,
+    /// How many parties have come to the room or gone since it was empty, as far as the others hear a
+    /// tone for it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notices: u32,
+    /// The last of them has gone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub last_has_gone: bool,
+    /// When phones began to ring last for somebody who is to be added.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rings_since: TimeMs,
+}
+
+/// One of two parties types secret digits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Confiding")]
+pub struct SecureDtmf {
+    /// The leg that talks with the first party of the call, before and afterwards.
+    pub far: LegId,
+    /// The leg of the party that types.
+    pub types: LegId,
+    /// The question, by its name in the site.
+    pub secret: String,
+    /// The question as it is heard.
+    pub sound: BlobId,
+    /// How long the first digit is awaited behind it, ms.
+    pub wait_ms: u64,
+    /// How often there was no right answer.
+    pub failed: u32,
+    /// The result, which the party that has asked hears by a tone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcome: Option<SecretOutcome>,
+    /// When that tone is over at the latest.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub until: TimeMs,
+}
+
+/// The first party of the call is on hold, and another one asks a third.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Consulting {
+    /// The leg of the party that asks.
+    pub asks: LegId,
+    /// The leg of the party that is asked; `None` while its number is being dialled.
+    pub asked: Option<LegId>,
+    /// When the number must have been dialled.
+    pub until: TimeMs,
+}
+
+/// The meaning of the keys that a phone presses during a talk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Dials {
+    /// One of these codes: it begins a question, ends it or a transfer, joins the three, records the talk, or asks for
+    /// secret digits.
+    Codes(Vec<String>),
+    /// They are the number of the party to be asked.
+    Number,
+    /// They are to be these, the PIN of a conference room.
+    Pin(String),
+}
+
+/// The customer of a callback is dialled; there is no caller's leg yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dialling {
+    /// When the attempt is over.
+    pub until: TimeMs,
+    /// The leg of the agent who was rung first and waits for the customer's answer.
+    pub near: Option<LegId>,
+}
+
+/// Somebody is at the door of a conference room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Entering")]
+pub struct ConferencePin {
+    /// Its name: its number, or that of an extension's own room.
+    pub room: String,
+    /// Wrong PINs typed so far.
+    pub wrong: u32,
+    /// The last one was wrong: the caller is told so, and asked again.
+    pub is_told: bool,
+    /// When the PIN must have been typed.
+    pub until: TimeMs,
+    /// Language of what the exchange says.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub language: Language,
+}
+
+/// The caller is about to take up another call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Fetching")]
+pub struct Pickup {
+    /// That call.
+    pub call: CallId,
+    /// The leg there whose place the caller takes; `None` for a call that rings or is parked.
+    pub replaces: Option<LegId>,
+}
+
+/// The caller is in a menu or flow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Guided")]
+pub struct Ivr {
+    /// How far the caller has come.
+    pub run: ScriptRun,
+    /// The prompt that the caller hears.
+    pub sound: BlobId,
+    /// How long the exchange waits for a key behind it, ms; 0 if none is expected.
+    pub wait_ms: u64,
+    /// The prompt, if it is a text with values.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub text: Option<SpokenText>,
+    /// Something that is looked up while the caller hears nothing, instead of a prompt.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub asks: Option<Question>,
+    /// Digits that the caller has typed so far to answer the prompt. Secret ones are not here.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub typed: String,
+    /// The words of the caller at a step that records.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub spoken: Option<SpokenAnswer>,
+}
+
+/// The message of a customer is played to the agent who will call back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Hearing")]
+pub struct VoicemailPreview {
+    /// The agent.
+    pub agent: AgentId,
+    /// The message.
+    pub message: RecordingId,
+    /// Since when it is played.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub since: TimeMs,
+    /// No node that is up has its sound. The agent is told so instead, in this language.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub missing: Option<Language>,
+}
+
+/// The caller leaves a message in a mailbox.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Leaving")]
+pub struct VoicemailDeposit {
+    /// The mailbox.
+    pub mailbox: MailboxName,
+    /// Language of the words of the exchange.
+    pub language: Language,
+    /// How far the caller has come.
+    pub step: DepositStep,
+    /// The sound that the caller hears now.
+    pub hears: Option<MailSound>,
+}
+
+/// How far a caller has come who leaves a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "LeavingStep")]
+pub enum DepositStep {
+    /// The caller hears the greeting.
+    Greeted,
+    /// The caller speaks, or has finished.
+    Speaks(Speaking),
+    /// The caller hears what has become of the message. Then the call ends.
+    Told,
+}
+
+/// Somebody speaks into a mailbox, or has finished and waits until two nodes have the sound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Speaking {
+    /// The sound.
+    pub spoken: Spoken,
+    /// True once the caller has finished.
+    pub is_done: bool,
+    /// When the caller has to finish, or when the exchange waits for the second copy no longer.
+    pub until: TimeMs,
+}
+
+/// A callback rings at an agent; the customer is dialled when the agent has answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offering {
+    /// The agent.
+    pub agent: AgentId,
+    /// When the offer is missed.
+    pub until: TimeMs,
+}
+
+/// A party is parked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Parked {
+    /// The number of its place.
+    pub place: String,
+    /// When it comes back.
+    pub until: TimeMs,
+}
+
+/// The phones of the extension that is to call ring.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Prompting")]
+pub struct Originating {
+    /// When the call ends if nobody answers.
+    pub until: TimeMs,
+    /// The phones are asked to answer by themselves.
+    pub auto_answer: bool,
+    /// The number to be called, with its country code, if it is one outside.
+    pub called: Option<E164>,
+    /// The recording that is played to the extension, if nobody is to be called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub plays: Option<RecordingId>,
+    /// The text that is spoken to it instead.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub says: Option<SpokenText>,
+}
+
+/// A recording is played to the caller; then the call ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replaying {
+    /// The recording.
+    pub recording: RecordingId,
+    /// Where it was begun, or where the last key has led, ms.
+    pub from_ms: u64,
+    /// When that was.
+    pub since: TimeMs,
+    /// Keys so far. They tell one beginning at a place from the next.
+    pub skips: u32,
+}
+
+/// Phones of the dialled party ring.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ringing {
+    /// When ringing times out: the caller gets 480, or the time of the ring group ends.
+    pub until: TimeMs,
+    /// The ring group, if these are its members.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub group: Option<GroupRing>,
+}
+
+/// A text is spoken to the caller.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Saying")]
+pub struct TtsPreview {
+    /// The text.
+    pub text: SpokenText,
+}
+
+/// The words of a caller at a step that records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpokenAnswer {
+    /// Name of the value that becomes the id of the recording.
+    pub into: String,
+    /// The mailbox or queue that gets it, besides the call.
+    pub owner: Option<RecordingOwner>,
+    /// The sound.
+    pub speaking: Speaking,
+    /// The silence that ends it, ms.
+    pub silence_ms: u64,
+    /// The room that it takes, ms: while the caller speaks, as much as it may become.
+    pub room_ms: u64,
+}
+
+/// The caller is being told something.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Telling {
+    /// Language of the announcement.
+    pub language: Language,
+    /// The announcement.
+    pub what: Announcement,
+    /// How the call ends then.
+    pub ending: (Disposition, Cause),
+    /// When it ends at the latest.
+    pub until: TimeMs,
+}

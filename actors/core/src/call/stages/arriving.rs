@@ -1,0 +1,92 @@
+//! The caller is known by an address alone, and has come to a queue. Over UDP anybody can forge such a call: it would
+//! take a place there, an agent's time, and the callback of the customer whose number it shows.
+//!
+//! So the caller is answered first, and enters the queue with the ACK of that answer, which a forger never gets. A
+//! carrier sends it a round trip later.
+
+use super::{Step, unanswered};
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Arriving, Stage};
+use crate::call::{AckProof, CallRow, Cause, Desired, Disposition, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{CallId, Extension, LegId};
+use crate::limits;
+use crate::state::{Deadline, State};
+
+impl Step for Arriving {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Queued
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered(cause))
+    }
+
+    /// A leg that is up for so long has its ACK, even if nobody has said so.
+    fn due(&self, state: &mut State, call: CallId) {
+        let now = state.meta.now;
+        let first = state.calls.get(&call).and_then(CallRow::caller);
+        let answered_at = first.and_then(|first| first.answered_at);
+        let until = answered_at.unwrap_or(now).plus(limits::ACK_MS);
+        if until > now {
+            return state.at(until, Deadline::Call(call));
+        }
+        state.enter_with_ack(call, self);
+    }
+
+    fn heard(&self, state: &mut State, call: CallId) {
+        state.enter_with_ack(call, self);
+    }
+}
+
+impl CallRow {
+    /// The leg of a caller who enters a queue as soon as the ACK has come.
+    pub fn awaits_ack(&self) -> Option<LegId> {
+        let first = self.caller();
+        let first = first.filter(|_| matches!(self.stage, Stage::Arriving(_)));
+        first.map(|first| first.id)
+    }
+
+    /// Answers a caller, who then goes `to` a queue with the ACK.
+    pub(crate) fn await_ack(&mut self, to: Arriving) {
+        self.stage = Stage::Arriving(to);
+        if let Some(first) = self.legs.first_mut() {
+            first.want = Desired::Answer;
+        }
+    }
+
+    /// Notes which extensions have forwarded the call to its queue.
+    pub(crate) fn note_forwarders(&mut self, by: Vec<Extension>) {
+        if let Stage::Arriving(arriving) = &mut self.stage {
+            arriving.forwarded_by = by;
+        } else if let Some(visit) = &mut self.visit {
+            visit.forwarded_by = by;
+        }
+    }
+}
+
+impl State {
+    /// The ACK has come: the caller enters the queue, if the site still has it.
+    fn enter_with_ack(&mut self, id: CallId, to: &Arriving) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.ack = AckProof::Unneeded;
+        let queue = (call.tenant.clone(), to.queue.clone());
+        if self.queue_spec(&queue).is_none() {
+            return self.clear_call(id, (Disposition::Rejected, Cause::REMOVED));
+        }
+        self.arrive_in_queue(id, queue.1, to.greeting, to.music);
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.note_forwarders(to.forwarded_by.clone());
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Two parties talk: the caller, and the leg that answered.
+//!
+//! An agent may hear an announcement about the caller first, before the two hear each other. Until
+//! then the caller keeps the place in the queue. If the agent leaves, the caller waits on there as if
+//! nobody had answered, and is offered to the next agent. The caller counts as answered when the two
+//! hear each other, with the wait up to the answer; or when the caller hangs up first.
+
+use super::{Step, unanswered};
+use crate::acd::agent::Activity;
+use crate::acd::stages::waiting::waiting_audio;
+use crate::call::reconcile::{Audio, CallObserved, whispered};
+use crate::call::stage::{Bridged, Stage};
+use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{CallId, LegId};
+use crate::operations::event::Value;
+use crate::state::{Deadline, State};
+
+impl Stage {
+    /// The caller and the far end of this leg hear each other.
+    pub(crate) fn bridged(far: LegId) -> Self {
+        Self::Bridged(Bridged { far })
+    }
+}
+
+impl Step for Bridged {
+    fn state(&self, call: &CallRow) -> CallState {
+        if call.is_held() {
+            CallState::Held
+        } else {
+            CallState::Bridged
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        match whispered(call, observed) {
+            // While the agent hears the announcement, the caller goes on hearing the queue's audio.
+            Some(_) if call.is_callers(leg) => waiting_audio(call, observed),
+            Some(announcement) if call.introducing() == Some(leg.id) => {
+                Audio::Whisper(announcement)
+            }
+            _ => bridged_audio(call, leg),
+        }
+    }
+
+    fn survives_takeover(&self, call: &CallRow) -> bool {
+        call.leg(self.far).is_some_and(LegRow::is_resumable)
+    }
+
+    fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
+        if !call.caller().is_some_and(LegRow::is_live) {
+            return Some("caller");
+        }
+        let here = call.talking().filter(|leg| leg.is_live()).count();
+        (here < 2).then_some("far end")
+    }
+
+    /// The call ends in the same way, whichever party hangs up.
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.leaves_talk(call, leg);
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        state.hold_due(call);
+    }
+}
+
+/// The audio for a leg of a bridge: the other leg, unless one of the two holds.
+fn bridged_audio(row: &CallRow, leg: &LegRow) -> Audio {
+    match row.peers(leg.id).next() {
+        _ if leg.held => Audio::Silence,
+        Some(other) if other.held => row.hold_music.map_or(Audio::Silence, Audio::Music),
+        Some(other) => Audio::Bridge(other.id),
+        None => Audio::Silence,
+    }
+}
+
+impl State {
+    /// A leg has ended while two parties talk, or an agent hears the announcement about the caller.
+    pub(crate) fn leaves_talk(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        if call.introducing() == Some(leg.id) && call.caller().is_some_and(LegRow::is_live) {
+            self.agent_left_early(id, leg);
+        } else if call.talking().any(|one| one.id == leg.id) {
+            self.talk_over(id, leg);
+        }
+    }
+
+    /// One of two parties that talked has hung up. The call ends, unless the other one was passed on, or is
+    /// asked about the talk.
+    fn talk_over(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let never_up = leg.role == LegRole::Caller && leg.answered_at.is_none();
+        let ending = if never_up && call.visit.is_none() {
+            // The caller's leg never came up: the caller left, or could not be answered, while the
+            // called party's answer was under way.
+            call.answered_at = None;
+            unanswered(leg.cause.unwrap_or(Cause::CANCELLED))
+        } else {
+            (Disposition::Answered, Cause::NORMAL)
+        };
+        let ended_at = leg.ended_at.unwrap_or_default();
+        call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
+        let goes_on = self.transferrer_left(id, leg.id)
+            || self.returns_from_dead_phone(id, leg)
+            || self.begins_survey(id, leg);
+        if !goes_on {
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// The agent has heard the announcement: caller and agent hear each other.
+    pub(crate) fn introduced(&mut self, id: CallId, leg: LegId) {
+        let call = self.calls.get(&id);
+        if call.is_some_and(|call| call.introducing() == Some(leg)) {
+            self.answer_stands(id);
+        }
+    }
+
+    /// The agent's leg has ended before the agent heard the caller, for whatever reason: the
+    /// caller waits on at the same place.
+    fn agent_left_early(&mut self, id: CallId, leg: &LegRow) {
+        let LegRole::Agent(agent) = &leg.role else {
+            return;
+        };
+        let cause = leg.cause.unwrap_or(Cause::CANCELLED);
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Waiting;
+        (call.agent, call.announcement) = (None, None);
+        (call.answered_at, call.talk_ended_at) = (None, None);
+        (call.held_since, call.held_ms) = (None, 0);
+        let key = (call.tenant.clone(), agent.clone());
+        // Other phones of the agent may still have to end.
+        if let Some(row) = self.agents.get_mut(&key) {
+            row.activity = Activity::Offered(id);
+        }
+        self.event(
+            "call.requeued",
+            id,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        if let Some(call) = self.calls.get(&id).cloned() {
+            self.offer_refused(&call, &key, cause);
+        }
+        // These deadlines were not looked at while the agent was there.
+        self.at(now, Deadline::Wait(id));
+        self.take_steps(id);
+        self.await_sound(id);
+    }
+}

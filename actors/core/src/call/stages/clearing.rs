@@ -1,0 +1,403 @@
+//! The end of a call: first it is cleared (outcome fixed, queue left, every leg to
+//! end), then, when its last leg has gone, closed (agent freed, record written). Agents who
+//! answered too late may still be told so then: the record does not wait for them.
+//!
+//! Invariant: a call that was admitted, and an attempt of a callback, leave exactly one
+//! record.
+
+use super::Step;
+use crate::acd::monitoring::Listener;
+use crate::call::cdr::CdrRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::Stage;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call_state::CallState;
+use crate::ids::{CallId, CdrId, Extension, HoursName, LegId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::transfer::Talk;
+use crate::recording::RecordingRow;
+use crate::security::access::AuditRow;
+use crate::state::engine::store::cut;
+use crate::state::{Deadline, State};
+use crate::statistics::rules::counted::Contact;
+use crate::statistics::tally::Fact;
+
+/// The call is over; its legs are being ended.
+pub(crate) struct Clearing;
+
+impl Step for Clearing {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Clearing
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn due(&self, _state: &mut State, _call: CallId) {}
+}
+
+impl State {
+    /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
+    pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        let now = self.meta.now;
+        self.give_transfer_up(id);
+        self.stop_speaking(id);
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        if call.stage == Stage::Clearing {
+            return;
+        }
+        // A caller who is cleared out of a queue has left it unanswered, whichever rule did it.
+        let ending = match ending.0 {
+            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer
+                if call.is_waiting() =>
+            {
+                (Disposition::Abandoned, ending.1)
+            }
+            _ => ending,
+        };
+        self.ends_unanswered(id, ending);
+        if ending.0 == Disposition::Answered {
+            // The caller may have left while the agent still heard the announcement.
+            self.answer_stands(id);
+        }
+        self.depart(id, ending.0);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let talked = matches!(
+            call.stage,
+            Stage::Bridged(_) | Stage::Consulting(_) | Stage::Conference(_) | Stage::SecureDtmf(_)
+        );
+        call.stage = Stage::Clearing;
+        call.ending.get_or_insert(ending);
+        if talked {
+            call.talk_ended_at.get_or_insert(now);
+        }
+        call.note_hold(call.talk_ended_at.filter(|_| talked).unwrap_or(now));
+        if let Some(visit) = &mut call.visit {
+            visit.offers.clear();
+            visit.meant_until = None;
+        }
+        let goes_on = call.joined.is_some();
+        for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            let everybody = ending.1.q850 == Cause::PREEMPTED.q850;
+            let cause = if everybody || leg.role == LegRole::Caller {
+                ending.1
+            } else if goes_on && leg.seen == Observed::Fresh {
+                // It is called anew for the other call, and shows no missed call.
+                Cause::ELSEWHERE
+            } else {
+                Cause::NORMAL
+            };
+            leg.want = Desired::End(cause);
+        }
+        self.at(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
+        let origin = self.calls.get(&id).and_then(|call| call.callback);
+        self.attempt_over(id, origin, ending.0);
+    }
+
+    /// The owner had time enough to clear the legs; the call ends without them.
+    pub(crate) fn clearing_due(&mut self, id: CallId) {
+        let ending = self
+            .calls
+            .get(&id)
+            .filter(|call| call.stage == Stage::Clearing);
+        if let Some(ending) = ending.map(|call| call.ending) {
+            self.doubt_live_channels(id);
+            self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
+        }
+    }
+
+    /// Closes the call when its last leg has ended; writes its record when only agents are
+    /// left who answered too late.
+    pub(crate) fn settle(&mut self, id: CallId) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let ending = call.ending.unwrap_or((Disposition::Failed, Cause::FAILURE));
+        let mut live = call.legs.iter().filter(|leg| leg.is_live()).peekable();
+        if live.peek().is_none() {
+            return self.close_call(id, ending);
+        }
+        let clearing = call.stage == Stage::Clearing && !call.recorded;
+        if clearing && live.all(LegRow::has_answered_late) {
+            self.record_early(id, ending);
+        }
+    }
+
+    fn record_early(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.recorded = true;
+        let call = call.clone();
+        self.record(&call, ending);
+    }
+
+    /// Writes the record of a call and counts its talk.
+    fn record(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
+        if call.callback.is_some() && call.attempt == 0 {
+            // It rang at an agent only, and nobody was called.
+            let fields = [
+                ("disposition", Value::from(ending.0.as_str())),
+                ("cdr", Value::Absent),
+                ("talk_ms", Value::from(0u64)),
+            ];
+            return self.event("call.ended", call.id, fields);
+        }
+        let mut cdr = CdrRow::of(CdrId(self.mint()), call, self.meta.now, ending);
+        if matches!(cdr.disposition, Disposition::Rejected | Disposition::Failed) {
+            cdr.line = self.letters_for_line(call);
+        }
+        let talked = self.count_talk(call, Talk::of(call, self.meta.now).talk_ms);
+        let surveyed = self.count_survey(call);
+        cdr.counted.extend(talked.into_iter().chain(surveyed));
+        self.note_reached(call, &cdr);
+        cdr.client = cdr.client.take().or_else(|| self.called_out_for(call));
+        if self.has_level(2) {
+            self.attribute(call, &mut cdr);
+        }
+        self.store_cdr(cdr);
+        let recording = RecordingRow::of(call, Some(self.meta.now));
+        self.batch.recordings.extend(recording);
+    }
+
+    /// Stores a complete CDR, with its event.
+    pub(crate) fn store_cdr(&mut self, cdr: CdrRow) {
+        let fields = [
+            ("disposition", Value::from(cdr.disposition.as_str())),
+            ("cdr", cdr.id.to_string().into()),
+            ("talk_ms", cdr.talk_ms.into()),
+        ];
+        self.event("call.ended", cdr.call, fields);
+        self.count_outcome(&cdr, &[]);
+        self.batch.cdrs.push(cdr);
+    }
+
+    /// How many letters at the beginning of the dialled number only get a line outside.
+    fn letters_for_line(&self, call: &CallRow) -> usize {
+        let Some(site) = self.site(&call.tenant) else {
+            return 0;
+        };
+        let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
+        match route(site, is_open, &call.from, &call.to) {
+            Destination::Trunk { number, .. } | Destination::Emergency { number } => {
+                let line = call.to.strip_suffix(number.as_str());
+                line.map_or(0, str::len)
+            }
+            Destination::Extension(_)
+            | Destination::Queue { .. }
+            | Destination::Code(..)
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Closed(_)
+            | Destination::Refused(_) => 0,
+        }
+    }
+
+    /// Ends a call at once: queue left, agent freed, record written, row gone.
+    pub(crate) fn close_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        let now = self.meta.now;
+        self.depart(id, ending.0);
+        self.stop_speaking(id);
+        let Some(mut call) = self.calls.get(&id).cloned() else {
+            return;
+        };
+        if call.answered_at.is_some() {
+            call.talk_ended_at.get_or_insert(now);
+        }
+        // A record already decided stays: a node that dies while legs are being cleared
+        // changes nothing about how the call ended.
+        let ending = call.ending.unwrap_or(ending);
+        let cut_off = call.legs.iter().filter(|leg| leg.is_live());
+        let cut_off: Vec<LegId> = cut_off.map(|leg| leg.id).collect();
+        for leg in &mut call.legs {
+            if leg.is_live() {
+                leg.seen = Observed::Ended;
+                (leg.held, leg.held_here) = (false, false);
+                leg.cause.get_or_insert(ending.1);
+                leg.ended_at = Some(now);
+            }
+        }
+        call.note_hold(now);
+        self.calls.insert(call.clone());
+        self.forget_listeners(id);
+        for leg in &call.legs {
+            // A leg that has joined another call is looked after there.
+            if self.joined_by(leg.id).is_some_and(|other| other != id) {
+                continue;
+            }
+            self.joined.remove(&leg.id);
+            if let Some(trunk) = Self::trunk_of(&call, leg) {
+                self.free_channel(&trunk, leg.id);
+            }
+            self.close_bill(leg.id, now);
+            self.discharge(id, leg);
+            if cut_off.contains(&leg.id) {
+                // Its node is lost, or does not tell its end. The talk is over all the same, and may want an outcome.
+                self.direct_talk_over(id, leg);
+            }
+            self.vacate_leg(id, &leg.role);
+            if let LegRole::Agent(agent) = &leg.role {
+                self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
+            }
+        }
+        self.look_at_drafts(&call);
+        // The row may say by now that an agent who has signed out gave no outcome.
+        if let Some(row) = self.calls.remove(&id) {
+            call.summary = row.summary;
+        }
+        self.moved.remove(&id);
+        if self.emergencies.remove(&id)
+            && let Some(extension) = call.from.extension.clone()
+        {
+            self.note_emergency((call.tenant.clone(), extension));
+        }
+        self.attempt_over(id, call.callback, ending.0);
+        if !call.recorded {
+            self.record(&call, ending);
+        }
+    }
+
+    /// Takes a call out of its queue and counts how it left; returns the fact counted.
+    pub(crate) fn depart(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
+        let call = self.calls.get(&id).filter(|call| call.has_place())?;
+        let visit = call.visit.as_ref()?;
+        let key = (call.tenant.clone(), visit.queue.clone());
+        let waited_until = call.answered_at.unwrap_or(self.meta.now);
+        let wait_ms = waited_until.since(visit.entered_at);
+        let places = self.waiting.get_mut(&key)?;
+        places.remove(&visit.order)?;
+        if places.is_empty() {
+            self.waiting.remove(&key);
+        }
+        if let Some(line) = self.lines.get_mut(&key) {
+            line.remove(visit.priority, visit.since, visit.order);
+            if line.is_empty() {
+                self.lines.remove(&key);
+            }
+        }
+        if matches!(how, Disposition::Abandoned | Disposition::NodeLost) {
+            self.keep_place(id);
+        }
+        let fact = self.count_departure(&key, wait_ms, how);
+        self.count_tier(id, wait_ms, fact);
+        self.note_counted(id, Some(&key.1), None, fact);
+        Some(fact)
+    }
+
+    /// Supervisors whose phones have all hung up listen no more.
+    pub(crate) fn forget_listeners(&mut self, id: CallId) {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| !call.listeners.is_empty());
+        let Some(call) = call else {
+            return;
+        };
+        let is_here = |at: &Extension| {
+            call.legs.iter().filter(|leg| leg.is_live()).any(|leg| {
+                let role = &leg.role;
+                matches!(role, LegRole::Supervisor(own) | LegRole::Extension(own) if own == at)
+            })
+        };
+        let gone = call.listeners.iter().filter(|one| !is_here(&one.at));
+        let gone: Vec<Listener> = gone.cloned().collect();
+        for one in gone {
+            self.end_listening(id, &one, None);
+        }
+    }
+
+    /// A supervisor hears a call no more, or goes on in another one. The audit trail says since when that was, and
+    /// who could be heard.
+    pub(crate) fn end_listening(&mut self, id: CallId, one: &Listener, other: Option<CallId>) {
+        let at = &one.at;
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.listeners.retain(|listener| listener.at != *at);
+        }
+        let fields = [("at", Value::from(at.as_str()))];
+        self.event("call.listening_ended", id, fields);
+        if one.by.is_empty() {
+            return;
+        }
+        let mut on = match one.since {
+            Some(since) => format!("{id} at {at} since {since}"),
+            None => format!("{id} at {at}, not answered"),
+        };
+        if let Some(other) = other {
+            on += &format!(", goes on in {other}");
+        }
+        // Last, because a long text is cut.
+        if !one.heard.is_empty() {
+            let heard: Vec<&str> = one.heard.iter().map(String::as_str).collect();
+            on += &format!(", with {}", heard.join(" and "));
+        }
+        let row = AuditRow {
+            at: self.meta.now,
+            by: one.by.clone(),
+            token: one.token,
+            what: String::from("call listen ended"),
+            on: cut(on),
+            refused: None,
+        };
+        let key = self.mint();
+        self.batch.audits.push((key, row));
+    }
+
+    /// The caller leaves the queue as answered, and the agent has one more call. Does nothing for
+    /// a call that has left its queue already.
+    pub(crate) fn answer_stands(&mut self, id: CallId) {
+        let agent = self.calls.get(&id).filter(|call| call.has_place());
+        let Some(agent) = agent.and_then(|call| call.agent.clone()) else {
+            return;
+        };
+        self.count_expected(id);
+        let counted = self.depart(id, Disposition::Answered);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.announcement = None;
+        if let Some(visit) = &mut call.visit {
+            visit.passed_over.clear();
+        }
+        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        // It was noted for the queue alone as the caller left that.
+        let noted = call.counted.last_mut();
+        if let Some(noted) = noted.filter(|noted| counted == Some(noted.fact)) {
+            noted.agent = Some(agent.clone());
+        }
+        let key = (call.tenant.clone(), agent);
+        if let Some(fact) = counted {
+            self.count_agent(&key, fact);
+        }
+        let answered = queue.map(|queue| Contact {
+            call: id,
+            queue,
+            agent: Some(key.1.clone()),
+        });
+        self.batch.contacts.extend(answered);
+        if let Some(row) = self.agents.get_mut(&key) {
+            row.calls += 1;
+            row.missed = 0;
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! A party has answered, and two begin to talk.
+
+use crate::call::stage::{Consulting, Stage};
+use crate::call::{CallRow, Cause, Desired};
+use crate::ids::{CallId, LegId};
+use crate::operations::event::Value;
+use crate::state::State;
+
+impl State {
+    /// Lets the caller talk with the party on this leg; other phones stop ringing.
+    pub(crate) fn bridge(&mut self, id: CallId, far: LegId) {
+        let now = self.meta.now;
+        self.transfer_taken(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::bridged(far);
+        call.answered_at.get_or_insert(now);
+        let near = call.caller().map(|leg| leg.id);
+        for leg in &mut call.legs {
+            if Some(leg.id) == near || leg.id == far {
+                leg.want = Desired::Answer;
+            } else if leg.is_live() && leg.want != Desired::Answer && !leg.is_supervisors() {
+                leg.want = Desired::End(Cause::ELSEWHERE);
+            }
+        }
+        self.serve_passed_on(id, far);
+        let call = self.calls.get(&id);
+        let agent = call.and_then(|call| call.agent.as_ref().map(ToString::to_string));
+        self.event(
+            "call.bridged",
+            id,
+            [("leg", far.to_string().into()), ("agent", agent.into())],
+        );
+    }
+
+    /// Somebody has answered for whom phones rang. The party that asks talks there first, if there is
+    /// one; otherwise the party that was passed on does.
+    pub(crate) fn reached(&mut self, id: CallId, leg: LegId) {
+        let now = self.meta.now;
+        let asks = self.calls.get(&id).and_then(CallRow::asking);
+        let Some(asks) = asks else {
+            return self.bridge(id, leg);
+        };
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Consulting(Consulting {
+            asks,
+            asked: Some(leg),
+            until: now,
+        });
+        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
+            if one.id == leg {
+                one.want = Desired::Answer;
+            } else if one.want != Desired::Answer && !one.is_supervisors() {
+                one.want = Desired::End(Cause::ELSEWHERE);
+            }
+        }
+        call.note_hold(now);
+        let fields = [("leg", Value::from(leg.to_string()))];
+        self.event("call.consulted", id, fields);
+    }
+}

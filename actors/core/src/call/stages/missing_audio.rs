@@ -1,0 +1,88 @@
+//! Somebody was to hear a message, a greeting or a recording, and no node that is up has its sound. They are told so.
+//!
+//! Invariants: a message that nobody could hear stays new; it counts as lost only if no node of the exchange has its
+//! sound any more, and not while one is off.
+
+use super::playback::ANSWERED;
+use crate::call::stage::{
+    Replaying, RetrievalStep, Stage, VoicemailDeposit, VoicemailPreview, VoicemailRetrieval,
+};
+use crate::ids::{CallId, LegId, RecordingId};
+use crate::ivr::speech::Announcement;
+use crate::state::State;
+use crate::voicemail::mailbox::MailSound;
+use crate::voicemail::prompts::MailWords;
+
+impl State {
+    /// No node that is up has the sound that the far end of this leg was to hear. It may be lost for good.
+    pub(crate) fn sound_missing(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        (sound, is_lost): (RecordingId, bool),
+    ) {
+        let call = self.calls.get(&id);
+        let call = call.filter(|call| call.caller().is_some_and(|caller| caller.id == leg));
+        let Some(stage) = call.map(|call| call.stage.clone()) else {
+            return;
+        };
+        let spoken = Some(MailSound::Spoken(sound));
+        match stage {
+            Stage::VoicemailRetrieval(one) if one.hears == spoken => self.message_unplayed(id, one),
+            Stage::VoicemailDeposit(one) if one.hears == spoken => self.greeting_unplayed(id, one),
+            Stage::VoicemailPreview(one) if one.message == sound => self.callback_unplayed(id, one),
+            Stage::Replaying(one) if one.recording == sound => self.replay_unplayed(id, &one),
+            // Something else is heard by now.
+            _ => return,
+        }
+        if is_lost {
+            self.message_lost(sound);
+        }
+    }
+
+    /// The owner of a mailbox hears that the sound is missing, and the keys for the message.
+    fn message_unplayed(&mut self, id: CallId, collecting: VoicemailRetrieval) {
+        let words = vec![MailWords::Missing, MailWords::Choices];
+        self.collects(id, collecting.says(RetrievalStep::Choices, words));
+    }
+
+    /// A caller hears the usual greeting in the place of the one that the owner of the mailbox had spoken. If that is
+    /// not lost, later callers may hear it again.
+    fn greeting_unplayed(&mut self, id: CallId, leaving: VoicemailDeposit) {
+        let usual = MailSound::Words(leaving.language, vec![MailWords::Greeting]);
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.goes_on_in_mailbox(Stage::VoicemailDeposit(VoicemailDeposit {
+                hears: Some(usual),
+                ..leaving
+            }));
+        }
+    }
+
+    /// An agent who was to hear a message before the customer is dialled hears that its sound is missing.
+    fn callback_unplayed(&mut self, id: CallId, hearing: VoicemailPreview) {
+        let origin = self.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.callbacks.get(&origin));
+        let spec = row.and_then(|row| self.queue_spec(&(row.tenant.clone(), row.queue.clone())));
+        let language = spec.map(|spec| spec.treatment.language).unwrap_or_default();
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::VoicemailPreview(VoicemailPreview {
+                missing: Some(language),
+                ..hearing
+            });
+        }
+    }
+
+    /// Somebody at a phone hears that the sound is missing. Then the call ends.
+    fn replay_unplayed(&mut self, id: CallId, replaying: &Replaying) {
+        self.message_unheard(replaying.recording, replaying.since);
+        let call = self.calls.get(&id);
+        let station =
+            call.and_then(|call| Some((call.tenant.clone(), call.from.extension.clone()?)));
+        let language = station.map(|station| {
+            let agent = self.agent_at(&station);
+            self.language_of(&station, agent.as_ref())
+        });
+        let words = (language.unwrap_or_default(), Announcement::SoundMissing);
+        self.tell(id, words, ANSWERED);
+    }
+}

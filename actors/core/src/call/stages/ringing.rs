@@ -1,0 +1,155 @@
+//! Phones of the dialled party ring: those of an extension, or a number beyond a trunk.
+//!
+//! An attempt that fails is followed by the next one: another destination of the trunk, or the
+//! place to which the extension or its phone forwards the call. The call ends when no phone is
+//! left.
+
+use super::{Step, unanswered};
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Ringing, Stage};
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call_state::CallState;
+use crate::ids::{CallId, LegId};
+use crate::pbx::ring_group::GroupRing;
+use crate::state::State;
+use crate::time::TimeMs;
+
+impl Stage {
+    /// Phones of the dialled party ring, until `until` at the latest.
+    pub(crate) fn ringing(until: TimeMs) -> Self {
+        Self::Ringing(Ringing { until, group: None })
+    }
+
+    /// Members of a ring group ring, until `until` at the latest.
+    pub(crate) fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
+        let group = Some(group);
+        Self::Ringing(Ringing { until, group })
+    }
+}
+
+impl Step for Ringing {
+    fn state(&self, call: &CallRow) -> CallState {
+        if call.is_transferring() {
+            CallState::Transferring
+        } else {
+            CallState::Ringing
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        let consulting = call.asking();
+        match call.caller() {
+            // Attended transfer: the party that consults hears the ringing tone or early media.
+            _ if consulting == Some(leg.id) => {
+                let early = observed.early.and_then(|early| call.leg(early));
+                let early = early.filter(|early| early.seen == Observed::Fresh);
+                early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id))
+            }
+            // The exchange has rung the caller first. The caller now hears the ringing tone or early media.
+            Some(caller) if caller.id == leg.id && call.was_prompted() => {
+                let early = observed.early.filter(|early| *early != leg.id);
+                early.map_or(Audio::Ringing, Audio::Bridge)
+            }
+            // Sent on from a queue, or passed on: the caller was answered before, and hears music
+            // until the next answer.
+            Some(caller) if caller.id == leg.id && leg.seen == Observed::Answered => {
+                call.meanwhile()
+            }
+            Some(caller) if caller.id == leg.id => {
+                observed.early.map_or(Audio::Silence, Audio::Bridge)
+            }
+            // The new leg with early media is bridged. A party that has passed the caller on gets silence.
+            Some(caller) if observed.early == Some(leg.id) && leg.seen == Observed::Fresh => {
+                Audio::Bridge(consulting.unwrap_or(caller.id))
+            }
+            _ => Audio::Silence,
+        }
+    }
+
+    fn survives_takeover(&self, call: &CallRow) -> bool {
+        // A customer who is called for a campaign would be rung a second time.
+        !call.dials_for_task()
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => state.reached(call, leg.id),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                state.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered(cause))
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.transferrer_left(call, leg.id);
+        if matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)) {
+            state.attempt_failed(call, leg);
+        }
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if state.forward_unanswered(call) || self.until > state.meta.now {
+            return;
+        }
+        if !state.group_goes_on(call) {
+            state.unreached(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+    }
+
+    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_silent(call, leg);
+    }
+}
+
+impl State {
+    /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
+    pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
+        let is_trunk = matches!(leg.role, LegRole::Trunk(..));
+        if is_trunk && self.emergencies.contains(&id) {
+            // `rules::emergency` dials the next trunk for the calls that are noted here.
+            self.undialled.insert(id);
+            return;
+        }
+        let may_fail_over = leg.cause.is_some_and(Self::is_worth_another);
+        let again = is_trunk && leg.want == Desired::Alert && may_fail_over;
+        let again = again && self.dial_out(id, leg.forwarded.clone()).is_ok();
+        if !again && !self.follow_forward(id) && !self.forward_refused(id, leg) {
+            self.far_legs_failed(id);
+        }
+    }
+
+    /// A destination has not responded in time: the next one is tried, and this attempt is cancelled. If there
+    /// is no next one, the call goes on waiting for this one.
+    pub(crate) fn attempt_silent(&mut self, id: CallId, leg: LegId) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let waits = call.leg(leg).is_some_and(|row| {
+            matches!(row.role, LegRole::Trunk(..))
+                && row.seen == crate::call::Observed::Fresh
+                && row.want == Desired::Alert
+        });
+        if !waits {
+            return;
+        }
+        if self.emergencies.contains(&id) {
+            // The first answer gets the call, so an attempt that might still ring is not cancelled.
+            return self.dial_emergency(id);
+        }
+        let forwarded = call.leg(leg).and_then(|leg| leg.forwarded.clone());
+        // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
+        self.mark_ending(id, leg, Cause::from_status(408));
+        let has_next = self.dial_out(id, forwarded).is_ok();
+        if let Some(row) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
+            row.want = Desired::Alert;
+        }
+        if has_next {
+            self.learn_from_leg(id, leg, Some(Cause::SILENCE));
+            self.mark_ending(id, leg, Cause::from_status(408));
+        }
+    }
+}

@@ -1,0 +1,789 @@
+//! A call is led to where it can be answered: by the number that was dialled, by a menu or flow, by the forward of
+//! an extension, by a ring group that nobody answers, or by a rule of a queue.
+//!
+//! Each of these may send the call on to any other, so they stand in one file. Its functions return how the call ends
+//! if there is no way.
+//!
+//! Invariants: no caller is sent round in circles, because each way counts its steps and ends at a limit. A caller who
+//! leaves a queue by rule or key leaves it once, counted as overflowed, with the cause in the call. No setting makes a
+//! call fail that phones could take: a forward that leads nowhere now is passed over, and the phones ring. They also
+//! ring when an emergency service may call back.
+
+use crate::call::rules::parties::known_number;
+use crate::call::stage::{Arriving, Ivr, Stage};
+use crate::call::{
+    CallRow, Cause, Desired, Disposition, Exit, ExitCause, Forwarded, LegRole, LegTarget, Observed,
+    Visit, Why,
+};
+use crate::ids::{BlobId, CallId, Extension, GroupName, HoursName, MailboxName, QueueName};
+use crate::ivr::flow::{Next, ScriptRun};
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, FeatureCode, route};
+use crate::pbx::forwarding::ForwardWhen;
+use crate::pbx::ring_group::GroupRing;
+use crate::site::{RingOrder, Script, Target};
+use crate::state::{Deadline, Of, State};
+use crate::statistics::rules::counted::Contact;
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+
+/// How a call enters a queue.
+struct Entry {
+    greeting: Option<BlobId>,
+    music: Option<BlobId>,
+    /// A place taken up again, and since when the wait counts there.
+    place: Option<(u64, TimeMs)>,
+}
+
+impl State {
+    /// Takes a new call where its number leads. Returns how it ends if it cannot go there.
+    pub(crate) fn lead(
+        &mut self,
+        id: CallId,
+        destination: Destination,
+        called: Option<E164>,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        match destination {
+            Destination::Emergency { number } => {
+                self.begin_emergency(id, number);
+                None
+            }
+            Destination::Refused(cause) => Some((Disposition::Rejected, cause)),
+            Destination::Extension(number) => {
+                let key = (tenant, number);
+                let mut targets = self.extension_targets(&key);
+                let calls_itself = self.leave_out_caller(id, &key.1, &mut targets);
+                if !calls_itself {
+                    self.reach(id, &key.1, None)
+                } else if targets.is_empty() {
+                    Some((Disposition::Busy, Cause::BUSY))
+                } else {
+                    self.ring(id, &LegRole::Extension(key.1), targets)
+                }
+            }
+            Destination::Trunk { to, .. } => {
+                self.lead_outside(id, to);
+                self.ring_trunk(id, called, None)
+            }
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => {
+                self.arrive_in_queue(id, queue, greeting, music);
+                None
+            }
+            Destination::Group(group) => self.ring_group(id, group, None),
+            Destination::Script(script) => self.come_to_script(id, script),
+            Destination::Code(FeatureCode::PickUp(of), extension) => {
+                self.pick_up(id, &(tenant, extension), of.as_ref())
+            }
+            Destination::Code(FeatureCode::Messages(of), extension) => {
+                self.collect_messages(id, &(tenant, extension), of);
+                None
+            }
+            Destination::Code(FeatureCode::NextTask, extension) => {
+                // Tasks are rows on disk, which are written by the end of the command.
+                self.batch.tasks.asks.push((id, (tenant, extension)));
+                None
+            }
+            Destination::Parking(place) => self.fetch_parked(id, &place),
+            Destination::Room(room) => {
+                let by = self.calls.get(&id)?.from.extension.clone();
+                self.come_to_room(id, room, by.as_ref())
+            }
+            Destination::Code(code, extension) => {
+                self.feature_code(id, code, &(tenant, extension));
+                None
+            }
+            Destination::Closed(language) => {
+                self.tell_closed(id, language);
+                None
+            }
+        }
+    }
+
+    /// A call has just entered a queue: notes the estimated wait, and sends the caller on when the
+    /// queue takes nobody.
+    fn settle_in(&mut self, id: CallId) {
+        let Some((queue, place)) = self.waiting_at(id) else {
+            return;
+        };
+        let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
+        let expected_ms = visit.and_then(|visit| self.expected_ms(&queue, visit.order, place));
+        let Some(treatment) = self.treatment(&queue).cloned() else {
+            return;
+        };
+        if let Some(visit) = self.calls.get_mut(&id).and_then(|call| call.visit.as_mut()) {
+            visit.expected_ms = expected_ms;
+            visit.advert = treatment.advert.map(|(_, blob)| blob);
+        }
+        let waiting = self
+            .waiting
+            .get(&queue)
+            .map_or(0, std::collections::BTreeMap::len);
+        let waiting = u64::try_from(waiting).unwrap_or(u64::MAX);
+        let has_room = self.has_room_for_stranger(id, &queue);
+        match treatment.max_length {
+            Some((most, target)) if !has_room || waiting > u64::from(most) => {
+                return self.divert(id, &target, ExitCause::Full);
+            }
+            None if !has_room => {
+                return self.clear_call(id, (Disposition::Rejected, Cause::CONGESTION));
+            }
+            Some(_) | None => {}
+        }
+        if let Some(target) = treatment.unstaffed
+            && self.staff(&queue) == Some(0)
+        {
+            return self.divert(id, &target, ExitCause::Unstaffed);
+        }
+        if let Some((most_ms, _)) = treatment.max_wait {
+            self.at(self.meta.now.plus(most_ms), Deadline::Wait(id));
+        }
+    }
+
+    /// Sends a waiting caller on; the caller leaves the queue as overflowed.
+    pub(crate) fn divert(&mut self, id: CallId, target: &Target, why: ExitCause) {
+        let now = self.meta.now;
+        let Some((queue, _)) = self.waiting_at(id) else {
+            return;
+        };
+        self.take_offers_back(id);
+        self.depart(id, Disposition::Overflowed);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let entered_at = call.visit.as_ref().map_or(now, |visit| visit.entered_at);
+        call.exits.push(Exit {
+            queue: queue.1.clone(),
+            cause: why,
+            at: now,
+            waited_ms: now.since(entered_at),
+        });
+        if call.exits.len() > limits::EXITS_KEPT {
+            call.exits.remove(0);
+        }
+        let rounds = call.exits_in_a_row();
+        let fields = [
+            ("queue", Value::from(queue.1.as_str())),
+            ("cause", why.as_str().into()),
+            ("to", target.to_string().into()),
+        ];
+        self.event("call.overflowed", id, fields);
+        if rounds > limits::EXITS_PER_CALL {
+            return self.clear_call(id, (Disposition::Overflowed, Cause::CONGESTION));
+        }
+        if let Target::Queue(name) = target {
+            // The turn there is that of the arrival.
+            return self.enter_other_queue(id, name.clone());
+        }
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.visit = None;
+        }
+        if let Some((_, cause)) = self.go_to(id, target) {
+            self.clear_call(id, (Disposition::Overflowed, cause));
+        }
+    }
+
+    /// Takes a call where it was forwarded. False if it cannot go there, which is noted and changes nothing else.
+    pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &Forwarded) -> bool {
+        let before = self.batch.events.len();
+        if !self.go_on(id, forwarded) {
+            self.note_not_forwarded(id, forwarded);
+            return false;
+        }
+        let fields = [
+            ("by", Value::from(forwarded.by.as_str())),
+            ("to", forwarded.to.as_str().into()),
+            ("why", forwarded.why.as_str().into()),
+        ];
+        self.event("call.forwarded", id, fields);
+        // This step is told before those that follow from it.
+        if let Some(own) = self.batch.events.get_mut(before..) {
+            own.rotate_right(1);
+        }
+        true
+    }
+
+    fn go_on(&mut self, id: CallId, forwarded: &Forwarded) -> bool {
+        if forwarded.earlier.len() >= limits::FORWARD_STEPS {
+            return false;
+        }
+        let Some(tenant) = self.calls.get(&id).map(|call| call.tenant.clone()) else {
+            return false;
+        };
+        match self.forward_leads(id, &forwarded.by, &forwarded.to) {
+            Destination::Extension(extension) => {
+                let is_circle = self.has_been_at(id, &extension, forwarded);
+                !is_circle && self.reach(id, &extension, Some(forwarded)).is_none()
+            }
+            Destination::Trunk { to, .. } => {
+                let payer = (tenant, forwarded.by.clone());
+                let forwarded = Forwarded {
+                    to,
+                    ..forwarded.clone()
+                };
+                let goes =
+                    self.admit_call_out(&payer, None) && self.dial_out(id, Some(forwarded)).is_ok();
+                if goes {
+                    self.rings_on(id);
+                }
+                goes
+            }
+            // That queue has sent the caller here within this command.
+            Destination::Queue { queue, .. } if self.has_just_left(id, &queue) => false,
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => self
+                .send_to_queue(id, queue, (greeting, music), Some(forwarded))
+                .is_none(),
+            Destination::Group(group) => {
+                let call = self.calls.get(&id);
+                let before = call.map(|call| (call.stage.clone(), call.outside.clone()));
+                let goes = self.ring_group(id, group, Some(forwarded)).is_none();
+                if !goes && let Some((call, before)) = self.calls.get_mut(&id).zip(before) {
+                    (call.stage, call.outside) = before;
+                }
+                goes
+            }
+            Destination::Closed(language) => {
+                self.ring_no_phone(id);
+                self.transfer_taken(id);
+                self.tell_closed(id, language);
+                true
+            }
+            Destination::Script(_) if !self.may_be_guided(id) => false,
+            Destination::Script(script) => {
+                self.ring_no_phone(id);
+                self.guide(id, script).is_none()
+            }
+            // A call is parked, or taken to a conference room, by a person and not by a phone that
+            // nobody answers.
+            Destination::Emergency { .. }
+            | Destination::Code(..)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Refused(_) => false,
+        }
+    }
+
+    /// Sends a caller for whom phones rang into a queue. Returns how the call ends if that is not
+    /// possible.
+    fn send_to_queue(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        (greeting, music): (Option<BlobId>, Option<BlobId>),
+        forwarded: Option<&Forwarded>,
+    ) -> Option<(Disposition, Cause)> {
+        let first = self.calls.get(&id).and_then(CallRow::caller);
+        if first.is_some_and(|first| matches!(first.role, LegRole::Agent(_))) {
+            // An agent cannot wait for an agent.
+            return Some((Disposition::Rejected, Cause::FORBIDDEN));
+        }
+        if self.queues_too_often(id) {
+            return Some((Disposition::Rejected, Cause::QUEUED));
+        }
+        self.ring_no_phone(id);
+        self.transfer_taken(id);
+        self.arrive_in_queue(id, queue, greeting, music);
+        self.spare_transferrer(id);
+        let forwarders = forwarded.map(Forwarded::forwarders).unwrap_or_default();
+        if let Some(call) = self.calls.get_mut(&id).filter(|_| !forwarders.is_empty()) {
+            call.note_forwarders(forwarders.into_iter().map(|one| one.by).collect());
+        }
+        None
+    }
+
+    /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
+    fn reach_mailbox(&mut self, id: CallId, key: &Of<Extension>, when: ForwardWhen) -> bool {
+        // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
+        let call = self.calls.get(&id);
+        let comes_back = call.is_some_and(CallRow::is_transferring);
+        let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
+        if !is_meant || comes_back || !self.may_be_guided(id) {
+            return false;
+        }
+        self.ring_no_phone(id);
+        let mailbox = Script::Mailbox(MailboxName::from(key.1.as_str()));
+        self.guide(id, mailbox).is_none()
+    }
+
+    /// Rings the phones of an extension, or goes where it forwards the call. `via` says how the
+    /// call came to this extension, if it was forwarded. Returns how the call ends if there is no
+    /// way.
+    pub(crate) fn reach(
+        &mut self,
+        id: CallId,
+        extension: &Extension,
+        via: Option<&Forwarded>,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        let key = (tenant, extension.clone());
+        let targets = self.extension_targets(&key);
+        let is_help = self.may_be_help(id, &key);
+        let is_busy = !is_help && self.takes_no_call(&key, Some(id));
+        let conditions = [
+            (ForwardWhen::Always, !is_help),
+            (ForwardWhen::Busy, is_busy),
+            (ForwardWhen::Unreachable, targets.is_empty()),
+        ];
+        for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
+            if self.forward_when(id, &key, when, via) {
+                return None;
+            }
+        }
+        if is_busy {
+            return Some((Disposition::Busy, Cause::BUSY));
+        }
+        let role = LegRole::Extension(key.1);
+        if via.is_none() {
+            return self.ring(id, &role, targets);
+        }
+        let refused = self.add_legs(id, &role, targets, via);
+        if refused.is_none() {
+            self.rings_on(id);
+        }
+        refused
+    }
+
+    /// Takes a call where an extension forwards such calls, or else into its mailbox. False if it has none,
+    /// and forwards nothing.
+    pub(crate) fn forward_when(
+        &mut self,
+        id: CallId,
+        key: &Of<Extension>,
+        when: ForwardWhen,
+        via: Option<&Forwarded>,
+    ) -> bool {
+        let row = self.forwarding.get(key);
+        let to = row.and_then(|row| row.to(when));
+        let forwarded = to.map(|to| Forwarded::on(&key.1, to, Why::Set(when), via));
+        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded))
+            || self.reach_mailbox(id, key, when)
+    }
+
+    /// Rings a group for a call. Returns how the call ends if there is no way.
+    pub(crate) fn ring_group(
+        &mut self,
+        id: CallId,
+        name: GroupName,
+        forwarded: Option<&Forwarded>,
+    ) -> Option<(Disposition, Cause)> {
+        let group = GroupRing {
+            name,
+            rung: 0,
+            groups: 1,
+            forwarded: forwarded.cloned(),
+        };
+        self.ring_members(id, group)
+    }
+
+    /// Rings those members whose turn it is, or leaves the group when no member is left.
+    pub(crate) fn ring_members(
+        &mut self,
+        id: CallId,
+        mut group: GroupRing,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        let site = self.site(&tenant);
+        let spec = site.and_then(|site| site.ring_groups.get(&group.name));
+        let Some(spec) = spec.cloned() else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let mut turn: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
+        let mut is_full = false;
+        for member in spec.members.into_iter().skip(group.rung) {
+            if is_full {
+                break;
+            }
+            group.rung += 1;
+            let key = (tenant.clone(), member);
+            if self.takes_group_calls(id, &key) {
+                // Beside a phone that may be switched off, the next one rings at the same time.
+                is_full = spec.ring == RingOrder::InTurn && !self.is_silent(&key);
+                let targets = self.extension_targets(&key);
+                turn.push((key.1, targets));
+            }
+        }
+        if turn.is_empty() {
+            return self.leave_group(id, &group, spec.otherwise.as_ref());
+        }
+        let until = self.meta.now.plus(spec.ring_ms);
+        let forwarded = group.forwarded.clone();
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::ringing_group(until, group);
+        }
+        self.at(until, Deadline::Call(id));
+        for (member, targets) in turn {
+            self.add_legs(id, &LegRole::Extension(member), targets, forwarded.as_ref());
+        }
+        None
+    }
+
+    /// Takes a call where a group leads that nobody has answered.
+    fn leave_group(
+        &mut self,
+        id: CallId,
+        group: &GroupRing,
+        otherwise: Option<&Target>,
+    ) -> Option<(Disposition, Cause)> {
+        let forwarded = group.forwarded.as_ref();
+        match otherwise {
+            None => Some((Disposition::NoAnswer, Cause::NO_ANSWER)),
+            Some(Target::Group(_)) if group.groups >= limits::RING_GROUPS_PER_CALL => {
+                Some((Disposition::Failed, Cause::CONGESTION))
+            }
+            Some(Target::Group(next)) => {
+                let next = GroupRing {
+                    name: next.clone(),
+                    rung: 0,
+                    groups: group.groups + 1,
+                    forwarded: forwarded.cloned(),
+                };
+                self.ring_members(id, next)
+            }
+            Some(Target::Queue(queue)) => {
+                let tenant = self.calls.get(&id)?.tenant.clone();
+                let spec = self.queue_spec(&(tenant, queue.clone()));
+                let music = spec.and_then(|spec| spec.music);
+                let greeting = self.client_greeting(id, queue);
+                self.send_to_queue(id, queue.clone(), (greeting, music), forwarded)
+            }
+            Some(Target::Script(_)) if !self.may_be_guided(id) => {
+                Some((Disposition::Rejected, Cause::FORBIDDEN))
+            }
+            Some(Target::Script(script)) => {
+                self.ring_no_phone(id);
+                self.guide(id, script.clone())
+            }
+            // The call came from there.
+            Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
+                Some((Disposition::NoAnswer, Cause::NO_ANSWER))
+            }
+            Some(Target::Extension(extension)) => {
+                self.ring_beyond(id, |state| state.reach(id, extension, forwarded))
+            }
+            Some(Target::Outside(number)) => self.ring_beyond(id, |state| {
+                state.lead_outside(id, number.clone());
+                let forwarded = forwarded.map(|one| Forwarded {
+                    to: number.clone(),
+                    ..one.clone()
+                });
+                state.ring_trunk(id, None, forwarded)
+            }),
+        }
+    }
+
+    /// Sends the first party of a call to a menu, flow or mailbox. If that leads nowhere, the call ends, unless
+    /// the party was just passed on and can come back: then this returns why it should.
+    pub(crate) fn guide(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
+        let ending = self.come_to_script(id, script)?;
+        let may_return = self.calls.get(&id).is_some_and(CallRow::is_transferring);
+        if may_return && ending.0 != Disposition::Answered {
+            return Some(ending);
+        }
+        self.clear_call(id, ending);
+        None
+    }
+
+    /// The first party of a call comes to a menu, flow or mailbox. Returns how the call ends if that leads
+    /// nowhere.
+    pub(crate) fn come_to_script(
+        &mut self,
+        id: CallId,
+        script: Script,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.calls.get_mut(&id)?;
+        // Phones may ring in vain between two menus, again and again.
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.forget_vain_legs();
+        }
+        let (tenant, heard) = (call.tenant.clone(), call.prompts);
+        // An extension may forward its calls to the flow from which they come.
+        let (last, times) = self.batch.guided;
+        let times = if last == id { times + 1 } else { 1 };
+        self.batch.guided = (id, times);
+        if times > limits::SCRIPTS_AT_ONCE {
+            return Some((Disposition::Failed, Cause::CONGESTION));
+        }
+        if let Some(mailbox) = script.mailbox() {
+            return self.come_to_mailbox(id, mailbox);
+        }
+        let Some(site) = self.site(&tenant).cloned() else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let party = self.calls.get(&id).map(|call| self.served(call));
+        let caller = party.and_then(known_number);
+        let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        let (run, next) = ScriptRun::begin(script, (heard, caller), &site, &is_open);
+        self.goes_on(id, run, next)
+    }
+
+    /// The next prompt is played, something is looked up, or the caller leaves. Returns how the call ends
+    /// if there is no way.
+    pub(crate) fn goes_on(
+        &mut self,
+        id: CallId,
+        run: ScriptRun,
+        next: Next,
+    ) -> Option<(Disposition, Cause)> {
+        let now = self.meta.now;
+        self.note_opt_out(id, &run);
+        let (run, next, spoken) = self.follow_words(id, run, next);
+        let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks);
+        if stays {
+            self.transfer_taken(id);
+        }
+        let call = self.calls.get(&id)?;
+        let site = self.site(&call.tenant);
+        let guided = site.and_then(|site| Ivr::at(&run, &next, spoken, site));
+        let is_surveyed = call.survey.as_ref().is_some_and(|survey| !survey.is_over);
+        let answers = site.filter(|_| is_surveyed).map(|site| run.typed(site));
+        let call = self.calls.get_mut(&id)?;
+        call.prompts = run.prompt;
+        if let Some((survey, answers)) = call.survey.as_mut().zip(answers) {
+            survey.answers = answers;
+            survey.is_over = !stays;
+        }
+        let is_new = call.note_menu(Some(&run.script).filter(|_| stays), now);
+        let is_up = call
+            .caller()
+            .is_some_and(|leg| leg.seen == Observed::Answered);
+        match (next, guided) {
+            (Next::Hears | Next::LooksUp | Next::Speaks, Some(guided)) => {
+                let name = run.script.to_string();
+                // The call may lead to a phone, so it is not answered before there is something to hear.
+                let hears = guided.asks.is_none();
+                call.stage = Stage::Ivr(Box::new(guided));
+                if let Some(first) = call.legs.first_mut().filter(|_| hears) {
+                    first.want = Desired::Answer;
+                }
+                if is_new {
+                    self.event("call.menu", id, [("menu", Value::from(name))]);
+                }
+                None
+            }
+            (Next::Leaves(target), _) => self.go_to(id, &target),
+            (Next::Ends, _) if is_up => Some((Disposition::Answered, Cause::NORMAL)),
+            // Nothing was played, so the caller was not answered.
+            (Next::Ends, _) => Some((Disposition::Rejected, Cause::CLOSED)),
+            (Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks, _) => self.dial_anew(id),
+        }
+    }
+
+    /// The site does not have the menu or flow any more: the caller goes where the dialled number leads
+    /// now. Returns how the call ends if that is nowhere.
+    fn dial_anew(&mut self, id: CallId) -> Option<(Disposition, Cause)> {
+        let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
+        let call = self.calls.get(&id)?;
+        let to = call.transfers.last().map_or(&call.to, |last| &last.to);
+        let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
+        let site = self.site(&call.tenant)?;
+        let destination = route(site, is_open, &self.served(call), to);
+        let goes_on = matches!(
+            destination,
+            Destination::Script(_)
+                | Destination::Queue { .. }
+                | Destination::Extension(_)
+                | Destination::Group(_)
+                | Destination::Closed(_)
+        );
+        if !goes_on {
+            return Some((Disposition::Rejected, Cause::REMOVED));
+        }
+        self.calls.get_mut(&id)?.stage = Stage::ringing(until);
+        self.lead(id, destination, None)
+    }
+
+    /// Takes a caller to a destination that the site names, out of a queue, menu or flow. Returns how
+    /// the call ends if nobody is there.
+    pub(crate) fn go_to(&mut self, id: CallId, target: &Target) -> Option<(Disposition, Cause)> {
+        let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
+        let call = self.calls.get_mut(&id)?;
+        call.stage = Stage::ringing(until);
+        let tenant = call.tenant.clone();
+        let has_waited = call.transfers.is_empty() && !call.exits.is_empty();
+        match target {
+            // The caller keeps the turn, as on the direct way from one queue to another.
+            Target::Queue(queue) if has_waited => {
+                self.enter_other_queue(id, queue.clone());
+                None
+            }
+            Target::Queue(_) if self.queues_too_often(id) => {
+                Some((Disposition::Rejected, Cause::QUEUED))
+            }
+            Target::Queue(queue) => {
+                let spec = self.queue_spec(&(tenant, queue.clone()));
+                let music = spec.and_then(|spec| spec.music);
+                self.transfer_taken(id);
+                self.arrive_in_queue(id, queue.clone(), self.client_greeting(id, queue), music);
+                self.spare_transferrer(id);
+                None
+            }
+            Target::Extension(number) => self.reach(id, number, None),
+            Target::Group(group) => self.ring_group(id, group.clone(), None),
+            Target::Outside(number) => {
+                self.lead_outside(id, number.clone());
+                self.ring_trunk(id, None, None)
+            }
+            Target::Script(script) => self.come_to_script(id, script.clone()),
+        }
+    }
+
+    /// A caller comes to a queue by its number.
+    pub(crate) fn arrive_in_queue(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        greeting: Option<BlobId>,
+        music: Option<BlobId>,
+    ) {
+        let now = self.meta.now;
+        let lacks_ack = |call: &CallRow| call.lacks_ack(now);
+        if self.calls.get(&id).is_some_and(lacks_ack)
+            && let Some(call) = self.calls.get_mut(&id)
+        {
+            call.await_ack(Arriving {
+                queue,
+                greeting,
+                music,
+                forwarded_by: Vec::new(),
+            });
+            return self.at(now.plus(limits::ACK_MS), Deadline::Call(id));
+        }
+        let place = self.take_place(id, &queue);
+        let entry = Entry {
+            greeting: self.tier_greeting(id).or(greeting),
+            music,
+            place,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    fn enter_queue(&mut self, id: CallId, queue: QueueName, entry: Entry) {
+        let now = self.meta.now;
+        // Ids rise with the log. A caller who comes later than the call has a place behind those
+        // who have come meanwhile.
+        let is_new = id.index() == self.meta.index;
+        let place = entry.place;
+        let (mut order, mut since) =
+            place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint() }, now));
+        let kept = self.kept_by_callback(id, &queue);
+        let put_back = self.put_back(id, &queue);
+        let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
+        let site = tenant.and_then(|tenant| self.site(&tenant));
+        let hold_music = site.and_then(|site| site.hold_music(Some(&queue)));
+        let client = site.and_then(|site| site.client_of_queue(&queue)).cloned();
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let mut priority = call.priority.saturating_sub(put_back);
+        if let Some(kept) = kept {
+            // The caller was to be called back in this queue, and takes the place of the callback.
+            (order, since) = (order.min(kept.0), since.min(kept.1));
+            priority = kept.2;
+        }
+        call.stage = Stage::Waiting;
+        call.hold_music = hold_music;
+        call.client = call.client.take().or(client);
+        call.hindrance = None;
+        call.greeting = entry.greeting;
+        call.visit = Some(Visit {
+            queue: queue.clone(),
+            order,
+            entered_at: now,
+            since,
+            priority,
+            step: 0,
+            preferred: call.preferred.clone(),
+            meant_until: None,
+            offers: Vec::new(),
+            passed_over: Vec::new(),
+            music: entry.music,
+            advert: None,
+            adverts: 0,
+            expected_ms: None,
+            forwarded_by: Vec::new(),
+            put_back,
+        });
+        if let Some(leg) = call.legs.first_mut() {
+            leg.want = Desired::Answer;
+        }
+        let key = (call.tenant.clone(), queue);
+        let line = self.lines.entry(key.clone()).or_default();
+        line.insert(priority, since, order);
+        self.waiting
+            .entry(key.clone())
+            .or_default()
+            .insert(order, id);
+        self.count_queue(&key.0, &key.1, Fact::Entered);
+        self.note_counted(id, Some(&key.1), None, Fact::Entered);
+        self.batch.contacts.push(Contact {
+            call: id,
+            queue: key.1.clone(),
+            agent: None,
+        });
+        self.batch.own_crm.callers.push((id, None));
+        self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
+        self.take_steps(id);
+        self.await_sound(id);
+        let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
+        if let Some(agent) = visit.and_then(|visit| visit.preferred.clone()) {
+            self.keep_for(id, &agent);
+        }
+        self.settle_in(id);
+        // A caller who is sent on at once, such as by a full queue, keeps the callback.
+        if self.waits_in(id, &key.1) {
+            self.came_himself(id);
+        }
+    }
+
+    /// A caller goes on from one queue to another; the turn there is that of the arrival.
+    pub(crate) fn enter_other_queue(&mut self, id: CallId, queue: QueueName) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let site = self.site(&call.tenant);
+        let Some(music) = site
+            .and_then(|site| site.queues.get(&queue))
+            .map(|spec| spec.music)
+        else {
+            return self.clear_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
+        };
+        let entry = Entry {
+            greeting: call.greeting,
+            music,
+            place: Some((id.0, call.started_at)),
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    /// A customer called back enters the queue at the place of the callback.
+    pub(crate) fn enter_queue_at(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        music: Option<BlobId>,
+        place: (u64, TimeMs),
+    ) {
+        let entry = Entry {
+            greeting: None,
+            music,
+            place: Some(place),
+        };
+        self.enter_queue(id, queue, entry);
+    }
+}
+
+/// True if this extension has forwarded the call.
+pub(crate) fn is_forwarder(forwarded: Option<&Forwarded>, extension: &Extension) -> bool {
+    let forwarders = forwarded.map(Forwarded::forwarders).unwrap_or_default();
+    forwarders.iter().any(|one| one.by == *extension)
+}

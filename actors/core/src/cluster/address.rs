@@ -1,0 +1,186 @@
+//! Nodes and service addresses: which nodes are up, and which node holds which address, at which
+//! epoch.
+//!
+//! Invariants: an address has at most one holder, the holder is up and may hold it, and
+//! the epoch rises whenever the holder changes. An address that accompanies another one is held by
+//! the same node or by none, so that a call can have one party at each.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::host::{Bar, Disk, Host};
+use crate::ids::NodeId;
+use crate::operations::condition::Condition;
+use crate::time::TimeMs;
+
+/// A node as the log knows it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeRow {
+    /// Its number.
+    pub id: NodeId,
+    /// Its present or last incarnation.
+    pub incarnation: u64,
+    /// Address of its API and cluster ports.
+    pub address: IpAddr,
+    /// Version of its program.
+    pub version: String,
+    /// The feature level its program reads.
+    pub level: u32,
+    /// True from `NodeUp` to `NodeDown`.
+    pub up: bool,
+    /// True while it takes no new addresses and gives its own away.
+    pub draining: bool,
+    /// When `up` last changed.
+    pub since: TimeMs,
+    /// Log index at which its copy of the state was found wrong. It stays so until the
+    /// node has been removed.
+    pub diverged: Option<u64>,
+    /// Its alarms: those of this incarnation, or of the last one if the node is down.
+    pub conditions: Vec<Condition>,
+    /// Its machine, as the node last reported it.
+    pub host: Host,
+    /// It votes, but holds no service address and stores no recordings.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub witness: bool,
+}
+
+impl NodeRow {
+    /// True while it can carry calls and recordings.
+    pub fn is_serving(&self) -> bool {
+        self.up && !self.witness
+    }
+
+    /// True while it takes no new addresses and gives its own away: an operator drains it, or
+    /// its disk has no room for new work.
+    pub fn is_leaving(&self) -> bool {
+        self.draining || self.host.disk == Disk::Full
+    }
+
+    /// True while it can make new copies of recordings: its disk has room for more than calls need.
+    pub fn takes_copies(&self) -> bool {
+        self.is_serving() && !self.draining && self.host.disk == Disk::Fine
+    }
+}
+
+/// A service address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddressRow {
+    /// The IP address.
+    pub address: IpAddr,
+    /// Its holder; `None` while no node is up that may hold it.
+    pub holder: Option<NodeId>,
+    /// Rises when the holder changes.
+    pub epoch: u32,
+    /// When its holder died last.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lost_at: TimeMs,
+    /// Place in the site file; spreads the addresses evenly at the start.
+    pub place: u32,
+    /// Nodes that cannot have it, and why. A node may be given it again after a restart, or once it
+    /// says that it can have it.
+    pub barred: BTreeMap<NodeId, Bar>,
+    /// Why its holder does not serve it at present. The holder keeps it because no other node can
+    /// have it.
+    pub trouble: Option<Bar>,
+    /// The IPv4 address that this IPv6 address accompanies: it goes wherever that one goes. Calls
+    /// belong to the IPv4 address, whichever of the two their parties use. `None` for an address
+    /// that goes its own way.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub follows: Option<IpAddr>,
+}
+
+/// The address that each IPv6 service address accompanies: the first one the first IPv4 address, the
+/// second one the second, and so on.
+pub fn leads(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, IpAddr)> {
+    let leads = addresses.iter().filter(|one| one.is_ipv4());
+    let others = addresses.iter().filter(|one| one.is_ipv6());
+    others.copied().zip(leads.copied())
+}
+
+/// Decides which node holds the address of this row next: the eligible node that holds the fewest.
+/// Among equals, the address's place in the site says where counting begins. An address that
+/// accompanies another one has no choice.
+pub fn next_holder(
+    nodes: &BTreeMap<NodeId, NodeRow>,
+    addresses: &BTreeMap<IpAddr, AddressRow>,
+    row: &AddressRow,
+) -> Option<NodeId> {
+    if let Some(lead) = row.follows.and_then(|lead| addresses.get(&lead)) {
+        return lead.holder.filter(|node| !row.barred.contains_key(node));
+    }
+    let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
+    let eligible: Vec<NodeId> = nodes
+        .values()
+        .filter(|node| may(node) && !node.is_leaving())
+        .map(|node| node.id)
+        .collect();
+    // With every node draining, those that are up still serve.
+    let eligible = if eligible.is_empty() {
+        nodes.values().filter(may).map(|node| node.id).collect()
+    } else {
+        eligible
+    };
+    let count = u32::try_from(eligible.len())
+        .ok()
+        .filter(|count| *count > 0)?;
+    let start = usize::try_from(row.place % count).unwrap_or(0);
+    let rotated = eligible.iter().cycle().skip(start).take(eligible.len());
+    rotated
+        .copied()
+        .min_by_key(|node| held(addresses, *node).count())
+}
+
+fn held(
+    addresses: &BTreeMap<IpAddr, AddressRow>,
+    node: NodeId,
+) -> impl Iterator<Item = &AddressRow> {
+    let rows = addresses.values().filter(|row| row.follows.is_none());
+    rows.filter(move |row| row.holder == Some(node))
+}
+
+/// From which node to which one an address should move: away from a node that is leaving, or from
+/// the node with the most addresses to the one with the fewest. `None` when they are even or no
+/// address can move.
+pub fn imbalance(
+    nodes: &BTreeMap<NodeId, NodeRow>,
+    addresses: &BTreeMap<IpAddr, AddressRow>,
+) -> Option<(NodeId, NodeId)> {
+    let count = |node: NodeId| held(addresses, node).count();
+    let takes = |from: NodeId, to: NodeId| {
+        let mut rows = held(addresses, from);
+        rows.any(|row| !row.barred.contains_key(&to))
+    };
+    let open = || {
+        let open = nodes
+            .values()
+            .filter(|node| node.is_serving() && !node.is_leaving());
+        open.map(|node| node.id)
+    };
+    let leaving = nodes
+        .values()
+        .filter(|node| node.is_serving() && node.is_leaving());
+    for from in leaving.map(|node| node.id) {
+        let takers = open().filter(|to| takes(from, *to));
+        if let Some(to) = takers.min_by_key(|to| count(*to)) {
+            return Some((from, to));
+        }
+    }
+    // Every command asks this, and nearly always the load is even.
+    let least = open().map(count).min()?;
+    if open().all(|node| count(node) <= least + 1) {
+        return None;
+    }
+    let pairs = open().flat_map(|to| open().map(move |from| (from, to)));
+    let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && takes(*from, *to));
+    // Among equals, the node with the highest number gives and the one with the lowest takes.
+    uneven.max_by_key(|(from, to)| {
+        (
+            count(*from),
+            std::cmp::Reverse(count(*to)),
+            *from,
+            std::cmp::Reverse(*to),
+        )
+    })
+}

@@ -1,0 +1,54 @@
+//! The singleton row of the state: log position, time, feature level and hash.
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::TimeMs;
+
+/// Key of the singletons.
+pub const META_KEY: &[u8] = b"floor";
+
+/// The feature level every log begins with.
+pub const FEATURE_LEVEL_FIRST: u32 = 1;
+
+/// Values that exist once in the state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MetaRow {
+    /// Log time.
+    pub now: TimeMs,
+    /// Index of the last applied entry.
+    pub index: u64,
+    /// Feature level in force.
+    pub feature_level: u32,
+    /// Running hash over everything `apply` has written: equal on every node that has
+    /// applied the same log.
+    pub hash: [u8; 16],
+    /// How often the admin token was renewed. The nodes derive the token from it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub admin_renewals: u64,
+    /// How long everything lasts together that callers have said in flows and that is kept, ms. Messages in
+    /// mailboxes are not among it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub spoken_ms: u64,
+    /// When the last of the calls ended whose records were deleted by their age; 0 = none was. Sums over
+    /// records from before say less than there was.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub records_deleted_to: TimeMs,
+    /// Somebody has saved the key that opens the backups of this exchange.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub key_saved: bool,
+}
+
+impl Default for MetaRow {
+    fn default() -> Self {
+        Self {
+            now: TimeMs(0),
+            index: 0,
+            feature_level: FEATURE_LEVEL_FIRST,
+            hash: [0; 16],
+            admin_renewals: 0,
+            spoken_ms: 0,
+            records_deleted_to: TimeMs(0),
+            key_saved: false,
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Cluster: the rules that `apply` runs.
+
+pub(crate) mod addresses;
+pub(crate) mod failover;
+pub(crate) mod hosts;
+pub(crate) mod nodes;

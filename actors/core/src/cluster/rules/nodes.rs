@@ -1,0 +1,498 @@
+//! Nodes, service addresses and sites.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::acd::agent::{Activity, AgentRow};
+use crate::call::{Cause, Disposition};
+use crate::cluster::address::{AddressRow, NodeRow, imbalance, leads};
+use crate::cluster::host::Bar;
+use crate::ids::{AgentId, CallId, NodeId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::operations::removed::Removal;
+use crate::ports::Rows;
+use crate::site::{AgentSpec, Site, TakeoverMode};
+use crate::state::command::{Refusal, Reply, SiteApply};
+use crate::state::{Deadline, SiteRow, State, Wake};
+use crate::statistics::tally::{FigureRow, Subject};
+use crate::time::TimeMs;
+
+/// Whether the passwords of extensions that leave the site are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RemovalMode {
+    /// They go with their extensions.
+    Forgotten,
+    /// They wait for their extensions to come back.
+    Kept,
+}
+
+impl State {
+    /// A node has started, as a new incarnation. It goes on with the calls of the earlier ones.
+    pub(crate) fn node_up(
+        &mut self,
+        id: NodeId,
+        incarnation: u64,
+        address: IpAddr,
+        (version, level, witness): (String, u32, bool),
+    ) -> Reply {
+        let in_force = self.meta.feature_level;
+        if level < in_force {
+            let why = format!("{id} reads feature level {level}, {in_force} is in force");
+            return Reply::Refused(Refusal::Conflict(why));
+        }
+        match self.nodes.get(&id) {
+            Some(known) if known.diverged.is_some() => {
+                let why = format!("the state of {id} was found wrong; remove it and join anew");
+                return Reply::Refused(Refusal::Conflict(why));
+            }
+            Some(known) if known.incarnation > incarnation => {
+                return Reply::Refused(Refusal::Stale);
+            }
+            Some(known)
+                if known.incarnation == incarnation && known.up && known.witness == witness =>
+            {
+                return Reply::Done;
+            }
+            Some(known) if known.incarnation == incarnation => {
+                // It was declared down while it was alive: it may come back as the same
+                // incarnation.
+            }
+            // The new incarnation goes on with the calls of an older one.
+            Some(_) | None => {}
+        }
+        if let Some(why) = self.own_address_taken(address) {
+            return Reply::Refused(Refusal::Conflict(why));
+        }
+        let mut due = self.deadlines.iter();
+        if self.nodes.is_empty() && !due.any(|(_, due)| *due == Deadline::Events) {
+            self.at(
+                self.meta.now.plus(limits::EVENTS_PRUNE_EVERY_MS),
+                Deadline::Events,
+            );
+        }
+        let known = self.nodes.get(&id);
+        let draining = known.is_some_and(|known| known.draining);
+        let is_new_life = known.is_some_and(|known| known.incarnation != incarnation);
+        let since = self.meta.now;
+        let row = NodeRow {
+            id,
+            incarnation,
+            address,
+            version,
+            level,
+            up: true,
+            draining,
+            since,
+            diverged: None,
+            conditions: Vec::new(),
+            host: known.map(|known| known.host.clone()).unwrap_or_default(),
+            witness,
+        };
+        self.nodes.insert(row);
+        self.event("node.up", id, [("address", address.to_string().into())]);
+        // The machine may have got addresses meanwhile, so the node tries them anew. If another
+        // machine answered at an address, the node asks there first, and reports when it is silent.
+        let is_tried_anew = |row: &AddressRow| {
+            let why = row.barred.get(&id);
+            why.is_some_and(|why| !matches!(why, Bar::Answers(_)))
+        };
+        for row in self.addresses.iter_mut_if(is_tried_anew) {
+            row.barred.remove(&id);
+        }
+        if witness {
+            for row in self.addresses.iter_mut_if(|row| row.holder == Some(id)) {
+                row.holder = None;
+            }
+            self.move_calls_elsewhere(id, None);
+        }
+        // An older incarnation that was never declared down still holds addresses. The new one
+        // holds them with a higher epoch, so late messages of the older one about them are out of
+        // date.
+        let held: Vec<IpAddr> = self
+            .addresses
+            .values()
+            .filter(|row| row.holder == Some(id))
+            .map(|row| row.address)
+            .collect();
+        for address in held {
+            self.move_address(address, id);
+        }
+        self.place_addresses();
+        if is_new_life || witness {
+            self.move_calls(id);
+        }
+        self.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// The feature level every node reads, dead ones included: they may come back.
+    pub fn level_read(&self) -> Option<u32> {
+        self.nodes.values().map(|node| node.level).min()
+    }
+
+    /// Puts a feature level in force that every node reads.
+    pub(crate) fn raise(&mut self, level: u32) -> Reply {
+        if level <= self.meta.feature_level {
+            return Reply::Done;
+        }
+        if self.level_read().is_none_or(|read| read < level) {
+            let why = format!("a node does not read feature level {level}");
+            return Reply::Refused(Refusal::Conflict(why));
+        }
+        self.meta.feature_level = level;
+        self.event("cluster.raised", "", [("level", u64::from(level).into())]);
+        self.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// An incarnation of a node is over: its addresses move, and its calls with them.
+    pub(crate) fn node_down(&mut self, id: NodeId, incarnation: u64) -> Reply {
+        let now = self.meta.now;
+        let Some(node) = self.nodes.get(&id) else {
+            return Reply::Refused(Refusal::NotFound(id.to_string()));
+        };
+        if node.incarnation != incarnation {
+            return Reply::Refused(Refusal::Stale);
+        }
+        if !node.up {
+            return Reply::Done;
+        }
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.up = false;
+            node.since = now;
+        }
+        self.event("node.down", id, []);
+        let held = |row: &AddressRow| row.holder == Some(id);
+        for address in self.addresses.iter_mut_if(held) {
+            (address.holder, address.lost_at) = (None, now);
+        }
+        // Calls that leave their addresses go first. So they move to addresses that survivors
+        // surely hold, not to one that its new holder may turn out not to have.
+        self.move_calls_elsewhere(id, None);
+        self.place_addresses();
+        self.move_calls(id);
+        self.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// A cluster was founded from a backup. The nodes that the backup knew are not part of it, and
+    /// nobody can go on with their calls. Each call leaves its record. The far ends are told
+    /// nothing, because they may still be talking in the cluster from which the backup was taken.
+    pub(crate) fn refounded(&mut self, rows: &dyn Rows) -> Reply {
+        for address in self.addresses.iter_mut_if(|_| true) {
+            address.holder = None;
+            address.barred.clear();
+            address.trouble = None;
+        }
+        let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
+        for node in nodes {
+            self.nodes.remove(&node);
+        }
+        let calls: Vec<CallId> = self.calls.keys().copied().collect();
+        for call in calls {
+            self.close_call(call, (Disposition::NodeLost, Cause::NODE_LOST));
+        }
+        let legs: Vec<_> = self.orphaned_legs.keys().copied().collect();
+        self.released(&legs);
+        self.compare = crate::state::engine::compare::CompareRow::default();
+        self.batch.compare = true;
+        // The new cluster has another key, so its admin token is another one anyway.
+        self.meta.admin_renewals = 0;
+        self.meta.key_saved = false;
+        self.refounded_phones(rows);
+        self.refounded_subscriptions();
+        self.refounded_duties();
+        self.refounded_removed();
+        self.event("cluster.refounded", "", []);
+        self.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// Starts or stops draining a node.
+    pub(crate) fn drain(&mut self, id: NodeId, on: bool) -> Result<(), Refusal> {
+        let node = self.nodes.get_mut(&id);
+        let node = node.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        node.draining = on;
+        self.event("node.draining", id, [("draining", u64::from(on).into())]);
+        self.batch.wakes.push(Wake::Cluster);
+        Ok(())
+    }
+
+    /// Forgets a node that is down. The request is in the audit trail already: it is noted before the node leaves the
+    /// group, which comes before this command. A refusal is noted.
+    pub(crate) fn forget(&mut self, id: NodeId) -> Result<(), Refusal> {
+        match self.nodes.get(&id) {
+            None => return Err(Refusal::NotFound(id.to_string())),
+            Some(node) if node.up => {
+                return Err(Refusal::Conflict(format!("{id} is up")));
+            }
+            Some(_) => {}
+        }
+        self.nodes.remove(&id);
+        self.batch.is_continued = true;
+        self.event("node.removed", id, []);
+        self.batch.wakes.push(Wake::Cluster);
+        Ok(())
+    }
+
+    /// Moves addresses without live calls from the node with most to the node with fewest, so that
+    /// a node that came back carries its share again. The addresses of a draining node move
+    /// together with their calls.
+    pub(crate) fn rebalance(&mut self) {
+        self.return_pinned();
+        self.leave_draining();
+        // Each move lessens the difference, so that as many moves as there are addresses
+        // always suffice.
+        for _ in 0..self.addresses.len() {
+            if !self.rebalance_one() {
+                break;
+            }
+        }
+        self.follow_leads();
+    }
+
+    fn rebalance_one(&mut self) -> bool {
+        let Some((from, to)) = imbalance(&self.nodes, &self.addresses) else {
+            return false;
+        };
+        let own = self.calls_of(from).flat_map(|call| {
+            let legs = call.legs.iter().filter(|leg| leg.is_live());
+            let legs = legs.filter_map(|leg| leg.address);
+            std::iter::once(call.address).chain(legs)
+        });
+        let in_use: BTreeSet<IpAddr> = own.collect();
+        let idle = self
+            .addresses
+            .values()
+            .filter(|row| row.holder == Some(from) && !row.barred.contains_key(&to))
+            .filter(|row| row.follows.is_none() && !in_use.contains(&row.address))
+            .filter(|row| !self.is_pinned(row.address))
+            .min_by_key(|row| {
+                // A node prefers the places it had at the start.
+                let count = u32::try_from(self.nodes.len()).unwrap_or(1).max(1);
+                let home = self
+                    .nodes
+                    .keys()
+                    .nth(usize::try_from(row.place % count).unwrap_or(0));
+                (home != Some(&to), row.place)
+            })
+            .map(|row| row.address);
+        if let Some(address) = idle {
+            self.move_address(address, to);
+        }
+        idle.is_some()
+    }
+
+    /// Puts a site in force. Live calls go on; counters stay. `rollback` is the version that it equals.
+    pub(crate) fn site_apply(
+        &mut self,
+        rows: &dyn Rows,
+        apply: SiteApply,
+        leaving: RemovalMode,
+        rollback: Option<u64>,
+    ) -> Reply {
+        let tenant = apply.site.tenant.clone();
+        let current = self.sites.get(&tenant).map_or(0, |row| row.version);
+        if apply.base != current {
+            return Reply::Refused(Refusal::Stale);
+        }
+        if let Some(why) = self.unfit_address(&apply.site) {
+            return Reply::Refused(Refusal::Conflict(why));
+        }
+        let version = current + 1;
+        let site = Arc::clone(&apply.site);
+        let row = SiteRow {
+            version,
+            applied_at: self.meta.now,
+            site: apply.site,
+            text: apply.text,
+        };
+        let before = self.sites.get(&tenant).map(|row| Arc::clone(&row.site));
+        let gone = before.iter().flat_map(|site| site.extensions.keys());
+        let gone = gone.filter(|one| !site.extensions.contains_key(one));
+        for extension in gone.filter(|_| leaving == RemovalMode::Forgotten) {
+            // If the extension is added again later, its old password is not valid any more.
+            let key = (tenant.clone(), extension.clone());
+            self.batch.secrets.push((key, None));
+        }
+        self.site_accounts(before.as_deref(), &site, leaving);
+        self.site_look_ups(before.as_deref(), &site, leaving);
+        for (extension, secret) in apply.secrets {
+            self.batch
+                .secrets
+                .push(((tenant.clone(), extension), Some(secret)));
+        }
+        self.sites.insert(Arc::new(row));
+        let removal = Removal {
+            version,
+            at: self.meta.now,
+        };
+        if self.has_level(2) {
+            self.retain_removed(rows, &site, removal, leaving);
+        }
+        if let Some(version) = rollback {
+            self.restore_removed(&site, version);
+        }
+        self.site_hours(&tenant, &site, apply.times);
+        self.site_queues(&tenant, &site);
+        self.site_addresses(&site);
+        self.site_registrations(&tenant, &site);
+        self.site_transports(&tenant, &site);
+        self.site_agents(&tenant, &site);
+        self.site_trunks(&site);
+        self.site_usage(&site);
+        self.site_forwarding(&site, leaving);
+        if leaving == RemovalMode::Forgotten {
+            self.site_mailboxes(&site, removal);
+        }
+        self.site_subscriptions(&site);
+        self.site_phones(&site);
+        self.site_callbacks(&site);
+        self.site_tokens(&site, leaving);
+        self.site_duties(before.as_deref(), &site, leaving);
+        self.site_owners(before.as_deref(), &site);
+        self.site_rules(before.as_deref(), &site);
+        self.site_provisioning(&site, leaving);
+        for queue in site.queues.keys() {
+            let key = (tenant.clone(), Subject::Queue(queue.clone()));
+            if !self.figures.contains_key(&key) {
+                self.figures.insert(FigureRow::new(key.0, key.1));
+            }
+        }
+        self.event("site.applied", &tenant, [("version", Value::from(version))]);
+        self.batch.wakes.extend([Wake::Site(tenant), Wake::Cluster]);
+        self.site_dispatch();
+        Reply::Site { version }
+    }
+
+    /// Ends the calls that wait in queues that have left the site: nobody would ever be
+    /// offered them.
+    fn site_queues(&mut self, tenant: &TenantId, site: &Site) {
+        let stranded: Vec<CallId> = self
+            .waiting
+            .iter()
+            .filter(|((of, queue), _)| of == tenant && !site.queues.contains_key(queue))
+            .flat_map(|(_, places)| places.values().copied())
+            .collect();
+        for call in stranded {
+            self.clear_call(call, (Disposition::Rejected, Cause::REMOVED));
+        }
+    }
+
+    fn site_addresses(&mut self, site: &Site) {
+        let in_use: BTreeSet<IpAddr> = self.calls.values().map(|call| call.address).collect();
+        // Addresses belong to the cluster: another tenant's site may name them too.
+        let named: BTreeSet<IpAddr> = self
+            .sites
+            .values()
+            .flat_map(|row| &row.site.service_addresses)
+            .copied()
+            .collect();
+        // A party of a call at an IPv4 address may be at the IPv6 address that accompanies it.
+        let is_free = |row: &&AddressRow| {
+            let mut used = std::iter::once(row.address).chain(row.follows);
+            !named.contains(&row.address) && !used.any(|one| in_use.contains(&one))
+        };
+        let gone = self.addresses.values().filter(is_free);
+        let gone: Vec<IpAddr> = gone.map(|row| row.address).collect();
+        for address in &gone {
+            self.addresses.remove(address);
+        }
+        let follows_none = |row: &AddressRow| row.follows.is_some_and(|one| gone.contains(&one));
+        for row in self.addresses.iter_mut_if(follows_none) {
+            row.follows = None;
+        }
+        let leads: BTreeMap<IpAddr, IpAddr> = leads(&site.service_addresses).collect();
+        for (place, address) in (0u32..).zip(&site.service_addresses) {
+            let new = || AddressRow {
+                address: *address,
+                holder: None,
+                epoch: 0,
+                lost_at: TimeMs::default(),
+                place,
+                barred: BTreeMap::new(),
+                trouble: None,
+                follows: None,
+            };
+            let row = self.addresses.get_or_insert_with(address, new);
+            row.place = place;
+            row.follows = leads.get(address).copied();
+            if site.takeover == TakeoverMode::Address {
+                // Such addresses follow their holder, whichever machine had them before.
+                row.barred.retain(|_, why| *why != Bar::NotHere);
+            }
+        }
+        self.place_addresses();
+    }
+
+    fn site_agents(&mut self, tenant: &TenantId, site: &Site) {
+        let known: Vec<AgentId> = self
+            .agents
+            .keys()
+            .filter(|(of, id)| of == tenant && !site.agents.contains_key(id))
+            .map(|(_, id)| id.clone())
+            .collect();
+        for id in known {
+            let key = (tenant.clone(), id);
+            // An agent in a call stays until it ends and leaves with the next change.
+            let idle = self.agents.get(&key).is_some_and(|agent| {
+                matches!(agent.activity, Activity::Idle | Activity::WrapUp(_))
+            });
+            if idle {
+                self.count_time(&key);
+                self.leave_station(&key);
+                let mut gone = self.agents.remove(&key);
+                let draft = gone.as_mut().and_then(|agent| agent.workplace.draft.take());
+                let left = draft.map(|draft| (key, draft));
+                self.batch.cases.left_behind.extend(left);
+                let wraps = |agent: &AgentRow| matches!(agent.activity, Activity::WrapUp(_));
+                let last = gone.filter(wraps).and_then(|agent| agent.workplace.last);
+                let noted = &mut self.batch.own_crm.wrapped_up;
+                noted.extend(last.map(|last| last.call));
+            }
+        }
+        for (id, spec) in &site.agents {
+            self.site_agent(tenant, id, spec);
+        }
+        // Phones may have gone or come with the change, so each agent's state is worked out anew.
+        let agents: Vec<_> = self
+            .agents
+            .keys()
+            .filter(|key| key.0 == *tenant)
+            .cloned()
+            .collect();
+        agents.iter().for_each(|key| self.agents.look_again(key));
+    }
+
+    fn site_agent(&mut self, tenant: &TenantId, id: &AgentId, spec: &AgentSpec) {
+        let key = (tenant.clone(), id.clone());
+        let now = self.meta.now;
+        let is_new = !self.agents.contains_key(&key);
+        if !is_new && self.agents.get(&key).is_some_and(|agent| agent.signed_in) {
+            // The agent is signed in: the station chosen at sign-in stays until sign-out.
+            return;
+        }
+        self.leave_station(&key);
+        let new = || AgentRow::new(tenant.clone(), id.clone(), now);
+        let agent = self.agents.get_or_insert_with(&key, new);
+        agent.extension.clone_from(&spec.extension);
+        if is_new {
+            agent.signed_in = spec.signed_in;
+        }
+        self.take_station(&key);
+    }
+
+    fn site_registrations(&mut self, tenant: &TenantId, site: &Site) {
+        let gone: Vec<_> = self
+            .registrations
+            .keys()
+            .filter(|(of, extension)| of == tenant && !site.extensions.contains_key(extension))
+            .cloned()
+            .collect();
+        for key in gone {
+            self.registrations.remove(&key);
+        }
+    }
+}

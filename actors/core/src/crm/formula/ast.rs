@@ -1,0 +1,337 @@
+//! A formula as it is worked out: its parts, and how they are written.
+
+use std::fmt;
+
+use super::date::{Clock, DatePart};
+use super::lexer::written;
+use super::value::{Value, quoted};
+use crate::time::TimeMs;
+
+/// A part of a formula, and its place in the text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Part {
+    /// Letters before it.
+    pub at: usize,
+    /// The part.
+    pub expr: Expr,
+}
+
+/// The kinds of parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Expr {
+    /// A value that is written in the formula.
+    Known(Value<'static>),
+    /// The present day.
+    Today,
+    /// The present time.
+    Now,
+    /// A field of the customer, or of the record that is looked at.
+    Field(String),
+    /// How long ago the record happened.
+    Age,
+    /// True if its part is not.
+    Not(Box<Part>),
+    /// True if all of these are.
+    All(Vec<Part>),
+    /// True if one of these is.
+    Either(Vec<Part>),
+    /// Two values are compared.
+    Compare(Box<Comparison>),
+    /// A value is looked for among others.
+    Among(Box<Among>),
+    /// Asks whether there is a value.
+    Missing { of: Box<Part>, is_not: bool },
+    /// Values are added or multiplied, from left to right.
+    Reckon(Box<Part>, Vec<Step>),
+    /// One of two parts, as a condition says.
+    Choose(Box<Choice>),
+    /// A function of values.
+    Call(Function, Vec<Part>),
+    /// A function of records.
+    Records(Box<Records>),
+}
+
+/// Two values that are compared.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Comparison {
+    pub left: Part,
+    pub test: Test,
+    pub right: Part,
+}
+
+/// How two values are compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Test {
+    Equal,
+    Unequal,
+    Less,
+    AtMost,
+    More,
+    AtLeast,
+    Contains,
+    BeginsWith,
+}
+
+impl fmt::Display for Test {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Equal => "==",
+            Self::Unequal => "!=",
+            Self::Less => "<",
+            Self::AtMost => "<=",
+            Self::More => ">",
+            Self::AtLeast => ">=",
+            Self::Contains => "contains",
+            Self::BeginsWith => "begins with",
+        })
+    }
+}
+
+/// A value that is looked for in a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Among {
+    pub value: Part,
+    /// True for `not in`.
+    pub is_not: bool,
+    pub list: Vec<Part>,
+}
+
+/// A value that is added or multiplied to those before it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Step {
+    pub sign: Sign,
+    pub part: Part,
+}
+
+/// How values are put together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sign {
+    Plus,
+    Minus,
+    Times,
+    Over,
+}
+
+impl fmt::Display for Sign {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Plus => "+",
+            Self::Minus => "-",
+            Self::Times => "*",
+            Self::Over => "/",
+        })
+    }
+}
+
+/// `if … then … else …`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Choice {
+    pub when: Part,
+    pub then: Part,
+    pub otherwise: Part,
+}
+
+/// A function of values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Function {
+    DaysSince,
+    Part(DatePart),
+    Min,
+    Max,
+    Round,
+}
+
+impl Function {
+    /// Every function of values, by its name.
+    pub const ALL: [(&'static str, Self); 7] = [
+        ("days_since", Self::DaysSince),
+        ("year", Self::Part(DatePart::Year)),
+        ("month", Self::Part(DatePart::Month)),
+        ("day", Self::Part(DatePart::Day)),
+        ("min", Self::Min),
+        ("max", Self::Max),
+        ("round", Self::Round),
+    ];
+
+    /// How many values it takes at most.
+    pub fn most(self) -> usize {
+        match self {
+            Self::DaysSince | Self::Part(_) => 1,
+            Self::Round => 2,
+            Self::Min | Self::Max => usize::MAX,
+        }
+    }
+}
+
+/// A function of the records of a kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Records {
+    pub fold: Fold,
+    /// The kind of records.
+    pub kind: String,
+    /// Their field that is looked at; empty where they are only counted.
+    pub field: String,
+    /// Only records count for which this is true.
+    pub only: Option<Part>,
+}
+
+/// Makes one value of many records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fold {
+    Count,
+    Sum,
+    First,
+    Last,
+}
+
+impl Fold {
+    /// Every such function, by its name.
+    pub const ALL: [(&'static str, Self); 4] = [
+        ("count", Self::Count),
+        ("sum", Self::Sum),
+        ("first", Self::First),
+        ("last", Self::Last),
+    ];
+}
+
+/// The name of a function in its table.
+fn name_of<T: PartialEq>(table: &[(&'static str, T)], wanted: &T) -> &'static str {
+    let found = table.iter().find(|(_, known)| known == wanted);
+    found.map_or("", |(name, _)| name)
+}
+
+/// How close the words of a part belong together, the closest last. A part needs brackets within one that is
+/// closer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Bond {
+    Choice,
+    Either,
+    All,
+    Not,
+    Comparison,
+    Sum,
+    Product,
+    Single,
+}
+
+impl Part {
+    fn bond(&self) -> Bond {
+        match &self.expr {
+            Expr::Choose(_) => Bond::Choice,
+            Expr::Either(_) => Bond::Either,
+            Expr::All(_) => Bond::All,
+            Expr::Not(_) => Bond::Not,
+            Expr::Compare(_) | Expr::Among(_) | Expr::Missing { .. } => Bond::Comparison,
+            Expr::Reckon(_, steps) => match steps.first().map(|step| step.sign) {
+                Some(Sign::Times | Sign::Over) => Bond::Product,
+                Some(Sign::Plus | Sign::Minus) | None => Bond::Sum,
+            },
+            Expr::Known(_)
+            | Expr::Today
+            | Expr::Now
+            | Expr::Field(_)
+            | Expr::Age
+            | Expr::Call(..)
+            | Expr::Records(_) => Bond::Single,
+        }
+    }
+
+    /// The text of this part within one whose words belong together like this.
+    fn within(&self, bond: Bond) -> String {
+        if self.bond() < bond {
+            format!("({self})")
+        } else {
+            self.to_string()
+        }
+    }
+}
+
+/// Parts in a row, with a sign or word between them.
+fn row(parts: &[Part], bond: Bond, between: &str) -> String {
+    let parts: Vec<String> = parts.iter().map(|part| part.within(bond)).collect();
+    parts.join(between)
+}
+
+/// As a person would write it: reading this text gives the same part.
+impl fmt::Display for Part {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.expr {
+            Expr::Known(Value::Text(text)) => out.write_str(&quoted(text)),
+            // No written value depends on the time.
+            Expr::Known(value) => out.write_str(&value.shown(&Clock::utc(TimeMs(0)))),
+            Expr::Today => out.write_str("today"),
+            Expr::Now => out.write_str("now"),
+            Expr::Field(name) => out.write_str(&written(name)),
+            Expr::Age => out.write_str("age"),
+            Expr::Not(part) => write!(out, "not {}", part.within(Bond::Not)),
+            Expr::All(parts) => out.write_str(&row(parts, Bond::Not, " and ")),
+            Expr::Either(parts) => out.write_str(&row(parts, Bond::All, " or ")),
+            Expr::Compare(comparison) => {
+                let Comparison { left, test, right } = &**comparison;
+                let (left, right) = (left.within(Bond::Sum), right.within(Bond::Sum));
+                write!(out, "{left} {test} {right}")
+            }
+            Expr::Among(among) => {
+                let value = among.value.within(Bond::Sum);
+                let not = if among.is_not { "not " } else { "" };
+                write!(
+                    out,
+                    "{value} {not}in [{}]",
+                    row(&among.list, Bond::Sum, ", ")
+                )
+            }
+            Expr::Missing { of, is_not } => {
+                let not = if *is_not { "not " } else { "" };
+                write!(out, "{} is {not}missing", of.within(Bond::Sum))
+            }
+            Expr::Reckon(first, steps) => {
+                let is_product = self.bond() == Bond::Product;
+                let bond = if is_product {
+                    Bond::Single
+                } else {
+                    Bond::Product
+                };
+                out.write_str(&first.within(bond))?;
+                steps
+                    .iter()
+                    .try_for_each(|step| write!(out, " {} {}", step.sign, step.part.within(bond)))
+            }
+            Expr::Choose(choice) => {
+                let Choice {
+                    when,
+                    then,
+                    otherwise,
+                } = &**choice;
+                let (when, then) = (when.within(Bond::Either), then.within(Bond::Either));
+                write!(out, "if {when} then {then} else {otherwise}")
+            }
+            Expr::Call(function, given) => {
+                let name = name_of(&Function::ALL, function);
+                write!(out, "{name}({})", row(given, Bond::Choice, ", "))
+            }
+            Expr::Records(records) => {
+                write!(
+                    out,
+                    "{}({}",
+                    name_of(&Fold::ALL, &records.fold),
+                    records.named()
+                )?;
+                if let Some(only) = &records.only {
+                    write!(out, ", {only}")?;
+                }
+                out.write_str(")")
+            }
+        }
+    }
+}
+
+impl Records {
+    /// The kind and the field, as a formula writes them.
+    pub fn named(&self) -> String {
+        if self.field.is_empty() {
+            written(&self.kind)
+        } else {
+            written(&format!("{}.{}", self.kind, self.field))
+        }
+    }
+}

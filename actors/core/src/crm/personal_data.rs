@@ -1,0 +1,647 @@
+//! Where the exchange has something of a person outside, and what becomes of it when the person is erased.
+//!
+//! Invariant: [`holds`] names every table, so that nobody can add one and forget the people in it. Finding and
+//! erasing are one function ([`Traces::of`]): a row in which nothing is left is one that it lets stay.
+
+use super::case::{Case, CaseContent};
+use super::person::{Person, is_written, without_numbers, without_word};
+use super::{Owed, Version, Versioned};
+use crate::acd::abandoned::is_same_number;
+use crate::call::cdr::{CdrRow, record_of};
+use crate::call::{LegRole, LegRow};
+use crate::crm::customer::read_customer;
+use crate::encoding::{decode_row, encode_row, retold};
+use crate::ids::{CustomerId, Extension, TenantId};
+use crate::number::E164;
+use crate::operations::dead_letter::{DeadLetterRow, Delivery};
+use crate::operations::event::{EventRow, Value};
+use crate::outbound::task::Task;
+use crate::ports::{RowsRead, Table};
+use crate::recording::RecordingRow;
+use crate::security::access::AuditRow;
+use crate::site::Site;
+
+/// Digits at the end of a number by which rows are told apart that surely do not have it.
+const LAST_DIGITS: usize = 7;
+/// Of a number, the beginning that says a price stays only if it lacks at least so many digits.
+const DIGITS_GONE: usize = 4;
+/// Fields that tell which thing a row is about. They stay even if they look like the number of the person: with another
+/// id it would be another thing.
+const NAMES: [&str; 8] = [
+    "tenant", "id", "kind", "customer", "client", "owner", "agent", "queue",
+];
+
+/// How a table has something of people outside.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holds {
+    /// It has nothing: figures, machines, the people of the house and their phones.
+    Nothing,
+    /// Settings, as the company itself has written them. They stay until the company changes them.
+    Settings,
+    /// The wish of people not to be called. It holds on, or campaigns would call them again.
+    Wishes,
+    /// Rows in the memory of the nodes. `State::forget_in_memory` erases them.
+    Memory,
+    /// Rows that belong to a customer, or lead to one. They go with the customer, by `State::delete_customer`, or with
+    /// the case or task to which they lead.
+    WithCustomer,
+    /// Rows on the disk that may speak of anybody. [`Traces::of`] says what becomes of each.
+    Texts,
+}
+
+/// How a table has something of people outside. A new table needs its place here; if its rows speak of people, see
+/// that they are also in the file that a person gets (`node/duties/src/rights`).
+pub fn holds(table: Table) -> Holds {
+    match table {
+        Table::Meta
+        | Table::Node
+        | Table::Address
+        | Table::Registration
+        | Table::Queue
+        | Table::Figure
+        | Table::Blob
+        | Table::Secret
+        | Table::Trunk
+        | Table::Usage
+        | Table::Ban
+        | Table::Failing
+        | Table::Hours
+        | Table::Token
+        | Table::Phone
+        | Table::Subscription
+        | Table::Progress
+        | Table::CdrByCall
+        | Table::Interval
+        | Table::IntervalOutcome
+        | Table::Statement
+        | Table::CaseSum
+        | Table::Explanation
+        | Table::Faq
+        | Table::Erased
+        | Table::Alarm
+        | Table::Acknowledgement
+        | Table::Tombstone => Holds::Nothing,
+        Table::Site | Table::Forwarding | Table::Removed => Holds::Settings,
+        Table::OptOut => Holds::Wishes,
+        Table::Call
+        | Table::Agent
+        | Table::Timer
+        | Table::Reply
+        | Table::Spending
+        | Table::Bill
+        | Table::Unreached
+        | Table::Leftover
+        | Table::Place
+        | Table::Callback
+        | Table::Message
+        | Table::Campaign
+        | Table::Erasure
+        | Table::DeadLetter => Holds::Memory,
+        Table::CustomerByNumber
+        | Table::CustomerByName
+        | Table::RecordByCustomer
+        | Table::HistoryByAge
+        | Table::CustomerBySegment
+        | Table::CaseIndex
+        | Table::TaskIndex
+        | Table::Merged
+        | Table::Contact => Holds::WithCustomer,
+        Table::Cdr
+        | Table::Recording
+        | Table::Owed
+        | Table::Customer
+        | Table::Record
+        | Table::Interaction
+        | Table::History
+        | Table::Case
+        | Table::Task
+        | Table::Standing
+        | Table::CustomerImport
+        | Table::Audit
+        | Table::Event => Holds::Texts,
+    }
+}
+
+/// The tables that are searched for a person, in this order: first the records of calls, since others follow from
+/// them, and last the events, among which are those of the search itself.
+pub fn searched() -> Vec<Table> {
+    let mut tables: Vec<Table> = Table::ALL.into_iter().collect();
+    tables.retain(|table| holds(*table) == Holds::Texts);
+    tables.sort_by_key(|table| match table {
+        Table::Cdr => 0,
+        Table::Event => 2,
+        _ => 1,
+    });
+    tables
+}
+
+/// The fate of a row when the person is erased.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trace {
+    /// It has nothing of the person, or has to be kept.
+    Stays,
+    /// It is about the person alone.
+    Goes,
+    /// It stays without the person, as this value.
+    Becomes(Vec<u8>),
+}
+
+impl From<Option<Vec<u8>>> for Trace {
+    fn from(value: Option<Vec<u8>>) -> Self {
+        value.map_or(Self::Stays, Self::Becomes)
+    }
+}
+
+/// A row about somebody or something else, with other words where `change` says so; `None` if it stays as it is.
+fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
+    retold(value, |field, text| match NAMES.contains(&field) {
+        true => None,
+        false => change(text),
+    })
+}
+
+/// Looks for a person in rows.
+pub struct Traces<'a> {
+    tenant: &'a TenantId,
+    site: &'a Site,
+    person: &'a Person,
+    /// The numbers that only the person has.
+    own: Vec<String>,
+    /// All numbers of the person.
+    all: Vec<String>,
+    /// Parts of the bytes of a record of a call, one of which is there if it speaks of the person.
+    parts: Vec<Vec<u8>>,
+}
+
+impl<'a> Traces<'a> {
+    /// Looks for this person in the rows of a tenant with this site.
+    pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a Person) -> Self {
+        // Somebody may have written a number of the house on a card. Nobody is found by that.
+        let is_outside = |number: &String| {
+            let numbers = site.numbers.keys().map(String::as_str);
+            let mut house = numbers.chain(site.extensions.keys().map(Extension::as_str));
+            !house.any(|own| is_same_number(own, number))
+        };
+        let texts = |numbers: &[E164]| -> Vec<String> {
+            let texts = numbers.iter().map(ToString::to_string);
+            texts.filter(is_outside).collect()
+        };
+        let (own, shared) = (texts(&person.numbers), texts(&person.shared));
+        let end = |number: &String| {
+            let from = number.len().saturating_sub(LAST_DIGITS);
+            number.as_bytes().get(from..).unwrap_or_default().to_vec()
+        };
+        let ids = person.ids().map(|id| id.as_str().as_bytes().to_vec());
+        let ids = ids.filter(|id| !id.is_empty());
+        Self {
+            tenant,
+            site,
+            person,
+            parts: own.iter().map(end).chain(ids).collect(),
+            all: own.iter().cloned().chain(shared).collect(),
+            own,
+        }
+    }
+
+    /// The fate of a row of a table that [`Holds::Texts`].
+    pub fn of(&self, rows: &(impl RowsRead + ?Sized), table: Table, value: &[u8]) -> Trace {
+        match table {
+            Table::Cdr => self.in_record(rows, value),
+            Table::Recording => self.in_recording(rows, value),
+            Table::Owed => {
+                let record = decode_row::<Owed>(value).and_then(|row| record_of(rows, row.call));
+                match record {
+                    Some(record) if record.is_erased => Trace::Goes,
+                    _ => Trace::Stays,
+                }
+            }
+            Table::Case => self.in_case(value),
+            Table::Task => self.in_task(value),
+            Table::History => self.in_version(value),
+            // Sorting all customers goes on behind the last one. Without that one it begins anew.
+            Table::Standing => {
+                in_words(value, |text| self.is_customer(text).then(String::new)).into()
+            }
+            Table::Event => self.in_event(value),
+            Table::Audit => self.in_audit(value),
+            // The reason why a line was refused may quote it.
+            Table::CustomerImport => {
+                in_words(value, |text| self.without_name(text, self.without(text))).into()
+            }
+            _ => in_words(value, |text| self.without(text)).into(),
+        }
+    }
+
+    fn has(&self, number: &str) -> bool {
+        self.own.iter().any(|own| is_same_number(own, number))
+    }
+
+    /// The same for a number in a row that surely is about the person.
+    fn has_ever(&self, number: &str) -> bool {
+        self.all.iter().any(|own| is_same_number(own, number))
+    }
+
+    fn without(&self, text: &str) -> Option<String> {
+        let is_own = |number: &str| self.own.iter().any(|own| is_written(own, number));
+        without_numbers(text, is_own)
+    }
+
+    /// A text that has changed already, or not, without the name of the person as well.
+    fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
+        let present = changed.as_deref().unwrap_or(text);
+        without_word(present, &self.person.name).or(changed)
+    }
+
+    fn is_customer(&self, id: &str) -> bool {
+        self.person.ids().any(|own| own.as_str() == id)
+    }
+
+    /// The record of a call: it stays for the sums, as one with nobody.
+    fn in_record(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
+        let may_be = self.parts.iter().any(|part| {
+            let mut places = value.windows(part.len());
+            places.any(|place| place == part.as_slice())
+        });
+        let row = may_be.then(|| decode_row::<CdrRow>(value)).flatten();
+        let row = row.filter(|row| self.is_about(rows, row));
+        let Some(mut row) = row else {
+            // Somebody may have written the number into a note about another call.
+            return in_words(value, |text| self.without(text)).into();
+        };
+        self.take_out(&mut row);
+        let erased = encode_row(&row);
+        let rest = retold(&erased, |_, text| self.without(text));
+        Trace::Becomes(rest.unwrap_or(erased))
+    }
+
+    /// True for a call with the person. One with another customer is not, whatever the number is.
+    fn is_about(&self, rows: &(impl RowsRead + ?Sized), row: &CdrRow) -> bool {
+        if row.tenant != *self.tenant {
+            return false;
+        }
+        let is_others = |id: &CustomerId| read_customer(rows, self.tenant, id).is_some();
+        match &row.customer {
+            Some(id) if self.is_customer(id.as_str()) => return true,
+            Some(id) if is_others(id) => return false,
+            _ => {}
+        }
+        let is_called = |leg: &LegRow| match &leg.role {
+            LegRole::Trunk(_, number) => self.has(number),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => false,
+        };
+        self.has(row.outside()) || row.legs.iter().any(is_called)
+    }
+
+    fn take_out(&self, row: &mut CdrRow) {
+        // Any number from which the person has called is one of the person.
+        let outside = row.outside().to_owned();
+        let extension = Extension::from(outside.as_str());
+        let is_outside = !row.is_erased && !self.site.extensions.contains_key(&extension);
+        let is_theirs = |number: &str| {
+            let is_same = is_outside && !number.is_empty() && outside == number;
+            is_same || self.has_ever(number)
+        };
+        // A rate of the site may depend on the number that we have called, and a bill on the rate.
+        let without_end = |role: &mut LegRole| {
+            if let LegRole::Trunk(_, number) = role
+                && is_theirs(number)
+            {
+                *number = self.priced(number);
+            }
+        };
+        for leg in &mut row.legs {
+            let is_ours = match &leg.role {
+                LegRole::Trunk(_, number) => !is_theirs(number),
+                LegRole::Caller => !is_theirs(&row.from),
+                LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
+            };
+            without_end(&mut leg.role);
+            if let Some(forwarded) = leg.forwarded.as_mut().filter(|one| is_theirs(&one.to)) {
+                forwarded.to.clear();
+            }
+            if is_ours {
+                continue;
+            }
+            leg.remote = None;
+            leg.sip_call_id.clear();
+            // A leg with a target is one that we have called: it costs something.
+            if let Some(target) = &mut leg.target {
+                (target.uri, target.flow) = (String::new(), None);
+            }
+        }
+        for segment in &mut row.segments {
+            let others = segment.with.iter_mut().chain(&mut segment.ended_by);
+            others.chain([&mut segment.party]).for_each(without_end);
+        }
+        for visit in &mut row.menus {
+            without_end(&mut visit.party);
+            visit.keys.clear();
+        }
+        for transfer in row.transfers.iter_mut().filter(|one| is_theirs(&one.to)) {
+            transfer.to.clear();
+        }
+        let numbers = row.not_forwarded.iter_mut().map(|one| &mut one.to);
+        numbers.filter(|to| is_theirs(to)).for_each(String::clear);
+        if is_theirs(&row.from) {
+            row.from = match row.callback {
+                Some(_) => self.priced(&row.from),
+                None => String::new(),
+            };
+        }
+        if is_theirs(&row.to) {
+            row.to.clear();
+        }
+        if let Some(survey) = &mut row.survey {
+            survey.keep_score_only();
+        }
+        row.summary.note.clear();
+        row.summary.notes.clear();
+        row.summary.guides.clear();
+        row.summary.secrets.clear();
+        (row.customer, row.task) = (None, None);
+        row.is_erased = true;
+    }
+
+    /// A case that waits for the person goes. Others may have the number as the one to be called back.
+    fn in_case(&self, value: &[u8]) -> Trace {
+        let Some(mut row) = decode_row::<Case>(value) else {
+            return Trace::Stays;
+        };
+        let content = &row.content;
+        let is_theirs = match &content.customer {
+            Some(id) => self.is_customer(id.as_str()),
+            None => content.number.is_some_and(|one| self.has_number(one)),
+        };
+        if is_theirs && row.tenant == *self.tenant {
+            return Trace::Goes;
+        }
+        let is_changed = self.take_out_of_case(&mut row.content);
+        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// A task goes if it is to call the person. Somebody else may have been called at the number before.
+    fn in_task(&self, value: &[u8]) -> Trace {
+        let Some(mut row) = decode_row::<Task>(value) else {
+            return Trace::Stays;
+        };
+        let customer = row.customer.as_ref().map_or("", CustomerId::as_str);
+        let is_theirs = self.is_customer(customer) || self.has_number(row.number);
+        if is_theirs && row.tenant == *self.tenant {
+            return Trace::Goes;
+        }
+        let attempts = row.attempts.len();
+        row.attempts.retain(|one| !self.has_number(one.number));
+        let is_changed = row.attempts.len() != attempts;
+        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// Former versions of things that belong to others now.
+    fn in_version(&self, value: &[u8]) -> Trace {
+        let Some(mut row) = decode_row::<Version>(value) else {
+            return Trace::Stays;
+        };
+        let is_changed = match &mut row.content {
+            Versioned::Case(content) => self.take_out_of_case(content),
+            Versioned::Record(content) => self.take_out_customer(&mut content.customer),
+            Versioned::Customer(_) => false,
+        };
+        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    fn has_number(&self, number: E164) -> bool {
+        self.has(&number.to_string())
+    }
+
+    /// Takes the person out of the parts of a case that are no texts. True if there was something.
+    fn take_out_of_case(&self, content: &mut CaseContent) -> bool {
+        let number = content.number.take_if(|number| self.has_number(*number));
+        let is_customers = self.take_out_customer(&mut content.customer);
+        is_customers || number.is_some()
+    }
+
+    fn take_out_customer(&self, customer: &mut Option<CustomerId>) -> bool {
+        let taken = customer.take_if(|id| self.is_customer(id.as_str()));
+        taken.is_some()
+    }
+
+    /// The fate of a row whose texts may have a number of the person. `changed` is the row without other traces, if it
+    /// had some.
+    fn without_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> Trace {
+        let present = changed.as_deref().unwrap_or(value);
+        in_words(present, |text| self.without(text))
+            .or(changed)
+            .into()
+    }
+
+    /// The beginning of a number, as far as a rate of the site needs it.
+    fn priced(&self, number: &str) -> String {
+        let whole = self.site.whole_number(number);
+        let rates = self.site.tariff.rates.iter();
+        let fits = rates.filter(|rate| {
+            whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len()
+        });
+        let best = fits.max_by_key(|rate| rate.prefix.len());
+        best.map(|rate| rate.prefix.clone()).unwrap_or_default()
+    }
+
+    /// A recording goes with its call, unless somebody has to keep it. That may be words that the caller has spoken for
+    /// a flow.
+    fn in_recording(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
+        let Some(row) = decode_row::<RecordingRow>(value) else {
+            return Trace::Stays;
+        };
+        if row.is_held || row.ended_at.is_none() {
+            return Trace::Stays;
+        }
+        let is_theirs = match record_of(rows, row.call) {
+            Some(record) => record.is_erased,
+            // The record was deleted by its age.
+            None => {
+                let is_of_house = |number: &str| {
+                    let extensions = &self.site.extensions;
+                    extensions.contains_key(&Extension::from(number))
+                };
+                let mut ends = [&row.from, &row.to].into_iter();
+                ends.any(|number| !is_of_house(number) && self.has(number))
+            }
+        };
+        if is_theirs && row.tenant == *self.tenant {
+            return Trace::Goes;
+        }
+        in_words(value, |text| self.without(text)).into()
+    }
+
+    /// A dead letter without the person; `None` if it has no trace of them.
+    pub(crate) fn in_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
+        let mut erased = row.clone();
+        if let Some(reason) = self.without_name(&row.reason, self.without(&row.reason)) {
+            erased.reason = reason;
+        }
+        if let Delivery::Event { event, .. } = &mut erased.delivery
+            && let Trace::Becomes(value) = self.in_event(&encode_row(event))
+        {
+            *event = decode_row(&value)?;
+        }
+        (erased != *row).then_some(erased)
+    }
+
+    fn in_event(&self, value: &[u8]) -> Trace {
+        let Some(mut row) = decode_row::<EventRow>(value) else {
+            return Trace::Stays;
+        };
+        let is_customers = row.kind.starts_with("customer.") && self.is_customer(&row.entity);
+        let names_customer = |(name, value): &(String, Value)| match value {
+            Value::Text(text) => match name.as_str() {
+                "customer" => self.is_customer(text),
+                "others" => text.split(',').any(|id| self.is_customer(id)),
+                _ => self.without(text).is_some(),
+            },
+            Value::Number(_) | Value::Absent => false,
+        };
+        let is_about = is_customers || row.fields.iter().any(names_customer);
+        if !is_about && self.without(&row.entity).is_none() {
+            return Trace::Stays;
+        }
+        if is_customers {
+            row.entity.clear();
+        } else if let Some(entity) = self.without(&row.entity) {
+            row.entity = entity;
+        }
+        for (name, value) in &mut row.fields {
+            let Value::Text(text) = value else { continue };
+            let others = text.split(',').filter(|id| !self.is_customer(id));
+            let changed = match name.as_str() {
+                "customer" if self.is_customer(text) => Some(String::new()),
+                "others" => Some(others.collect::<Vec<_>>().join(",")),
+                _ => self.without_name(text, self.without(text)),
+            };
+            match changed {
+                Some(changed) if changed.is_empty() => *value = Value::Absent,
+                Some(changed) => *value = Value::Text(changed),
+                None => {}
+            }
+        }
+        let erased = encode_row(&row);
+        Trace::from(Some(erased).filter(|erased| erased != value))
+    }
+
+    /// The audit trail still says what was done, when and by whom.
+    fn in_audit(&self, value: &[u8]) -> Trace {
+        let Some(mut row) = decode_row::<AuditRow>(value) else {
+            return Trace::Stays;
+        };
+        // Other things, such as queues and agents, may have the same id or name.
+        let is_of_customers = row.what.contains("customer");
+        let texts = [Some(&mut row.on), row.refused.as_mut()];
+        for text in texts.into_iter().flatten() {
+            let mut changed = self.without(text);
+            if is_of_customers {
+                changed = self.without_name(text, changed);
+                for id in self.person.ids() {
+                    let present = changed.as_deref().unwrap_or(text);
+                    changed = without_word(present, id.as_str()).or(changed);
+                }
+            }
+            if let Some(changed) = changed {
+                *text = changed;
+            }
+        }
+        let erased = encode_row(&row);
+        Trace::from(Some(erased).filter(|erased| erased != value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::ports::Row;
+    use crate::site::ExtensionSpec;
+    use crate::time::TimeMs;
+
+    struct NoRows;
+
+    impl RowsRead for NoRows {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            Vec::new()
+        }
+    }
+
+    #[test]
+    fn other_things_keep_their_ids_and_names() {
+        let mut site = Site::default();
+        let house = Extension::from("4930500500");
+        site.extensions.insert(house, ExtensionSpec::default());
+        let numbers = ["+493012345678", "+4930500500"];
+        let numbers: [E164; 2] = numbers.map(|one| one.parse().expect("a number"));
+        let person = Person {
+            name: "Anna".to_owned(),
+            numbers: numbers.into(),
+            ..Person::default()
+        };
+        let tenant = TenantId::from("t");
+        let traces = Traces::new(&tenant, &site, &person);
+        let record = |serial| {
+            let texts = [
+                ("id", "03012345678"),
+                ("serial", serial),
+                ("hotline", "030500500"),
+            ];
+            encode_row(&BTreeMap::from(texts))
+        };
+        assert_eq!(
+            traces.of(&NoRows, Table::Record, &record("03012345678")),
+            Trace::Becomes(record(""))
+        );
+        let deed = |what: &str, on: &str| AuditRow {
+            at: TimeMs(1),
+            by: "sue".to_owned(),
+            token: None,
+            what: what.to_owned(),
+            on: on.to_owned(),
+            refused: None,
+        };
+        let fate = |row: &AuditRow| traces.of(&NoRows, Table::Audit, &encode_row(row));
+        assert_eq!(fate(&deed("queue edit", "Anna")), Trace::Stays);
+        let wanted = encode_row(&deed("customer list", "[erased]"));
+        assert_eq!(fate(&deed("customer list", "Anna")), Trace::Becomes(wanted));
+    }
+
+    #[test]
+    fn records_are_searched_first_and_events_last() {
+        let tables = searched();
+        assert_eq!(tables.first(), Some(&Table::Cdr));
+        assert_eq!(tables.last(), Some(&Table::Event));
+        assert!(tables.iter().all(|table| holds(*table) == Holds::Texts));
+    }
+
+    #[test]
+    fn beginning_of_a_number_stays_for_its_price() {
+        let mut site = Site::default();
+        let rates = [("", 1), ("+49", 2), ("+4930", 3), ("+493012345678", 4)];
+        site.tariff.rates = rates
+            .map(|(prefix, per_minute)| crate::site::RateSpec {
+                prefix: prefix.to_owned(),
+                per_minute,
+            })
+            .to_vec();
+        let (tenant, person) = (TenantId::from("t"), Person::default());
+        let traces = Traces::new(&tenant, &site, &person);
+        for (number, wanted) in [
+            ("+493012345678", "+4930"),
+            ("+4930123", "+49"),
+            ("+498912345678", "+49"),
+            ("+8613800138000", ""),
+        ] {
+            assert_eq!(traces.priced(number), wanted, "{number}");
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Calls that were promised for cases. If the kind of a case names a campaign, such a call is a task there, so that
+//! somebody makes it in time. Otherwise only the owner of the case is told of the time.
+//!
+//! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
+//! the task is noted on the case, with the time of the next one.
+
+use crate::crm::case::{Case, CaseOwner};
+use crate::limits;
+use crate::outbound::task::{NewTask, Task, keys, tasks_at};
+use crate::ports::Rows;
+use crate::state::State;
+
+impl State {
+    /// The task for the call that was promised for a case; `None` if there is none, or the owner calls without one.
+    fn promised_call(&self, case: &Case) -> Option<NewTask> {
+        let content = &case.content;
+        let due = content.call_back.filter(|_| case.is_open())?;
+        let kind = self.site(&case.tenant)?.case_kind(&content.kind)?;
+        let agent = match &content.owner {
+            Some(CaseOwner::Agent(agent)) => Some(agent.clone()),
+            Some(CaseOwner::Team(_) | CaseOwner::Queue(_)) | None => None,
+        };
+        Some(NewTask {
+            campaign: kind.campaign.clone()?,
+            customer: content.customer.clone(),
+            number: content.number,
+            due: Some(due),
+            case: Some(case.id),
+            agent,
+            why: content.subject.clone(),
+        })
+    }
+
+    /// Brings the task of a case in line with the case, which is new or has changed.
+    pub(crate) fn follow_case(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: &Case) {
+        let old = before.and_then(|before| self.promised_call(before));
+        let new = self.promised_call(after);
+        let is_closed = before.is_some_and(Case::is_open) && !after.is_open();
+        if old == new && !is_closed {
+            return;
+        }
+        let party = |wish: &NewTask| (wish.campaign.clone(), wish.customer.clone(), wish.number);
+        let is_withdrawn = old.is_some() && old.as_ref().map(party) != new.as_ref().map(party);
+        if is_closed || is_withdrawn {
+            let why = if is_closed {
+                "the case is closed"
+            } else {
+                "the case does not promise this call any more"
+            };
+            self.end_tasks_of_case(rows, &after.tenant, (after.id, why));
+        }
+        if let Some(new) = new {
+            // The customer may be among the opt-outs. Then the owner is told of the time all the same.
+            let _ = self.add_task(rows, &after.tenant, new);
+        }
+    }
+
+    /// True if another task stands for the next call that was promised for the case of this one.
+    pub(crate) fn is_promised_again(&self, rows: &dyn Rows, task: &Task) -> bool {
+        let Some(case) = task.case else {
+            return false;
+        };
+        let list = keys::of_case(&task.tenant, case);
+        let all = tasks_at(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
+        let mut others = all.iter().filter(|other| other.id != task.id);
+        others.any(|other| other.state.is_open())
+    }
+}

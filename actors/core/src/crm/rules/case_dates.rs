@@ -1,0 +1,320 @@
+//! Cases that follow from something else: their dates come, their owners leave the site, outcomes open them, and the
+//! customer of a call becomes known.
+//!
+//! All of it is noted first, and done at the end of the command, because cases are rows. Everything stands in rows and
+//! deadlines of the log, so that it goes on when the node that leads is lost.
+
+use std::collections::BTreeSet;
+
+use super::cases::first_owner;
+use crate::crm::case::{
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSpec, NewCase, Search, cases_of_call,
+    due_cases, find_cases, read_case,
+};
+use crate::crm::customer::read_customer;
+use crate::crm::{HistoryOf, WrittenBy};
+use crate::desktop::session::TalkDraft;
+use crate::ids::{AgentId, CallId, CaseId, CustomerId, KindName, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, RowsRead};
+use crate::site::Site;
+use crate::state::{Deadline, Of, State};
+use crate::time::TimeMs;
+
+/// Cases that the command being applied has to look at.
+#[derive(Debug, Default)]
+pub(crate) struct CasesNoted {
+    /// Kinds of which the date of a case has come.
+    pub(crate) due: BTreeSet<Of<KindName>>,
+    /// Owners who have left the site.
+    pub(crate) left: BTreeSet<Of<CaseOwner>>,
+    /// Outcomes that open a case: the call, the agent, and the kind.
+    pub(crate) wanted: Vec<(TenantId, CallId, Option<AgentId>, KindName)>,
+    /// Calls whose customer has become known.
+    introduced: Vec<(TenantId, CallId, CustomerId)>,
+    /// Cases for which an agent has talked with the customer, and when that call began.
+    pub(crate) called: Vec<(TenantId, CaseId, TimeMs)>,
+    /// Agents who have begun to write about a talk, and may have left it.
+    pub(crate) drafts: BTreeSet<Of<AgentId>>,
+    /// Agents who have left the site, with what they had begun to write.
+    pub(crate) left_behind: Vec<(Of<AgentId>, Box<TalkDraft>)>,
+}
+
+impl State {
+    /// Notes that the customer of a call has become known.
+    pub(crate) fn introduce_to_cases(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        customer: &CustomerId,
+    ) {
+        let introduced = (tenant.clone(), call, customer.clone());
+        self.batch.cases.introduced.push(introduced);
+    }
+
+    /// Notes the owners that leave with another site.
+    pub(crate) fn site_owners(&mut self, before: Option<&Site>, site: &Site) {
+        let Some(before) = before else {
+            return;
+        };
+        let agents = before.agents.keys().cloned().map(CaseOwner::Agent);
+        let teams = before.agents.values().filter_map(|spec| spec.team.clone());
+        let queues = before.queues.keys().cloned().map(CaseOwner::Queue);
+        let all = agents.chain(teams.map(CaseOwner::Team)).chain(queues);
+        let all: BTreeSet<CaseOwner> = all.collect();
+        let left = all.into_iter().filter(|owner| !site.has_owner(owner));
+        let left = left.map(|owner| (site.tenant.clone(), owner));
+        self.batch.cases.left.extend(left);
+    }
+
+    /// Does what the command has left to be done about cases.
+    pub(crate) fn look_at_cases(&mut self, rows: &mut dyn Rows) {
+        let noted = std::mem::take(&mut self.batch.cases);
+        for (tenant, case, since) in noted.called {
+            self.customer_called(rows, &tenant, (case, since));
+        }
+        // Before the outcomes, which open no second case of the same kind.
+        for key in noted.drafts {
+            self.finish_draft(rows, &key);
+        }
+        for (key, draft) in noted.left_behind {
+            self.write_draft(rows, &key, *draft);
+        }
+        for (tenant, call, agent, kind) in noted.wanted {
+            self.open_for_outcome(rows, &tenant, (call, agent), kind);
+        }
+        for (tenant, call, customer) in noted.introduced {
+            let mut cases = cases_of_call(rows, &tenant, call);
+            cases.extend(cases_of_numbers(rows, &tenant, &customer));
+            for case in cases {
+                if case.content.customer.is_none() {
+                    let edit = CaseEdit {
+                        case: case.id,
+                        customer: Some(customer.clone()),
+                        ..CaseEdit::default()
+                    };
+                    self.write_following(rows, &tenant, CaseChange::Edit(edit), self.written_by());
+                }
+            }
+        }
+        for (tenant, owner) in noted.left {
+            self.owner_left(rows, &tenant, owner);
+        }
+        for (tenant, kind) in noted.due {
+            let now = self.meta.now;
+            for case in due_cases(rows, &tenant, &kind, (now, limits::CASES_AT_ONCE)) {
+                self.tell_dates(rows, &case);
+            }
+        }
+    }
+
+    /// Writes a change that follows from another one. It is left out if it makes no sense any more.
+    fn write_following(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        change: CaseChange,
+        by: WrittenBy,
+    ) {
+        if let Ok(planned) = self.plan_case(rows, tenant, change) {
+            self.write_case(rows, planned, by);
+        }
+    }
+
+    /// Opens a case for an outcome, unless the call has one of this kind already: outcomes may be chosen again. If the
+    /// customer has an open one of this kind, the call is added to that one.
+    fn open_for_outcome(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (call, agent): (CallId, Option<AgentId>),
+        kind: KindName,
+    ) {
+        let known = cases_of_call(rows, tenant, call);
+        if known.iter().any(|case| case.content.kind == kind) {
+            return;
+        }
+        let by = match (self.written_by(), &agent) {
+            // The agent has dialled the code of the outcome.
+            (WrittenBy::Exchange, Some(agent)) => WrittenBy::Token(agent.to_string()),
+            (by, _) => by,
+        };
+        if let Some(open) = self.open_case_of_party(rows, tenant, call, &kind) {
+            let edit = CaseEdit {
+                case: open.id,
+                call: Some(call),
+                ..CaseEdit::default()
+            };
+            if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(edit)) {
+                self.write_case(rows, planned, by);
+                self.case_event("case.changed", &open, []);
+                return;
+            }
+        }
+        let new = NewCase {
+            call: Some(call),
+            agent,
+            ..NewCase::of(kind)
+        };
+        self.write_following(rows, tenant, CaseChange::Open(new), by);
+    }
+
+    /// The newest open case of a kind that the other party of a call has with the same client company. Somebody who is
+    /// no customer is known by a proven number.
+    fn open_case_of_party(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+        kind: &KindName,
+    ) -> Option<Case> {
+        let facts = self.facts_of_call(rows, tenant, call).ok()?;
+        let customer = facts
+            .customer
+            .and_then(|id| read_customer(rows, tenant, &id));
+        let list = match &customer {
+            Some(customer) => CaseList::Customer(customer.profile.id.clone()),
+            None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
+        };
+        let client = facts.client.or_else(|| customer?.profile.client);
+        let search = Search {
+            lists: vec![list],
+            is_over: Some(false),
+            most: limits::CASES_OF_CALLER,
+            look_at: limits::CASES_OF_CALLER,
+            ..Search::default()
+        };
+        let is_same = |case: &Case| case.content.kind == *kind && case.content.client == client;
+        let found = find_cases(rows, tenant, &search, is_same).cases;
+        found.into_iter().max_by_key(|case| case.id)
+    }
+
+    /// Gives the open cases of an owner who has left to others, in portions.
+    fn owner_left(&mut self, rows: &mut dyn Rows, tenant: &TenantId, owner: CaseOwner) {
+        let site = self.site(tenant).cloned();
+        let Some(site) = site.filter(|site| !site.has_owner(&owner)) else {
+            return;
+        };
+        let search = Search {
+            lists: vec![CaseList::Owner(Some(owner.clone()))],
+            is_over: Some(false),
+            most: limits::CASES_AT_ONCE,
+            look_at: usize::MAX,
+            ..Search::default()
+        };
+        let found = find_cases(rows, tenant, &search, |_| true);
+        for before in found.cases {
+            let unknown = CaseSpec::default();
+            let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
+            let mut after = before.clone();
+            after.content.owner = first_owner(&site, spec, None, before.queue.as_ref());
+            after.version += 1;
+            after.updated_at = self.meta.now;
+            after.written_by = self.written_by();
+            let of = HistoryOf::Case(before.id);
+            self.keep_version(rows, tenant, &of, (&before).into());
+            self.replace_case(rows, Some(&before), Some(&after));
+            self.touch_customer_of(&after);
+            let fields = [
+                ("from", Value::from(owner.to_string())),
+                ("why", "the owner has left the site".into()),
+            ];
+            self.case_event("case.assigned", &after, fields);
+            self.follow_case(rows, Some(&before), &after);
+        }
+        if found.next.is_some() {
+            let deadline = Deadline::CasesOf(tenant.clone(), owner);
+            self.at(self.meta.now, deadline);
+        }
+    }
+
+    /// Tells the owner of a case of the dates that have come since the last time.
+    fn tell_dates(&mut self, rows: &mut dyn Rows, before: &Case) {
+        let now = self.meta.now;
+        let has_come =
+            |date: Option<TimeMs>| date.is_some_and(|date| before.told_to < date && date <= now);
+        let content = &before.content;
+        let dates = [
+            ("case.reminder", before.remind_at),
+            ("case.step_late", before.step_due),
+            ("case.call_back", content.call_back),
+            ("case.overdue", content.due),
+        ];
+        let mut after = before.clone();
+        after.told_to = now;
+        self.replace_case(rows, Some(before), Some(&after));
+        for (kind, _) in dates.into_iter().filter(|(_, date)| has_come(*date)) {
+            let step = Some(content.step.as_str()).filter(|step| !step.is_empty());
+            self.case_event(kind, &after, [("step", Value::from(step))]);
+        }
+    }
+
+    /// The score that a customer has in queues because of open cases: the highest that a kind of them gives.
+    pub(crate) fn case_priority(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> i64 {
+        let site = self.site(tenant);
+        let site = site.filter(|site| site.records.cases.values().any(|kind| kind.priority != 0));
+        let Some(site) = site else {
+            return 0;
+        };
+        let search = Search {
+            lists: vec![CaseList::Customer(customer.clone())],
+            is_over: Some(false),
+            most: limits::CASES_OF_CALLER,
+            look_at: limits::CASES_OF_CALLER,
+            ..Search::default()
+        };
+        let found = find_cases(rows, tenant, &search, |_| true);
+        let kinds = found.cases.iter().map(|case| &case.content.kind);
+        let scores = kinds.filter_map(|kind| Some(site.case_kind(kind)?.priority));
+        scores.max().unwrap_or(0)
+    }
+
+    /// An agent has talked with the customer in a call for a case. A promise to call that is older than the talk is
+    /// kept now; a later one was made in it.
+    fn customer_called(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (id, since): (CaseId, TimeMs),
+    ) {
+        let case = read_case(rows, tenant, id);
+        let is_kept = case.is_some_and(|case| {
+            let promised = case.content.call_back;
+            promised.is_some_and(|at| at <= self.meta.now || case.updated_at <= since)
+        });
+        let kept = CaseEdit {
+            case: id,
+            call_back: Some(TimeMs(0)),
+            ..CaseEdit::default()
+        };
+        if is_kept && let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(kept)) {
+            self.write_case(rows, planned, self.written_by());
+        }
+    }
+}
+
+/// Cases that were opened for the numbers of a customer when nobody knew yet whose they are.
+fn cases_of_numbers(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    id: &CustomerId,
+) -> Vec<Case> {
+    let Some(customer) = read_customer(rows, tenant, id) else {
+        return Vec::new();
+    };
+    let numbers = customer.profile.numbers.iter().copied();
+    let search = Search {
+        lists: numbers.map(CaseList::Number).collect(),
+        most: limits::CASES_OF_CALLER,
+        look_at: limits::CASES_OF_CALLER,
+        ..Search::default()
+    };
+    let is_theirs = |case: &Case| customer.is_known_to(case.content.client.as_ref());
+    find_cases(rows, tenant, &search, is_theirs).cases
+}

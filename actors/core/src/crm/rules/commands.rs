@@ -1,0 +1,101 @@
+//! Commands about customers and what belongs to them: each is handed to the rule that carries it out.
+
+use crate::ids::TenantId;
+use crate::operations::event::Value;
+use crate::outbound::rules::call_list::MadeTask;
+use crate::ports::Rows;
+use crate::state::State;
+use crate::state::command::{CrmChange, Refusal, Reply, TaskChange, TaskReply};
+
+impl State {
+    /// Carries out a change of customers, records or cases and reports its outcome.
+    pub(crate) fn crm(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: String,
+        tenant: &TenantId,
+        change: CrmChange,
+    ) -> Reply {
+        let result = match change {
+            CrmChange::Put { profile, expected } => {
+                self.put_customer(rows, tenant, profile, expected)
+            }
+            CrmChange::Delete { customer } => self.delete_customer(rows, tenant, &customer),
+            CrmChange::Import(batch) => self.import(rows, tenant, batch),
+            CrmChange::Attach { call, customer } => {
+                self.attach_customer(rows, tenant, call, customer)
+            }
+            CrmChange::Copy { copy, note } => self.note_copy(rows, tenant, &copy, note),
+            CrmChange::Card(answer) => self.take_card(rows, tenant, answer),
+            CrmChange::Written { crm, calls } => self.calls_written(rows, tenant, &crm, calls),
+            CrmChange::PutRecord { content, expected } => {
+                self.put_record(rows, tenant, content, expected)
+            }
+            CrmChange::DeleteRecord { kind, id } => self.delete_record(rows, tenant, &kind, &id),
+            CrmChange::Case(change) => self.change_case(rows, tenant, *change),
+            CrmChange::DeleteCase { case } => self.delete_case(rows, tenant, case),
+            CrmChange::EndTalk(end) => self.write_talk_end(rows, tenant, *end),
+            CrmChange::Sort { site_version, step } => {
+                self.sort_step(rows, tenant, (site_version, step))
+            }
+            CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
+            CrmChange::Erase(wish) => self.begin_erasure(rows, tenant, wish),
+            CrmChange::EraseOn(portion) => self.erase_on(rows, tenant, portion),
+            CrmChange::Draft(agent, draft) => {
+                self.keep_draft(rows, &(tenant.clone(), agent), *draft)
+            }
+            CrmChange::CallFor(agent, case) => {
+                self.call_for_case(rows, &(tenant.clone(), agent), case)
+            }
+            CrmChange::Meet { call, profile } => self.meet_unknown(rows, tenant, (call, profile)),
+            CrmChange::Merge(from, into) => self.merge_customers(rows, tenant, (from, into)),
+            CrmChange::Lead(lead) => self.write_lead(rows, tenant, *lead),
+            CrmChange::FaqOpened(question) => Ok(self.faq_opened(rows, tenant, &question)),
+            CrmChange::Confirm(customer, field) => {
+                self.confirm_field(rows, tenant, (customer, field))
+            }
+        };
+        if !id.is_empty() && result != Ok(Reply::More) {
+            let (word, error) = match &result {
+                Ok(_) => ("done", None),
+                Err(refusal) => ("refused", Some(refusal.to_string())),
+            };
+            let fields = [("outcome", word.into()), ("error", Value::from(error))];
+            self.event("command.outcome", id, fields);
+        }
+        result.unwrap_or_else(Reply::Refused)
+    }
+
+    /// Carries out a change of tasks, campaigns or opt-outs.
+    fn change_tasks(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        change: TaskChange,
+    ) -> Result<Reply, Refusal> {
+        match change {
+            TaskChange::Next {
+                agent,
+                campaign,
+                is_paced,
+            } => {
+                let key = (tenant.clone(), agent);
+                return self.take_next(rows, &key, campaign.as_ref(), is_paced);
+            }
+            TaskChange::Add(wish) => {
+                let MadeTask { id, is_new } = self.add_task(rows, tenant, wish)?;
+                return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
+            }
+            TaskChange::List(batch) => return self.list_tasks(rows, tenant, batch),
+            TaskChange::Drop { task, why } => self.drop_task(rows, tenant, task, why)?,
+            TaskChange::Again { task, at, agent } => {
+                let before = self.plan_call_again(rows, tenant, task, (at, agent.as_ref()))?;
+                self.call_again_at(rows, &before, (at, agent));
+            }
+            TaskChange::Pause { campaign, on } => self.pause_campaign(tenant, campaign, on)?,
+            TaskChange::OptOut(wishes) => self.opt_out_by_command(rows, tenant, wishes)?,
+            TaskChange::OptIn { number } => self.opt_in(rows, tenant, number)?,
+        }
+        Ok(Reply::Done)
+    }
+}

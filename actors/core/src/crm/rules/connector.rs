@@ -1,0 +1,244 @@
+//! Callers whose customers stay in a company's own system: when that is asked who calls, and what becomes of the
+//! answer.
+//!
+//! The owner of a call asks, and the caller hears ringing, music or a greeting meanwhile. If nobody is known here
+//! by the number, a queue offers the call to no agent for a moment, so that tier and owner count from the first
+//! ring. After that, the answer counts as soon as it comes.
+//!
+//! Invariant: a call is never held back for longer than the site says, whatever the system does.
+
+use crate::call::CallRow;
+use crate::crm::customer::{customers_with, read_customer};
+use crate::crm::merge::{keep_numbers, read_merged};
+use crate::crm::rules::customers::attach;
+use crate::crm::{CallerCard, Card, CardAnswer, Customer, Fetched, WrittenBy, keys};
+use crate::ids::{CallId, CrmName, TenantId};
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::command::{Refusal, Reply};
+use crate::state::{Deadline, State, Wake};
+
+/// The calls that an entry has touched.
+#[derive(Debug, Default)]
+pub(crate) struct Noted {
+    /// Calls that have arrived or have come to a queue, with the number outside that is called.
+    pub(crate) callers: Vec<(CallId, Option<E164>)>,
+    /// Calls that are held back for the answer no longer.
+    pub(crate) released: Vec<CallId>,
+    /// Calls of which an agent has ended wrap-up.
+    pub(crate) wrapped_up: Vec<CallId>,
+    /// Records of the entry that were looked at.
+    pub(crate) records: usize,
+}
+
+impl CallRow {
+    /// True while no agent is offered the call, because it may soon be known who calls.
+    pub(crate) fn awaits_card(&self) -> bool {
+        self.card.as_ref().is_some_and(|card| card.until.is_some())
+    }
+}
+
+impl State {
+    /// Looks at the calls that have arrived with the last command, or have come to a queue: a company's own
+    /// system may have to be asked who calls.
+    pub(crate) fn ask_cards(&mut self, rows: &dyn Rows) {
+        for (id, called) in std::mem::take(&mut self.batch.own_crm.callers) {
+            self.ask_card(rows, id, called);
+        }
+    }
+
+    fn ask_card(&mut self, rows: &dyn Rows, id: CallId, called: Option<E164>) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        // Somebody who hides the number does not want to be looked up. A caller who awaits the ACK is, in the queue.
+        let is_open = call.from.is_proven() && !call.from.hidden && call.emergency.is_none();
+        let is_open = is_open && call.awaits_ack().is_none();
+        let number = call.from.e164.or(called).filter(|_| is_open);
+        let (Some(number), Some(site)) = (number, self.site(&call.tenant).cloned()) else {
+            return;
+        };
+        let queue = call.visit.as_ref().map(|visit| &visit.queue);
+        let crm = site.crm_of(queue, call.client.as_ref());
+        let Some((name, spec)) = crm.filter(|(_, spec)| spec.card.is_some()) else {
+            return;
+        };
+        // In another queue the call may belong to another company.
+        if call.card.as_ref().is_some_and(|card| card.from == *name) {
+            return;
+        }
+        let (present, waits) = (call.customer.clone(), call.is_waiting());
+        let mut own = customers_with(rows, &call.tenant, number);
+        own.retain(|one| one.fetched.as_ref().is_some_and(|copy| copy.from == *name));
+        let is_new = own.iter().any(|one| {
+            let copy = one.fetched.as_ref();
+            copy.is_some_and(|copy| now.since(copy.at) < spec.cache_ms)
+        });
+        let is_met = own
+            .iter()
+            .any(|one| Some(&one.profile.id) == present.as_ref());
+        let last = own.into_iter().max_by_key(|one| one.last_contact_at);
+        let holds = !is_new && waits && spec.wait_ms > 0 && present.is_none() && last.is_none();
+        let until = holds.then(|| now.plus(spec.wait_ms));
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.card = Some(CallerCard {
+                from: name.clone(),
+                number,
+                is_wanted: !is_new,
+                until,
+            });
+        }
+        if let Some(until) = until {
+            self.at(until, Deadline::Call(id));
+        }
+        if !is_new {
+            self.batch.wakes.push(Wake::Card(id));
+        }
+        // The number may belong to a customer of another company as well.
+        if let Some(last) = last.filter(|_| !is_met) {
+            self.meet(rows, id, &site, &last);
+        }
+    }
+
+    /// The time is over for which a call was held back.
+    pub(crate) fn card_due(&mut self, id: CallId) {
+        let now = self.meta.now;
+        let card = self.calls.get(&id).and_then(|call| call.card.as_ref());
+        let until = card.and_then(|card| card.until);
+        if until.is_some_and(|until| until <= now) {
+            self.hold_back_no_longer(id);
+        }
+    }
+
+    /// Takes in the answer of a company's own system about the number of a caller.
+    pub(crate) fn take_card(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        answer: CardAnswer,
+    ) -> Result<Reply, Refusal> {
+        let site = self.site(tenant).cloned();
+        let site = site.filter(|site| site.crms.contains_key(&answer.crm));
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("crm {}", answer.crm)))?;
+        let call = self.calls.get(&answer.call);
+        let call = call.filter(|call| call.tenant == *tenant && !call.recorded);
+        let card = call.and_then(|call| call.card.as_ref());
+        let is_wanted = card.is_some_and(|card| card.is_wanted && card.from == answer.crm);
+        if is_wanted {
+            self.customer_chosen(answer.call);
+        }
+        let number = answer.number;
+        let stored = answer
+            .card
+            .and_then(|card| self.store_card(rows, tenant, (&answer.crm, number), card));
+        let Some(customer) = stored else {
+            return Ok(Reply::Done);
+        };
+        if is_wanted {
+            self.meet(rows, answer.call, &site, &customer);
+        }
+        Ok(Reply::Customer {
+            id: customer.profile.id,
+            version: customer.version,
+        })
+    }
+
+    /// Keeps a customer as a company's own system has it. What that does not know stays as it is here. `None` if
+    /// the customer cannot be kept.
+    fn store_card(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (crm, number): (&CrmName, E164),
+        card: Card,
+    ) -> Option<Customer> {
+        let id = card.profile.id.clone();
+        let known = read_customer(rows, tenant, &id);
+        let mut profile = match &known {
+            Some(known) => {
+                let mut whole = card.profile.over(&known.profile, &card.columns);
+                keep_numbers(rows, known, &mut whole);
+                whole
+            }
+            None => card.profile,
+        };
+        if !profile.numbers.contains(&number) && profile.numbers.len() < limits::CUSTOMER_NUMBERS {
+            // Otherwise nobody would be found by it the next time.
+            profile.numbers.push(number);
+        }
+        if known.is_none()
+            && let Some(merged) = read_merged(rows, tenant, &id)
+        {
+            return read_customer(rows, tenant, &merged.into);
+        }
+        if id.as_str().is_empty() || profile.check().is_err() {
+            // Together with what people have written here, it may be too much.
+            return known;
+        }
+        let is_new = known.is_none();
+        let before = known.as_ref().map(|known| known.version);
+        let by = WrittenBy::Crm(crm.clone());
+        self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
+        let mut customer = read_customer(rows, tenant, &id)?;
+        customer.fetched = Some(Fetched {
+            from: crm.clone(),
+            at: self.meta.now,
+        });
+        let key = keys::customer(tenant, &id);
+        self.writer(rows).put(Table::Customer, &key, &customer);
+        if before != Some(customer.version) {
+            let kind = if is_new {
+                "customer.created"
+            } else {
+                "customer.changed"
+            };
+            let fields = [
+                ("version", Value::from(customer.version)),
+                ("crm", crm.as_str().into()),
+            ];
+            self.event(kind, &id, fields);
+        }
+        Some(customer)
+    }
+
+    /// It is known now which customer a call is with. Tier, open cases and owner count from now on, if the caller
+    /// still waits and nobody has given another priority or agent by hand.
+    fn meet(&mut self, rows: &dyn Rows, id: CallId, site: &Site, customer: &Customer) {
+        let (tenant, own) = (&site.tenant, &customer.profile.id);
+        let of_cases = self.case_priority(rows, tenant, own);
+        self.introduce_to_cases(tenant, id, own);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let before = (call.priority, call.preferred.clone());
+        attach(call, site, customer);
+        call.priority += of_cases;
+        let (priority, preferred) = (call.priority, call.preferred.clone());
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting());
+        let ranks = visit.is_some_and(|visit| visit.priority == before.0) && priority != before.0;
+        let prefers = visit.is_some_and(|visit| visit.preferred == before.1);
+        if ranks {
+            self.rank(id, priority);
+        }
+        if prefers && preferred != before.1 {
+            if let Some(visit) = self.visit_mut(id) {
+                visit.preferred.clone_from(&preferred);
+                // The caller was kept for the other agent, and the new one may not be at work.
+                visit.meant_until = None;
+            }
+            if let Some(agent) = &preferred {
+                self.keep_for(id, agent);
+            }
+        }
+        let fields = [
+            ("customer", Value::from(customer.profile.id.as_str())),
+            ("tier", customer.tier().into()),
+            ("preferred", preferred.map(|agent| agent.to_string()).into()),
+        ];
+        self.event("call.customer", id, fields);
+    }
+}

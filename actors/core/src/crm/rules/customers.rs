@@ -1,0 +1,708 @@
+//! Customers: recognising them when they call, their contacts, changes and imports. Imports may also bring records
+//! and past contacts.
+//!
+//! Rows of customers are read and written at once, not at the end of the entry: what an
+//! earlier command of the same entry wrote is seen by the next.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::call::CallRow;
+use crate::crm::customer::index_rows;
+pub use crate::crm::customer::{customers_with, read_customer};
+use crate::crm::from_file::FileColumns;
+use crate::crm::merge::{keep_numbers, present_id, read_merged};
+use crate::crm::rules::segmentation::{Order, Sorting};
+use crate::crm::{
+    Customer, HistoryOf, ImportRow, Interaction, PastContact, Profile, Standing, WrittenBy, field,
+    keys,
+};
+use crate::encoding::decode_row;
+use crate::ids::{CallId, ClientName, CopyName, CustomerId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::State;
+use crate::state::command::{CallArrived, CopyNote, ImportBatch, Refusal, Reply};
+
+/// The customer a call is with.
+pub(crate) struct Party {
+    customer: Customer,
+    /// Others who have the same number.
+    others: Vec<CustomerId>,
+    /// The score that open cases give the customer.
+    priority: i64,
+}
+
+/// The effect of writing a customer's profile, or a record.
+pub(crate) enum Taken {
+    Created,
+    Updated,
+    Unchanged,
+}
+
+impl State {
+    /// Finds the customer a call is with: of several who share the number, the customer of the client company
+    /// that is called, then one of no client company, but never one of another. Among these it is the one most
+    /// recently in contact, else the first by id. A number that the caller has not proved finds nobody, because
+    /// priority and preferred agent are for the real customer only. An extension that calls nobody outside is known
+    /// by its own numbers.
+    pub(crate) fn find_party(&self, rows: &dyn Rows, arrived: &CallArrived) -> Option<Party> {
+        if !arrived.from.is_proven() {
+            return None;
+        }
+        let number = arrived.from.e164.or(arrived.called);
+        let known_as = arrived.known_as.iter().take(limits::KNOWN_AS).copied();
+        let mut numbers = number
+            .into_iter()
+            .chain(known_as.filter(|_| number.is_none()));
+        let client = self.client_meant(arrived);
+        let mut found = numbers.find_map(|number| {
+            let mut found = customers_with(rows, &arrived.tenant, number);
+            found.retain(|one| one.is_known_to(client));
+            (!found.is_empty()).then_some(found)
+        })?;
+        // Stable: those never in contact stay in the order of their ids.
+        found.sort_by_key(|one| {
+            let is_general = client.is_some() && one.profile.client.is_none();
+            (is_general, std::cmp::Reverse(one.last_contact_at))
+        });
+        let mut found = found.into_iter();
+        let customer = found.next()?;
+        let others = found.map(|other| other.profile.id).collect();
+        let priority = self.case_priority(rows, &arrived.tenant, &customer.profile.id);
+        Some(Party {
+            customer,
+            others,
+            priority,
+        })
+    }
+
+    /// The client company for which a new call is: that of the dialled number or of the queue to which it leads,
+    /// or else that of the extension that calls.
+    fn client_meant(&self, arrived: &CallArrived) -> Option<&ClientName> {
+        let site = self.site(&arrived.tenant)?;
+        let caller = arrived.from.extension.as_ref();
+        let caller = caller.and_then(|extension| site.extensions.get(extension));
+        let of_number = site.client_of_number(&arrived.to);
+        of_number.or_else(|| caller?.client.as_ref())
+    }
+
+    /// Notes the customer on a new call, and reports it in an event.
+    pub(crate) fn introduce(&mut self, call: &mut CallRow, site: &Site, party: Party) {
+        attach(call, site, &party.customer);
+        call.priority += party.priority;
+        if party.others.is_empty() {
+            // Somebody may have called before being a customer.
+            self.introduce_to_cases(&call.tenant, call.id, &party.customer.profile.id);
+        }
+        let others: Vec<&str> = party.others.iter().map(CustomerId::as_str).collect();
+        let others = (!others.is_empty()).then(|| others.join(","));
+        let preferred = call.preferred.as_ref().map(ToString::to_string);
+        let fields = [
+            ("customer", Value::from(party.customer.profile.id.as_str())),
+            ("tier", party.customer.tier().into()),
+            ("preferred", preferred.into()),
+            ("others", others.into()),
+        ];
+        self.event("call.customer", call.id, fields);
+    }
+
+    pub(crate) fn put_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut profile: Profile,
+        expected: Option<u64>,
+    ) -> Result<Reply, Refusal> {
+        profile.check().map_err(Refusal::Conflict)?;
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        if profile.id.as_str().is_empty() {
+            profile.id = CustomerId::minted(self.mint());
+        }
+        let id = profile.id.clone();
+        let known = read_customer(rows, tenant, &id);
+        let version = known.as_ref().map_or(0, |known| known.version);
+        if expected.is_some_and(|expected| expected != version) {
+            let what = match version {
+                0 => format!("customer {id} does not exist"),
+                _ => format!("customer {id} is at version {version}"),
+            };
+            return Err(Refusal::Conflict(what));
+        }
+        let before = known.as_ref().map(|known| &known.profile.fields);
+        field::check(&site.records.customer_fields, before, &profile.fields)
+            .map_err(Refusal::Conflict)?;
+        let former = self.leave_merged(rows, tenant, (&id, known.is_some(), expected))?;
+        let by = self.written_by();
+        let taken = self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
+        let (kind, version) = match taken {
+            Taken::Created => {
+                let version = self.go_on_from(rows, tenant, (&id, former));
+                ("customer.created", version)
+            }
+            Taken::Updated => ("customer.changed", version + 1),
+            Taken::Unchanged => return Ok(Reply::Customer { id, version }),
+        };
+        self.event(kind, &id, [("version", Value::from(version))]);
+        if let Some(now) = read_customer(rows, tenant, &id) {
+            let before = known.map(|known| known.standing).unwrap_or_default();
+            self.tell_standing(&before, &now);
+        }
+        Ok(Reply::Customer { id, version })
+    }
+
+    /// Removes those who were merged into a customer, the timeline, and then records, cases and tasks in portions, and
+    /// with the last one the customer.
+    pub(crate) fn delete_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: &CustomerId,
+    ) -> Result<Reply, Refusal> {
+        let known = read_customer(rows, tenant, id);
+        let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+        if self.forget_former(rows, tenant, id) {
+            return Ok(Reply::More);
+        }
+        let timeline = keys::timeline(tenant, id);
+        let most = limits::INTERACTIONS_REMOVED;
+        let contacts = rows.scan(Table::Interaction, &timeline, None, most);
+        let mut writer = self.writer(rows);
+        for (key, _) in &contacts {
+            writer.delete(Table::Interaction, key);
+        }
+        if contacts.len() == most
+            || self.remove_records_of(rows, tenant, id)
+            || self.remove_cases_of(rows, tenant, id)
+            || self.remove_tasks_of(rows, tenant, id)
+        {
+            return Ok(Reply::More);
+        }
+        self.forget_versions(rows, tenant, &HistoryOf::Customer(id.clone()));
+        let mut writer = self.writer(rows);
+        writer.delete(Table::Customer, &keys::customer(tenant, id));
+        for (table, key) in index_rows(tenant, &known.profile) {
+            writer.delete(table, &key);
+        }
+        self.note_standing(rows, Some(&known), None);
+        self.forget_unreached(tenant, id);
+        self.event("customer.deleted", id, []);
+        Ok(Reply::Done)
+    }
+
+    /// Makes a customer of somebody in a live call of whom nothing was known.
+    pub(crate) fn meet_unknown(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (call, mut profile): (CallId, Profile),
+    ) -> Result<Reply, Refusal> {
+        let row = self.calls.get(&call);
+        let row = row.filter(|row| row.tenant == *tenant && !row.recorded);
+        let row = row.ok_or_else(|| Refusal::NotFound(format!("live call {call}")))?;
+        if let Some(known) = &row.customer {
+            let what = format!("{call} is with customer {known} already");
+            return Err(Refusal::Conflict(what));
+        }
+        profile.client.clone_from(&row.client);
+        let reply = self.put_customer(rows, tenant, profile, Some(0))?;
+        if let Reply::Customer { id, .. } = &reply {
+            self.attach_customer(rows, tenant, call, Some(id.clone()))?;
+        }
+        Ok(reply)
+    }
+
+    pub(crate) fn attach_customer(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+        id: Option<CustomerId>,
+    ) -> Result<Reply, Refusal> {
+        // The screen on which somebody was chosen may be older than a merge.
+        let id = id.map(|id| present_id(rows, tenant, id));
+        let site = self.site(tenant).cloned();
+        let row = self.calls.get(&call);
+        let is_live = row.is_some_and(|row| row.tenant == *tenant && !row.recorded);
+        let Some(site) = site.filter(|_| is_live) else {
+            return Err(Refusal::NotFound(call.to_string()));
+        };
+        let known = match &id {
+            Some(id) => {
+                let known = read_customer(rows, tenant, id);
+                Some(known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?)
+            }
+            None => None,
+        };
+        if let Some(row) = self.calls.get_mut(&call) {
+            // A waiting caller keeps the priority of the arrival: the change is only for the
+            // record.
+            let rank = (row.priority, row.preferred.clone(), row.tier.clone());
+            let offer = (row.summary.strategy.take(), row.summary.answer.take());
+            let is_same = row.customer.take() == id;
+            if let Some(known) = known {
+                attach(row, &site, &known);
+            }
+            (row.priority, row.preferred, row.tier) = rank;
+            if is_same && offer.1.is_some() {
+                // The same customer was chosen again: the answer stays.
+                (row.summary.strategy, row.summary.answer) = offer;
+            }
+        }
+        self.customer_chosen(call);
+        if let Some(id) = &id {
+            self.introduce_to_cases(tenant, call, id);
+        }
+        let customer = id.map(|id| id.to_string());
+        self.event("call.customer", call, [("customer", customer.into())]);
+        Ok(Reply::Done)
+    }
+
+    pub(crate) fn import(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        batch: ImportBatch,
+    ) -> Result<Reply, Refusal> {
+        if !is_valid(&batch) {
+            return Err(Refusal::Conflict("the batch is not a valid one".to_owned()));
+        }
+        let site = self.site(tenant);
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let mut kinds = batch.records.iter().map(|record| &record.kind);
+        if let Some(kind) = kinds.find(|kind| site.kind(kind).is_none()) {
+            return Err(Refusal::NotFound(format!("kind of record {kind}")));
+        }
+        let key = keys::import(tenant, &batch.import);
+        let now = self.meta.now;
+        let known = rows.get(Table::CustomerImport, &key);
+        let known = known.and_then(|row| decode_row::<ImportRow>(&row));
+        let mut progress = match known {
+            Some(known) if !(batch.restart && batch.offset == 0) => known,
+            Some(known) => {
+                self.forget_rejects(rows, tenant, &batch.import);
+                known.again(now)
+            }
+            None => {
+                self.make_room(rows, tenant);
+                ImportRow::new(tenant.clone(), batch.import.clone(), now)
+            }
+        };
+        let end = batch.offset.saturating_add(batch.count);
+        if end <= progress.next && (batch.count > 0 || progress.ended_at.is_some()) {
+            // The batch came again: it was taken in already.
+            return Ok(Reply::Import(progress));
+        }
+        if batch.offset != progress.next {
+            let next = progress.next;
+            let what = format!("import {} goes on at row {next}", progress.id);
+            return Err(Refusal::Conflict(what));
+        }
+        let (is_last, mark) = (batch.last, batch.mark.clone());
+        self.take_rows(rows, tenant, batch, &mut progress);
+        progress.next = end;
+        progress.updated_at = now;
+        progress.ended_at = is_last.then_some(now);
+        if is_last {
+            progress.mark = mark;
+            (progress.failures, progress.failure) = (0, String::new());
+        }
+        self.writer(rows)
+            .put(Table::CustomerImport, &key, &progress);
+        let fields = [
+            ("rows", Value::from(progress.next)),
+            ("created", progress.created.into()),
+            ("updated", progress.updated.into()),
+            ("rejected", progress.rejected.into()),
+            ("state", if is_last { "ended" } else { "running" }.into()),
+        ];
+        self.event("customer.import", &progress.id, fields);
+        Ok(Reply::Import(progress))
+    }
+
+    /// Writes the rows of an import, and counts what became of them. The rules by which customers are sorted are worked
+    /// out once for all of them.
+    fn take_rows(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        batch: ImportBatch,
+        progress: &mut ImportRow,
+    ) {
+        self.batch.touched.by_import = true;
+        let by = || WrittenBy::Import(progress.id.clone());
+        let file = FileColumns {
+            names: &batch.columns,
+            overwrites: batch.overwrites,
+        };
+        let is_copy = CopyName::is_import(&progress.id) && !batch.columns.is_empty();
+        let order = self.order(rows, tenant);
+        let sorting = order.as_ref().map(Order::sorting);
+        let sorting = sorting.as_ref();
+        let mut done = Vec::with_capacity(batch.rows.len() + batch.records.len());
+        for profile in batch.rows {
+            done.push(if is_copy {
+                let copied = (progress.id.as_str(), profile.digest());
+                self.copy_profile(rows, (tenant, sorting), (profile, &batch.columns), copied)
+            } else {
+                self.take_profile(rows, (tenant, sorting), (profile, file), by())
+            });
+        }
+        let mut orphans = 0;
+        for mut content in batch.records {
+            // The customer may have been merged since the row was read.
+            content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+            let owner = content.customer.as_ref();
+            // The customer was removed since the row was read. Nobody would ever remove the record.
+            if owner.is_some_and(|owner| read_customer(rows, tenant, owner).is_none()) {
+                orphans += 1;
+                continue;
+            }
+            done.push(self.take_record(rows, tenant, (content, file), by()));
+        }
+        for past in batch.contacts {
+            match self.take_contact(rows, tenant, past) {
+                Some(taken) => done.push(taken),
+                None => orphans += 1,
+            }
+        }
+        progress.unchanged += batch.unchanged;
+        progress.rejected += orphans;
+        for taken in done {
+            match taken {
+                Taken::Created => progress.created += 1,
+                Taken::Updated => progress.updated += 1,
+                Taken::Unchanged => progress.unchanged += 1,
+            }
+        }
+        for reject in batch.rejects {
+            progress.rejected += 1;
+            if progress.rejected <= limits::IMPORT_REJECTS {
+                let key = keys::reject(tenant, &progress.id, reject.line);
+                self.writer(rows).put(Table::CustomerImport, &key, &reject);
+            }
+        }
+    }
+
+    /// Puts a contact from a file on its customer's timeline. `None` if the customer was removed since the row was read.
+    fn take_contact(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        past: PastContact,
+    ) -> Option<Taken> {
+        let id = present_id(rows, tenant, past.contact.customer.clone());
+        let mut customer = read_customer(rows, tenant, &id)?;
+        let contact = Interaction {
+            tenant: tenant.clone(),
+            customer: id.clone(),
+            ..past.contact
+        };
+        let key_at = |at| keys::interaction(tenant, &id, at, contact.id);
+        let old_key = key_at(past.moved_from.unwrap_or(contact.at));
+        let known = rows.get(Table::Interaction, &old_key);
+        let known = known.and_then(|row| decode_row::<Interaction>(&row));
+        if known.as_ref() == Some(&contact) {
+            return Some(Taken::Unchanged);
+        }
+        let mut writer = self.writer(rows);
+        if known.as_ref().is_some_and(|known| known.at != contact.at) {
+            writer.delete(Table::Interaction, &old_key);
+        }
+        writer.put(Table::Interaction, &key_at(contact.at), &contact);
+        let before = customer.last_contact_at;
+        // The time that the last contact had may just have been corrected.
+        let kept = before.filter(|at| Some(*at) != past.moved_from);
+        let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
+        let newest = newest
+            .first()
+            .and_then(|(_, row)| decode_row::<Interaction>(row));
+        customer.last_contact_at = kept.max(newest.map(|newest| newest.at));
+        if customer.last_contact_at != before {
+            let key = keys::customer(tenant, &id);
+            self.writer(rows).put(Table::Customer, &key, &customer);
+        }
+        self.touch(tenant, &id);
+        Some(known.map_or(Taken::Created, |_| Taken::Updated))
+    }
+
+    /// Notes that a periodic copy is wanted now, or has come to nothing. Customers stay as they are.
+    pub(crate) fn note_copy(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        copy: &CopyName,
+        note: CopyNote,
+    ) -> Result<Reply, Refusal> {
+        let site = self.site(tenant);
+        if !site.is_some_and(|site| site.copies.contains_key(copy)) {
+            return Err(Refusal::NotFound(format!("copy {copy}")));
+        }
+        let (import, now) = (copy.import(), self.meta.now);
+        let key = keys::import(tenant, &import);
+        let known = rows.get(Table::CustomerImport, &key);
+        let known = known.and_then(|row| decode_row::<ImportRow>(&row));
+        if known.is_none() {
+            self.make_room(rows, tenant);
+        }
+        let mut row = known.unwrap_or_else(|| ImportRow::new(tenant.clone(), import, now));
+        row.updated_at = now;
+        let state = match note {
+            CopyNote::Wanted => {
+                (row.ended_at, row.failures) = (None, 0);
+                "wanted"
+            }
+            CopyNote::Failed(mut why) => {
+                why.truncate(why.floor_char_boundary(limits::IMPORT_TEXT_BYTES));
+                (row.failures, row.failure) = (row.failures.saturating_add(1), why);
+                "failed"
+            }
+        };
+        self.writer(rows).put(Table::CustomerImport, &key, &row);
+        self.event("customer.import", &row.id, [("state", state.into())]);
+        Ok(Reply::Import(row))
+    }
+
+    /// Forgets the import unchanged longest when there are as many as are kept.
+    fn make_room(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
+        let prefix = keys::imports(tenant);
+        let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_KEPT);
+        if page.len() < limits::IMPORTS_KEPT {
+            return;
+        }
+        let known = page
+            .iter()
+            .filter_map(|(_, row)| decode_row::<ImportRow>(row));
+        let oldest = known.min_by(|a, b| (a.updated_at, &a.id).cmp(&(b.updated_at, &b.id)));
+        if let Some(oldest) = oldest {
+            self.forget_rejects(rows, tenant, &oldest.id);
+            let key = keys::import(tenant, &oldest.id);
+            self.writer(rows).delete(Table::CustomerImport, &key);
+        }
+    }
+
+    fn forget_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
+        let most = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
+        let prefix = keys::rejects(tenant, import);
+        let page = rows.scan(Table::CustomerImport, &prefix, None, most);
+        let mut writer = self.writer(rows);
+        for (key, _) in &page {
+            writer.delete(Table::CustomerImport, key);
+        }
+    }
+
+    /// Writes a profile from a file. The row of a customer who was merged into another one changes nothing.
+    fn take_profile(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, sorting): (&TenantId, Option<&Sorting<'_>>),
+        (profile, file): (Profile, FileColumns<'_>),
+        by: WrittenBy,
+    ) -> Taken {
+        let known = read_customer(rows, tenant, &profile.id);
+        if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
+            return Taken::Unchanged;
+        }
+        if file.names.is_empty() {
+            let written = (profile, None);
+            return self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by);
+        }
+        let (mut whole, copied) = file.customer(known.as_ref(), profile);
+        if let Some(known) = known.as_ref().filter(|_| !file.overwrites) {
+            keep_numbers(rows, known, &mut whole);
+        }
+        if whole.check().is_err() {
+            // Together with what people have written since the row was read, it is too much.
+            return Taken::Unchanged;
+        }
+        let written = (whole, Some(copied));
+        self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by)
+    }
+
+    /// Writes a profile of a periodic copy. What the source does not have stays as people have written it.
+    /// `import` is that of the copy, and `digest` the hash of its row.
+    fn copy_profile(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, sorting): (&TenantId, Option<&Sorting<'_>>),
+        (profile, columns): (Profile, &BTreeSet<String>),
+        (import, digest): (&str, u64),
+    ) -> Taken {
+        let known = read_customer(rows, tenant, &profile.id);
+        if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
+            return Taken::Unchanged;
+        }
+        let before = known.as_ref().map(|known| known.copied.clone());
+        let mut copied = before.unwrap_or_default();
+        if copied.get(import) == Some(&digest) {
+            return Taken::Unchanged;
+        }
+        // Copies that have left the site leave no trace.
+        let site = self.site(tenant);
+        let stands = |import: &str| {
+            let mut copies = site.into_iter().flat_map(|site| site.copies.keys());
+            copies.any(|copy| copy.import() == import)
+        };
+        copied.retain(|import, _| !CopyName::is_import(import) || stands(import));
+        copied.insert(import.to_owned(), digest);
+        let profile = match &known {
+            Some(known) => {
+                let mut whole = profile.over(&known.profile, columns);
+                keep_numbers(rows, known, &mut whole);
+                whole
+            }
+            None => profile,
+        };
+        if profile.check().is_err() {
+            // Together with what people have written since the copy began, it is too much.
+            return Taken::Unchanged;
+        }
+        let by = WrittenBy::Import(import.to_owned());
+        let written = (profile, Some(copied));
+        self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by)
+    }
+
+    /// Writes a profile and the rows that lead to it. `copied` has the hashes of the rows from which it comes, if
+    /// a periodic copy has brought it.
+    pub(crate) fn write_profile(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        known: Option<&Customer>,
+        profile: Profile,
+        copied: Option<BTreeMap<String, u64>>,
+        by: WrittenBy,
+    ) -> Taken {
+        let order = self.order(rows, tenant);
+        let sorting = order.as_ref().map(Order::sorting);
+        self.write_sorted(
+            rows,
+            sorting.as_ref(),
+            (tenant, known),
+            (profile, copied),
+            by,
+        )
+    }
+
+    /// The same for one of many customers, who are all sorted by these rules.
+    fn write_sorted(
+        &mut self,
+        rows: &mut dyn Rows,
+        sorting: Option<&Sorting<'_>>,
+        (tenant, known): (&TenantId, Option<&Customer>),
+        (profile, copied): (Profile, Option<BTreeMap<String, u64>>),
+        by: WrittenBy,
+    ) -> Taken {
+        let before = || known.map(|known| known.copied.clone());
+        let copied = copied.or_else(before).unwrap_or_default();
+        if let Some(same) = known.filter(|known| known.profile == profile) {
+            if same.copied != copied {
+                let row = Customer {
+                    copied,
+                    ..same.clone()
+                };
+                let key = keys::customer(tenant, &row.profile.id);
+                self.writer(rows).put(Table::Customer, &key, &row);
+            }
+            return Taken::Unchanged;
+        }
+        let now = self.meta.now;
+        let old = known.map_or_else(Vec::new, |known| index_rows(tenant, &known.profile));
+        let new = index_rows(tenant, &profile);
+        let mut customer = Customer {
+            tenant: tenant.clone(),
+            version: known.map_or(0, |known| known.version) + 1,
+            created_at: known.map_or(now, |known| known.created_at),
+            updated_at: now,
+            last_contact_at: known.and_then(|known| known.last_contact_at),
+            last_agent: known.and_then(|known| known.last_agent.clone()),
+            copied,
+            fetched: known.and_then(|known| known.fetched.clone()),
+            confirmed: self.confirmed_by(tenant, known, &profile, &by),
+            profile,
+            written_by: by,
+            standing: Standing::default(),
+            offered: known.and_then(|known| known.offered.clone()),
+            touched: self.meta.index,
+        };
+        if let Some(sorting) = sorting {
+            customer = sorting.sorted(rows, (customer, known.is_none()), now);
+        }
+        if let Some(known) = known {
+            let of = HistoryOf::Customer(known.profile.id.clone());
+            self.keep_version(rows, tenant, &of, known.into());
+        }
+        let mut writer = self.writer(rows);
+        for (table, key) in old.iter().filter(|row| !new.contains(row)) {
+            writer.delete(*table, key);
+        }
+        // Rows of names are written again: an older program has made only the first of them.
+        let is_due = |row: &(Table, Vec<u8>)| row.0 == Table::CustomerByName || !old.contains(row);
+        for (table, key) in new.into_iter().filter(is_due) {
+            writer.put_bytes(table, &key, Vec::new());
+        }
+        let key = keys::customer(tenant, &customer.profile.id);
+        writer.put(Table::Customer, &key, &customer);
+        self.note_standing(rows, known, Some(&customer));
+        match known {
+            Some(_) => Taken::Updated,
+            None => Taken::Created,
+        }
+    }
+
+    pub(crate) fn hold_back_no_longer(&mut self, id: CallId) {
+        let card = self.calls.get_mut(&id).and_then(|call| call.card.as_mut());
+        if card.is_some_and(|card| card.until.take().is_some()) {
+            self.batch.own_crm.released.push(id);
+        }
+    }
+
+    /// A person has said which customer a call is with. An answer that comes later changes nothing about that.
+    pub(crate) fn customer_chosen(&mut self, id: CallId) {
+        if self.calls.get(&id).is_none_or(|call| call.card.is_none()) {
+            return;
+        }
+        self.hold_back_no_longer(id);
+        let card = self.calls.get_mut(&id).and_then(|call| call.card.as_mut());
+        if let Some(card) = card {
+            card.is_wanted = false;
+        }
+    }
+}
+
+/// Checks the counts of a batch, and the rows that it brings.
+fn is_valid(batch: &ImportBatch) -> bool {
+    let size = batch.rows.len() + batch.records.len() + batch.contacts.len() + batch.rejects.len();
+    let count = u64::try_from(size).unwrap_or(u64::MAX);
+    size <= limits::IMPORT_ROWS
+        && count.checked_add(batch.unchanged) == Some(batch.count)
+        && batch.mark.len() <= limits::IMPORT_TEXT_BYTES
+        && batch.columns.len() <= limits::IMPORT_COLUMNS
+        && (1..=limits::IMPORT_TEXT_BYTES).contains(&batch.import.len())
+        && !batch.import.chars().any(char::is_control)
+        && batch.contacts.iter().all(|row| row.check().is_ok())
+        && batch
+            .rows
+            .iter()
+            .all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
+        && batch
+            .records
+            .iter()
+            .all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
+}
+
+/// Notes on a call which customer it is with, and what follows from that.
+pub(crate) fn attach(call: &mut CallRow, site: &Site, customer: &Customer) {
+    let tier = customer.tier();
+    call.customer = Some(customer.profile.id.clone());
+    call.priority = tier
+        .and_then(|tier| site.tiers.get(tier))
+        .copied()
+        .unwrap_or(0);
+    call.tier = tier.map(str::to_owned);
+    let strategy = &customer.standing.strategy;
+    call.summary.strategy.clone_from(strategy);
+    call.preferred = customer.preferred().cloned();
+}

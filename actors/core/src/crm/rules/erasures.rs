@@ -1,0 +1,508 @@
+//! Erasing a person: from the memory at once, then the customer's card with all that belongs to it, then from every
+//! row that speaks of the person.
+//!
+//! A node searches the tables, since that may take minutes, and proposes what it has found in small portions. What
+//! becomes of each row is decided here, by the same function with which the node has found it. If that node dies,
+//! another one goes on behind the last row that was searched.
+//!
+//! Invariants: a call that was live when somebody asked for the erasure ends first; recordings that are held stay;
+//! sums over calls stay as they were, because the records of calls stay, without the person.
+
+use crate::acd::agent::AgentRow;
+use crate::acd::last_contact::contact_key;
+use crate::call::Caller;
+use crate::call::cdr::{CdrRow, record_of};
+use crate::crm::customer::{customers_with, index_rows, read_customer};
+use crate::crm::erasure::ErasedCounts;
+use crate::crm::personal_data::{Holds, Trace, Traces, holds};
+use crate::crm::{Case, Customer, ErasePortion, EraseWish, ErasureRow, FoundRow, Person, keys};
+use crate::desktop::session::LastTalk;
+use crate::ids::{AgentId, CallId, CampaignName, CustomerId, ErasureId, RecordingId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::outbound::campaign::CampaignRow;
+use crate::outbound::task::Task;
+use crate::ports::{Rows, RowsRead, Table};
+use crate::recording::RecordingRow;
+use crate::state::command::{Refusal, Reply, TaskReply};
+use crate::state::engine::store::{marks_secret, secret_key};
+use crate::state::{Deadline, Of, State, decode_row};
+use crate::time::TimeMs;
+use crate::voicemail::mailbox::{MessageKey, MessageRow};
+
+/// Periods of answers in queues that are still kept ([`contact_key`]).
+const PERIODS: u64 = 3;
+
+impl Reply {
+    /// True if the answer to a request names a person.
+    pub(crate) fn names(&self, person: &Person) -> bool {
+        match self {
+            Self::Customer { id, .. } => person.is_customer(Some(id)),
+            Self::Refused(refusal) => person.is_named_in(&refusal.to_string()),
+            Self::Task(TaskReply::Listed { refused, .. }) => {
+                refused.iter().any(|(_, why)| person.is_named_in(why))
+            }
+            _ => false,
+        }
+    }
+}
+
+/// The person whom somebody wants to be erased.
+fn wanted(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    wish: &EraseWish,
+) -> Result<Person, Refusal> {
+    if let Some(id) = &wish.customer {
+        let known = read_customer(rows, tenant, id);
+        let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+        return Ok(Person::of(rows, &known));
+    }
+    let number = wish.number;
+    let number = number.ok_or_else(|| Refusal::Conflict("nobody is named".to_owned()))?;
+    match customers_with(rows, tenant, number).first() {
+        Some(owner) => {
+            let id = &owner.profile.id;
+            let what = format!("{number} belongs to the customer {id}: erase that one");
+            Err(Refusal::Conflict(what))
+        }
+        None => Ok(Person::at(number)),
+    }
+}
+
+impl State {
+    /// Begins to erase a person.
+    pub(crate) fn begin_erasure(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut wish: EraseWish,
+    ) -> Result<Reply, Refusal> {
+        if self.site(tenant).is_none() {
+            return Err(Refusal::NotFound(format!("tenant {tenant}")));
+        }
+        if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
+            return Err(Refusal::Conflict("the marks are no valid ones".to_owned()));
+        }
+        let secret = secret_key(tenant, &marks_secret());
+        let has_key = rows.get(Table::Secret, &secret).is_some();
+        if has_key != wish.key.is_empty() {
+            return Err(Refusal::Stale);
+        }
+        if !has_key {
+            let key = std::mem::take(&mut wish.key);
+            self.writer(rows).put_bytes(Table::Secret, &secret, key);
+        }
+        let person = wanted(&*rows, tenant, &wish)?;
+        // The former ids go one by one while the card is erased.
+        let is_one = |one: &Person| {
+            let mut same = person.clone();
+            same.former.clone_from(&one.former);
+            *one == same && person.former.iter().all(|id| one.former.contains(id))
+        };
+        let is_same =
+            |row: &&ErasureRow| row.tenant == *tenant && row.person.as_ref().is_some_and(is_one);
+        if let Some(row) = self.erasures.values().find(is_same) {
+            return Ok(Reply::Erasure { id: row.id });
+        }
+        if self.erasures.len() >= limits::ERASURES {
+            let most = limits::ERASURES;
+            let what = format!(
+                "{most} erasures still have to leave the disks: wait, and start or remove nodes that are down"
+            );
+            return Err(Refusal::Conflict(what));
+        }
+        self.batch.erases = true;
+        let (id, messages) = (
+            ErasureId(self.mint()),
+            self.forget_in_memory(tenant, &person),
+        );
+        self.erasures.insert(ErasureRow {
+            id,
+            tenant: tenant.clone(),
+            asked_at: self.meta.now,
+            by: self.batch.author.clone().unwrap_or_default(),
+            marks: wish.marks,
+            person: Some(person),
+            is_card_gone: false,
+            searched: None,
+            counts: ErasedCounts {
+                messages,
+                ..ErasedCounts::default()
+            },
+            held: Vec::new(),
+            gone_at: None,
+            index: 0,
+            confirmed_at: None,
+        });
+        self.event("person.erasing", id, []);
+        Ok(Reply::Erasure { id })
+    }
+
+    /// True while a call with the person goes on that had begun before somebody asked for the erasure, or its far
+    /// end is still to be told that it is over. The erasure waits for that.
+    pub fn is_busy_with(&self, row: &ErasureRow) -> bool {
+        let Some(person) = &row.person else {
+            return false;
+        };
+        let is_earlier = |call: CallId| call.index() <= row.id.index();
+        let mut calls = self.calls.values().filter(|call| {
+            let is_theirs = call.tenant == row.tenant && is_earlier(call.id);
+            is_theirs && person.is_in(call)
+        });
+        let mut legs = self.orphaned_legs.values().filter(|leg| {
+            let is_theirs = leg.tenant == row.tenant && is_earlier(leg.call);
+            let uri = leg.target.as_ref().map_or("", |target| target.uri.as_str());
+            is_theirs && (person.has(&leg.from.number) || person.without(uri).is_some())
+        });
+        calls.next().is_some() || legs.next().is_some()
+    }
+
+    /// Erases the next rows of a person. The answer is [`Reply::More`] until the last one is gone.
+    pub(crate) fn erase_on(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        portion: ErasePortion,
+    ) -> Result<Reply, Refusal> {
+        let id = portion.erasure;
+        if portion.found.len() > limits::ERASED_AT_ONCE {
+            let most = limits::ERASED_AT_ONCE;
+            return Err(Refusal::Conflict(format!("at most {most} rows at once")));
+        }
+        let row = self.erasures.get(&id).filter(|row| row.tenant == *tenant);
+        let row = row.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let Some(person) = row.person.clone() else {
+            return Ok(Reply::Done);
+        };
+        if self.is_busy_with(row) {
+            let what = format!("{id} waits for the end of a call");
+            return Err(Refusal::Conflict(what));
+        }
+        let is_card_gone = row.is_card_gone;
+        self.batch.erases = true;
+        if !is_card_gone {
+            return self.erase_card(rows, tenant, id, &person);
+        }
+        let (mut counts, held) =
+            self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
+        let is_last = portion.next.is_none();
+        if is_last {
+            // A call has ended since, for example.
+            counts.messages += self.forget_in_memory(tenant, &person);
+        }
+        let (now, index) = (self.meta.now, self.meta.index);
+        let Some(row) = self.erasures.get_mut(&id) else {
+            return Ok(Reply::Done);
+        };
+        row.counts.calls += counts.calls;
+        row.counts.recordings += counts.recordings;
+        row.counts.messages += counts.messages;
+        row.counts.others += counts.others;
+        row.held.extend(held);
+        row.held.truncate(limits::ERASURE_HELD);
+        row.searched = portion.next;
+        if !is_last {
+            return Ok(Reply::More);
+        }
+        (row.person, row.gone_at, row.index) = (None, Some(now), index);
+        let counts = row.counts;
+        let fields = [
+            ("calls", Value::from(counts.calls)),
+            ("recordings", counts.recordings.into()),
+            ("messages", counts.messages.into()),
+        ];
+        self.event("person.erased", id, fields);
+        self.batch.forgotten = Some(person);
+        Ok(Reply::Done)
+    }
+
+    /// Removes the customer with everything that belongs to the card, in portions, and the answers that the person
+    /// got in queues.
+    fn erase_card(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: ErasureId,
+        person: &Person,
+    ) -> Result<Reply, Refusal> {
+        let known = person.customer.as_ref();
+        let known = known.filter(|id| read_customer(&*rows, tenant, id).is_some());
+        if let Some(customer) = known
+            && self.delete_customer(rows, tenant, customer)? == Reply::More
+        {
+            return Ok(Reply::More);
+        }
+        self.forget_answers(rows, tenant, person);
+        if let Some(row) = self.erasures.get_mut(&id) {
+            row.is_card_gone = true;
+        }
+        Ok(Reply::More)
+    }
+
+    /// Forgets which agents have answered the person in queues. The keys of these rows are hashes.
+    fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &Person) {
+        let Some(site) = self.site(tenant).cloned() else {
+            return;
+        };
+        let customers = person.ids().map(|id| format!("customer {id}"));
+        let numbers = person.numbers.iter().map(ToString::to_string);
+        let names: Vec<String> = numbers.chain(customers).collect();
+        for period in 0..PERIODS {
+            let at = self.meta.now.before(period * limits::RESOLVED_MS);
+            for queue in site.queues.keys() {
+                for name in &names {
+                    let key = contact_key(at, tenant, queue, name);
+                    if rows.get(Table::Contact, &key).is_some() {
+                        self.writer(rows).delete(Table::Contact, &key);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Takes the person out of rows that speak of others as well, and deletes the rest. Returns how much that was,
+    /// and the recordings that stay because somebody has to keep them.
+    fn erase_rows(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (person, found): (&Person, &[FoundRow]),
+    ) -> Result<(ErasedCounts, Vec<RecordingId>), Refusal> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let traces = Traces::new(tenant, &site, person);
+        let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
+        for FoundRow { table, key } in found {
+            let table = Table::from_number(*table);
+            let table = table.filter(|table| holds(*table) == Holds::Texts);
+            let row = table.and_then(|table| Some((table, rows.get(table, key)?)));
+            let Some((table, value)) = row else { continue };
+            match traces.of(&*rows, table, &value) {
+                Trace::Stays => {}
+                Trace::Goes if table == Table::Recording => {
+                    let id = decode_row::<RecordingRow>(&value).map(|row| row.id);
+                    let is_gone = id.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_gone == Some(true));
+                }
+                Trace::Goes => {
+                    self.erase_row(rows, table, (key, &value));
+                    counts.others += 1;
+                }
+                Trace::Becomes(erased) => {
+                    if table == Table::Customer {
+                        self.rename(rows, &value, &erased);
+                    }
+                    let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
+                    self.writer(rows).put_bytes(table, key, erased);
+                    let record = record.flatten().filter(|record| record.is_erased);
+                    let Some(record) = record else {
+                        counts.others += 1;
+                        continue;
+                    };
+                    counts.calls += 1;
+                    let recording = record.recording;
+                    let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_gone == Some(true));
+                    held.extend(recording.filter(|_| is_gone == Some(false)));
+                }
+            }
+        }
+        Ok((counts, held))
+    }
+
+    /// Deletes a row, with those that lead to it.
+    fn erase_row(&mut self, rows: &mut dyn Rows, table: Table, (key, value): (&[u8], &[u8])) {
+        match table {
+            Table::Case => {
+                if let Some(case) = decode_row::<Case>(value) {
+                    self.remove_case(rows, &case);
+                }
+            }
+            Table::Task => {
+                if let Some(task) = decode_row::<Task>(value) {
+                    self.remove_task(rows, task);
+                }
+            }
+            _ => self.writer(rows).delete(table, key),
+        }
+    }
+
+    /// Another customer is not found any more by a name that had a number of the person.
+    fn rename(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
+        let leading = |row: &[u8]| {
+            let row = decode_row::<Customer>(row);
+            row.map_or_else(Vec::new, |row| index_rows(&row.tenant, &row.profile))
+        };
+        let (old, new) = (leading(before), leading(after));
+        let mut writer = self.writer(rows);
+        for (table, key) in old.iter().filter(|row| !new.contains(row)) {
+            writer.delete(*table, key);
+        }
+        for (table, key) in new.iter().filter(|row| !old.contains(row)) {
+            writer.put_bytes(*table, key, Vec::new());
+        }
+    }
+
+    /// True for the recording of a call with somebody who was erased.
+    pub(crate) fn is_of_erased(&self, rows: &dyn Rows, id: RecordingId) -> bool {
+        let row = rows.get(Table::Recording, &id.0.to_be_bytes());
+        let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+        let record = row.and_then(|row| record_of(rows, row.call));
+        record.is_some_and(|record| record.is_erased)
+    }
+
+    /// Deletes a recording. The nodes that have its sound delete that when they see that the row is gone, those that
+    /// are down now as soon as they are back. False if it is held, `None` if there is none.
+    fn erase_recording(&mut self, rows: &mut dyn Rows, id: RecordingId) -> Option<bool> {
+        let key = id.0.to_be_bytes();
+        let row: RecordingRow = decode_row(&rows.get(Table::Recording, &key)?)?;
+        if !row.is_held {
+            self.free_words(row.spoken_ms());
+            self.writer(rows).delete(Table::Recording, &key);
+            // A mailbox lists no message without sound.
+            if let Some(key) = self.message(id).map(MessageRow::key) {
+                self.drop_message(&key);
+            }
+        }
+        Some(!row.is_held)
+    }
+
+    /// Forgets a person in the rows that the nodes have in memory. Returns how many messages in mailboxes went.
+    fn forget_in_memory(&mut self, tenant: &TenantId, person: &Person) -> u64 {
+        let is_theirs = |of: &TenantId, customer: Option<&CustomerId>, from: &Caller| {
+            of == tenant && person.is(customer, from)
+        };
+        let unreached = self.unreached.values();
+        let unreached =
+            unreached.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
+        let unreached: Vec<CallId> = unreached.map(|row| row.id).collect();
+        for id in unreached {
+            self.unreached.remove(&id);
+        }
+        let callbacks = self.callbacks.values();
+        let callbacks =
+            callbacks.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
+        let callbacks: Vec<CallId> = callbacks.map(|row| row.id).collect();
+        for id in callbacks {
+            // It was there a moment ago, so this cannot be refused.
+            let _ = self.withdraw(tenant, id);
+        }
+        let messages = self.messages.values().filter(|row| row.is_message());
+        let messages =
+            messages.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
+        let messages: Vec<MessageKey> = messages.map(MessageRow::key).collect();
+        messages.iter().for_each(|key| self.drop_message(key));
+        self.forget_places(tenant, person);
+        self.forget_at_work(tenant, person);
+        self.forget_rounds(tenant, person);
+        self.erase_from_dead_letters(tenant, person);
+        u64::try_from(messages.len()).unwrap_or(u64::MAX)
+    }
+
+    /// Forgets the places that are kept for the person, with their deadlines, which name the number.
+    fn forget_places(&mut self, tenant: &TenantId, person: &Person) {
+        let is_theirs = |of: &TenantId, number: &str| of == tenant && person.has(number);
+        let places = self.places.values();
+        let places = places.filter(|row| is_theirs(&row.tenant, &row.number));
+        let places: Vec<_> = places.map(|row| row.key()).collect();
+        for key in places {
+            self.places.remove(&key);
+        }
+        let is_place = |deadline: &Deadline| match deadline {
+            Deadline::Place(of, _, number) => is_theirs(of, number),
+            _ => false,
+        };
+        let deadlines = self.deadlines.iter().filter(|(_, one)| is_place(one));
+        let deadlines: Vec<(TimeMs, Deadline)> = deadlines.cloned().collect();
+        for (due, deadline) in deadlines {
+            self.not_at(due, deadline);
+        }
+    }
+
+    /// Forgets the person on the screens of agents, and among the calls that limits have refused.
+    fn forget_at_work(&mut self, tenant: &TenantId, person: &Person) {
+        self.forget_drafts(tenant, person);
+        let is_last = |last: &LastTalk| {
+            person.is_customer(last.customer.as_ref()) || person.has(&last.number)
+        };
+        let is_written = |text: &str| person.is_named_in(text);
+        let is_there = |agent: &AgentRow| {
+            let work = &agent.workplace;
+            work.last.as_ref().is_some_and(is_last)
+                || work
+                    .help
+                    .as_ref()
+                    .is_some_and(|help| is_written(&help.text))
+                || work.messages.iter().any(|memo| is_written(&memo.text))
+        };
+        let agents = self.agents.iter().filter(|(_, agent)| is_there(agent));
+        let agents: Vec<Of<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
+        for key in agents.into_iter().filter(|key| key.0 == *tenant) {
+            let Some(agent) = self.agents.get_mut_quietly(&key) else {
+                continue;
+            };
+            let work = &mut agent.workplace;
+            // The agent may still choose an outcome for the call.
+            if let Some(last) = work.last.as_mut().filter(|last| is_last(last)) {
+                (last.number, last.name) = (String::new(), String::new());
+                (last.customer, last.task) = (None, None);
+            }
+            if let Some(help) = work.help.as_mut().filter(|help| is_written(&help.text)) {
+                help.text.clear();
+            }
+            work.messages.retain(|memo| !is_written(&memo.text));
+        }
+        let spent = self.spending.iter();
+        let spent = spent.filter(|(_, row)| row.hits.iter().any(|hit| person.has(&hit.to)));
+        let spent: Vec<_> = spent.map(|(key, _)| key.clone()).collect();
+        for key in spent.into_iter().filter(|key| key.0 == *tenant) {
+            if let Some(row) = self.spending.get_mut_quietly(&key) {
+                row.hits.retain(|hit| !person.has(&hit.to));
+            }
+        }
+    }
+
+    /// The rules of campaigns look at one customer after the other, and go on behind the last one. Without that one they
+    /// begin anew: who is on the list already does not get there twice.
+    fn forget_rounds(&mut self, tenant: &TenantId, person: &Person) {
+        let is_last = |row: &CampaignRow| {
+            let last = row.round.as_ref().and_then(|round| round.after.as_ref());
+            row.tenant == *tenant && person.is_customer(last)
+        };
+        let campaigns = self.campaigns.iter().filter(|(_, row)| is_last(row));
+        let campaigns: Vec<Of<CampaignName>> = campaigns.map(|(key, _)| key.clone()).collect();
+        for key in campaigns {
+            let row = self.campaigns.get_mut(&key);
+            if let Some(round) = row.and_then(|row| row.round.as_mut()) {
+                round.after = None;
+            }
+        }
+    }
+
+    /// The person of whom the last row was just erased. Replies that are kept may still name that person.
+    pub(crate) fn take_forgotten(&mut self) -> Option<Person> {
+        self.batch.forgotten.take()
+    }
+
+    /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
+    pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
+        if self.erasures.is_empty() {
+            return;
+        }
+        let wiped = self.nodes.values().map(|node| node.host.wiped);
+        let wiped = wiped.min().unwrap_or(0);
+        let over = self.erasures.values();
+        let over = over.filter(|row| row.index > 0 && row.index <= wiped);
+        let over: Vec<ErasureId> = over.map(|row| row.id).collect();
+        for id in over {
+            let Some(mut row) = self.erasures.remove(&id) else {
+                continue;
+            };
+            row.confirmed_at = Some(self.meta.now);
+            let key = keys::erased(&row.tenant, id);
+            self.writer(rows).put(Table::Erased, &key, &row);
+            self.event("person.erasure_confirmed", id, []);
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Making one customer of two who are the same person.
+//!
+//! The card changes with the command, and so does everything in memory. Contacts, records, cases and tasks go over in
+//! portions (`merged.rs`).
+//!
+//! Invariants: an id that was merged leads to the customer who has everything, never to another merged one; numbers
+//! that a person has refused stay refused, whichever of the two had them.
+
+use crate::acd::abandoned::UnreachedRow;
+use crate::acd::agent::AgentRow;
+use crate::crm::case::CaseChange;
+use crate::crm::customer::{index_rows, read_customer};
+use crate::crm::merge::{MergedRow, former_of, plan, read_merged};
+use crate::crm::rules::merged::was_merged;
+use crate::crm::{Customer, HistoryOf, keys};
+use crate::ids::{CallId, CustomerId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::outbound::task::read_opt_out;
+use crate::ports::{Rows, Table};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+
+impl State {
+    /// Makes one customer of two. The same command once more changes nothing.
+    pub(crate) fn merge_customers(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (from, into): (CustomerId, CustomerId),
+    ) -> Result<Reply, Refusal> {
+        if let Some(merged) = read_merged(rows, tenant, &from).filter(|row| row.into == into) {
+            let version = read_customer(rows, tenant, &into).map_or(0, |known| known.version);
+            return Ok(Reply::Customer {
+                id: merged.into,
+                version,
+            });
+        }
+        let old = known(rows, tenant, &from)?;
+        let new = known(rows, tenant, &into)?;
+        let plan = plan(&old, &new).map_err(Refusal::Conflict)?;
+        self.may_merge(rows, &old, &new)?;
+        let by = self.written_by();
+        self.remove_card(rows, &old);
+        self.write_profile(rows, tenant, Some(&new), plan.profile, None, by.clone());
+        let version = self.take_over(rows, &old, &into);
+        self.refuse_alike(rows, tenant, &into);
+        self.rename_in_memory(tenant, &from, &into);
+        for mut former in former_of(rows, tenant, &from) {
+            let [_, leading] = former.keys();
+            self.writer(rows).delete(Table::Merged, &leading);
+            (former.into, former.taken_with) = (into.clone(), version);
+            self.keep_merged(rows, &former);
+        }
+        let fields = [
+            ("customer", Value::from(into.as_str())),
+            ("version", version.into()),
+        ];
+        self.event("customer.merged", &from, fields);
+        let row = MergedRow {
+            tenant: tenant.clone(),
+            from,
+            into: into.clone(),
+            version: old.version,
+            taken_with: version,
+            numbers: old.profile.numbers,
+            at: self.meta.now,
+            by,
+            is_moving: true,
+        };
+        self.move_portion(rows, row);
+        Ok(Reply::Customer { id: into, version })
+    }
+
+    /// Refuses to merge somebody who is being erased, or more than can be told apart later.
+    fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Refusal> {
+        let ids = [&old.profile.id, &new.profile.id];
+        let mut erased = self
+            .erasures
+            .values()
+            .filter(|row| row.tenant == old.tenant);
+        let is_erased = erased.any(|row| {
+            let person = row.person.as_ref();
+            person.is_some_and(|person| ids.iter().any(|id| person.is_customer(Some(*id))))
+        });
+        if is_erased {
+            let what = "one of the two is being erased".to_owned();
+            return Err(Refusal::Conflict(what));
+        }
+        let former = ids.map(|id| former_of(rows, &old.tenant, id).len());
+        if former.iter().sum::<usize>() >= limits::MERGED_INTO_ONE {
+            let most = limits::MERGED_INTO_ONE;
+            let what = format!("{most} customers were merged into one already, and no more can be");
+            return Err(Refusal::Conflict(what));
+        }
+        Ok(())
+    }
+
+    /// Removes the card of a customer, whose last version becomes a former one.
+    fn remove_card(&mut self, rows: &mut dyn Rows, old: &Customer) {
+        let (tenant, id) = (&old.tenant, &old.profile.id);
+        self.keep_version(rows, tenant, &HistoryOf::Customer(id.clone()), old.into());
+        let mut writer = self.writer(rows);
+        writer.delete(Table::Customer, &keys::customer(tenant, id));
+        for (table, key) in index_rows(tenant, &old.profile) {
+            writer.delete(table, &key);
+        }
+        self.note_standing(rows, Some(old), None);
+    }
+
+    /// Notes what the exchange itself knew about the customer who goes. Returns the present version of the other one.
+    fn take_over(&mut self, rows: &mut dyn Rows, old: &Customer, into: &CustomerId) -> u64 {
+        let tenant = &old.tenant;
+        let Some(mut new) = read_customer(rows, tenant, into) else {
+            return 0;
+        };
+        new.created_at = new.created_at.min(old.created_at);
+        if old.last_contact_at > new.last_contact_at {
+            new.last_contact_at = old.last_contact_at;
+            new.last_agent = old.last_agent.clone().or(new.last_agent);
+        }
+        let answers = [new.offered.take(), old.offered.clone()];
+        new.offered = answers.into_iter().flatten().max_by_key(|one| one.at);
+        let key = keys::customer(tenant, into);
+        self.writer(rows).put(Table::Customer, &key, &new);
+        new.version
+    }
+
+    /// A person who wants no calls for campaigns at one number is not called at the others either.
+    fn refuse_alike(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
+        let customer = read_customer(rows, tenant, id);
+        let numbers = customer.map_or_else(Vec::new, |customer| customer.profile.numbers);
+        let mut refused = numbers.iter();
+        let refused = refused.find_map(|number| read_opt_out(rows, tenant, *number));
+        let Some(refused) = refused else {
+            return;
+        };
+        for number in numbers {
+            if read_opt_out(rows, tenant, number).is_none() {
+                let why = (refused.why.clone(), refused.call);
+                self.opt_out(rows, tenant, number, why);
+            }
+        }
+    }
+
+    /// Everything in memory that names the customer names the other one from now on.
+    fn rename_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
+        let is_theirs =
+            |of: &TenantId, id: &Option<CustomerId>| of == tenant && id.as_ref() == Some(from);
+        let calls = self
+            .calls
+            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        calls.for_each(|row| row.customer = Some(into.clone()));
+        let callbacks = self
+            .callbacks
+            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        callbacks.for_each(|row| row.customer = Some(into.clone()));
+        let messages = self
+            .messages
+            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        messages.for_each(|row| row.customer = Some(into.clone()));
+        let records = self.batch.cdrs.iter_mut();
+        let records = records.filter(|row| is_theirs(&row.tenant, &row.customer));
+        records.for_each(|row| row.customer = Some(into.clone()));
+        self.rename_unreached(tenant, from, into);
+        let works = |row: &AgentRow| row.tenant == *tenant && names(row, from);
+        for agent in self.agents.iter_mut_if(works) {
+            rename_at_work(agent, from, into);
+        }
+    }
+
+    /// There is one row for each customer and client company among those who gave up.
+    fn rename_unreached(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
+        let own = self.unreached.values();
+        let own = own.filter(|row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
+        let own: Vec<CallId> = own.map(|row| row.id).collect();
+        for id in own {
+            let Some(mut row) = self.unreached.remove(&id) else {
+                continue;
+            };
+            row.customer = Some(into.clone());
+            let is_same = |other: &&UnreachedRow| {
+                let is_theirs = other.tenant == *tenant && other.client == row.client;
+                is_theirs && other.customer == row.customer
+            };
+            let other = self.unreached.values().find(is_same).map(|other| other.id);
+            let Some(other) = other.and_then(|other| self.unreached.get_mut(&other)) else {
+                self.unreached.insert(row);
+                continue;
+            };
+            other.times = other.times.saturating_add(row.times);
+            other.waited_ms = other.waited_ms.saturating_add(row.waited_ms);
+            other.since = other.since.min(row.since);
+            if row.last_at > other.last_at {
+                (other.queue, other.from, other.to) = (row.queue, row.from, row.to);
+                other.last_at = row.last_at;
+            }
+        }
+    }
+}
+
+/// A customer, or why there is none.
+fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Refusal> {
+    read_customer(rows, tenant, id).ok_or_else(|| match read_merged(rows, tenant, id) {
+        Some(row) => was_merged(&row),
+        None => Refusal::NotFound(format!("customer {id}")),
+    })
+}
+
+/// True if the last talk or the draft of an agent names a customer.
+fn names(agent: &AgentRow, id: &CustomerId) -> bool {
+    let work = &agent.workplace;
+    let last = work.last.as_ref().and_then(|last| last.customer.as_ref());
+    let draft = work.draft.as_ref();
+    let of_case = draft.and_then(|draft| match draft.case.as_ref()? {
+        CaseChange::Open(new) => new.customer.as_ref(),
+        CaseChange::Edit(edit) => edit.customer.as_ref(),
+    });
+    let of_next = draft.and_then(|draft| draft.next.as_ref()?.customer.as_ref());
+    [last, of_case, of_next].contains(&Some(id))
+}
+
+fn rename_at_work(agent: &mut AgentRow, from: &CustomerId, into: &CustomerId) {
+    let rename = |customer: &mut Option<CustomerId>| {
+        if customer.as_ref() == Some(from) {
+            *customer = Some(into.clone());
+        }
+    };
+    let work = &mut agent.workplace;
+    if let Some(last) = &mut work.last {
+        rename(&mut last.customer);
+    }
+    let Some(draft) = &mut work.draft else {
+        return;
+    };
+    match &mut draft.case {
+        Some(CaseChange::Open(new)) => rename(&mut new.customer),
+        Some(CaseChange::Edit(edit)) => rename(&mut edit.customer),
+        None => {}
+    }
+    if let Some(next) = &mut draft.next {
+        rename(&mut next.customer);
+    }
+}

@@ -1,0 +1,18 @@
+//! CRM: the rules that `apply` runs.
+
+pub(crate) mod call_for_case;
+pub(crate) mod case_calls;
+pub(crate) mod case_dates;
+pub(crate) mod cases;
+pub(crate) mod commands;
+pub(crate) mod confirm;
+pub(crate) mod connector;
+pub(crate) mod contacts;
+pub mod customers;
+pub mod erasures;
+pub(crate) mod leads;
+pub(crate) mod merge;
+pub(crate) mod merged;
+pub(crate) mod outbox;
+pub(crate) mod records;
+pub(crate) mod segmentation;

@@ -1,0 +1,140 @@
+//! Calls that are to be written to a company's own system. Each is owed once, as soon as its record is there and
+//! the last of its agents has ended wrap-up. One node writes them, and says which are taken.
+//!
+//! The record has everything that is written about a call, so a row here only names it.
+
+use std::collections::BTreeSet;
+
+use crate::acd::agent::{Activity, AgentRow};
+use crate::call::cdr::{CdrRow, record_of};
+use crate::call::{Disposition, LegRole, LegRow};
+use crate::crm::{Direction, Owed, keys};
+use crate::ids::{CallId, ClientName, CrmName, TenantId};
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::site::{CrmSpec, Site};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+
+impl CdrRow {
+    /// The number of the party outside, as it stands in the record.
+    pub fn outside(&self) -> &str {
+        let is_out = self.direction == Direction::Out && self.callback.is_none();
+        let dialled = self.legs.iter().find_map(|leg| match &leg.role {
+            LegRole::Trunk(_, number) => Some(number.as_str()),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => None,
+        });
+        match dialled {
+            _ if !is_out => &self.from,
+            Some(number) => number,
+            None => &self.to,
+        }
+    }
+
+    /// True for a call with somebody outside that was not refused at once, and for which a phone there was called.
+    fn is_told_outside(&self) -> bool {
+        let is_trunks = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
+        let is_outside =
+            self.customer.is_some() || self.trunk.is_some() || self.legs.iter().any(is_trunks);
+        let is_refused = matches!(
+            self.disposition,
+            Disposition::Rejected | Disposition::Failed
+        );
+        is_outside && !self.was_untaken() && (self.queue.is_some() || !is_refused)
+    }
+
+    /// True if the call was in queues of several client companies: none of them may know all of it.
+    fn is_shared(&self, site: &Site) -> bool {
+        let queues = self.queues();
+        let of_queues = queues.filter_map(|queue| site.client_of_queue(queue));
+        let clients: BTreeSet<&ClientName> = self.client.iter().chain(of_queues).collect();
+        clients.len() > 1
+    }
+
+    /// A hash of the party outside.
+    fn party(&self) -> u64 {
+        let customer = self.customer.as_ref().map(|id| id.as_str());
+        let hash = blake3::hash(customer.unwrap_or_else(|| self.outside()).as_bytes());
+        let mut bytes = [0; 8];
+        bytes.copy_from_slice(&hash.as_bytes()[..8]);
+        u64::from_be_bytes(bytes)
+    }
+}
+
+impl State {
+    /// Looks at the calls that have ended with the last command, or of which an agent has ended wrap-up.
+    pub(crate) fn owe_calls(&mut self, rows: &mut dyn Rows) {
+        let batch = &mut self.batch;
+        let new = batch.cdrs.iter().skip(batch.own_crm.records);
+        let mut over: BTreeSet<CallId> = new.map(|cdr| cdr.call).collect();
+        batch.own_crm.records = batch.cdrs.len();
+        over.extend(std::mem::take(&mut batch.own_crm.wrapped_up));
+        let mut crms = self.sites.values().flat_map(|row| row.site.crms.values());
+        if over.is_empty() || !crms.any(|spec| spec.calls.is_some()) {
+            return;
+        }
+        for call in over {
+            self.owe(rows, call);
+        }
+    }
+
+    fn owe(&mut self, rows: &mut dyn Rows, call: CallId) {
+        let wraps_up = |agent: &AgentRow| {
+            let last = agent.workplace.last.as_ref();
+            matches!(agent.activity, Activity::WrapUp(_))
+                && last.is_some_and(|last| last.call == call)
+        };
+        let goes_on = self.calls.get(&call).is_some_and(|row| !row.recorded);
+        if goes_on || self.agents.values().any(wraps_up) {
+            return;
+        }
+        let new = self.batch.cdrs.iter().find(|cdr| cdr.call == call);
+        let Some(cdr) = new.cloned().or_else(|| record_of(&*rows, call)) else {
+            return;
+        };
+        let Some(site) = self.site(&cdr.tenant) else {
+            return;
+        };
+        let crm = site.crm_of(cdr.queue.as_ref(), cdr.client.as_ref());
+        let is_hidden = |spec: &CrmSpec| spec.is_for_some() && cdr.is_shared(site);
+        let crm = crm.filter(|(_, spec)| spec.calls.is_some() && !is_hidden(spec));
+        let crm = crm.filter(|_| cdr.is_told_outside());
+        let Some(name) = crm.map(|(name, _)| name.clone()) else {
+            return;
+        };
+        self.queue_crm_write(rows, &name, &cdr);
+    }
+
+    /// Appends a call to the queue of a CRM.
+    pub(crate) fn queue_crm_write(&mut self, rows: &mut dyn Rows, crm: &CrmName, cdr: &CdrRow) {
+        let row = Owed {
+            call: cdr.call,
+            party: cdr.party(),
+            since: self.meta.now,
+        };
+        let key = keys::owed(&cdr.tenant, crm, self.mint());
+        self.writer(rows).put(Table::Owed, &key, &row);
+    }
+
+    /// A company's own system has taken these calls, or will never take them.
+    pub(crate) fn calls_written(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        crm: &CrmName,
+        calls: Vec<u64>,
+    ) -> Result<Reply, Refusal> {
+        if calls.len() > limits::OWED_WRITTEN {
+            let most = limits::OWED_WRITTEN;
+            return Err(Refusal::Conflict(format!("at most {most} calls at once")));
+        }
+        let mut writer = self.writer(rows);
+        for number in calls {
+            writer.delete(Table::Owed, &keys::owed(tenant, crm, number));
+        }
+        Ok(Reply::Done)
+    }
+}

@@ -1,0 +1,276 @@
+//! Records: changes, and their removal with the customer to whom they belong; and the history of records and
+//! customers.
+//!
+//! Their rows are read and written at once, like those of customers. Invariants: a record that belongs to a
+//! customer has one index row, which is removed with it; so have former versions, and leads with which an agent is to
+//! go on.
+
+use super::customers::Taken;
+use crate::crm::customer::read_customer;
+use crate::crm::from_file::{FileColumns, Hashes};
+use crate::crm::lead::list_row;
+use crate::crm::merge::present_id;
+use crate::crm::record::read_record;
+use crate::crm::{Content, HistoryOf, Record, Version, WrittenBy, field, keys};
+use crate::ids::{CustomerId, KindName, RecordId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::state::command::{Refusal, Reply};
+use crate::state::{State, decode_row};
+use crate::time::TimeMs;
+
+impl State {
+    /// Makes a record or replaces its content.
+    pub(crate) fn put_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut content: Content,
+        expected: Option<u64>,
+    ) -> Result<Reply, Refusal> {
+        content.check().map_err(Refusal::Conflict)?;
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let kind = content.kind.clone();
+        let spec = site.kind(&kind);
+        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("kind of record {kind}")))?;
+        if content.id.as_str().is_empty() {
+            content.id = RecordId::minted(&kind, self.mint());
+        }
+        let id = content.id.clone();
+        let known = read_record(rows, tenant, &kind, &id);
+        let version = known.as_ref().map_or(0, |known| known.version);
+        if expected.is_some_and(|expected| expected != version) {
+            let what = match version {
+                0 => format!("{kind} {id} does not exist"),
+                _ => format!("{kind} {id} is at version {version}"),
+            };
+            return Err(Refusal::Conflict(what));
+        }
+        let before = known.as_ref().map(|known| &known.content.fields);
+        field::check(&spec.fields, before, &content.fields).map_err(Refusal::Conflict)?;
+        // The customer may have been merged since the wish was written.
+        content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+        if let Some(customer) = &content.customer
+            && read_customer(rows, tenant, customer).is_none()
+        {
+            return Err(Refusal::NotFound(format!("customer {customer}")));
+        }
+        let customer = content.customer.as_ref().map(ToString::to_string);
+        let by = self.written_by();
+        let taken = self.write_record(rows, tenant, known.as_ref(), content, None, by);
+        let (event, version) = match taken {
+            Taken::Created => ("record.created", 1),
+            Taken::Updated => ("record.changed", version + 1),
+            Taken::Unchanged => return Ok(Reply::Record { id, version }),
+        };
+        let fields = [
+            ("kind", Value::from(kind.as_str())),
+            ("customer", customer.into()),
+            ("version", version.into()),
+        ];
+        self.event(event, &id, fields);
+        Ok(Reply::Record { id, version })
+    }
+
+    /// Removes a record with its history.
+    pub(crate) fn delete_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        kind: &KindName,
+        id: &RecordId,
+    ) -> Result<Reply, Refusal> {
+        let known = read_record(rows, tenant, kind, id);
+        let known = known.ok_or_else(|| Refusal::NotFound(format!("{kind} {id}")))?;
+        self.remove_record(rows, &known);
+        if let Some(customer) = &known.content.customer {
+            self.touch(tenant, customer);
+        }
+        self.event("record.deleted", id, [("kind", kind.as_str().into())]);
+        Ok(Reply::Done)
+    }
+
+    /// Removes records of a customer with their history, in portions. True if some may be left.
+    pub(crate) fn remove_records_of(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> bool {
+        let (prefix, most) = (
+            keys::all_of_customer(tenant, customer),
+            limits::RECORDS_REMOVED,
+        );
+        let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+        for (key, _) in &page {
+            let found = match keys::record_of_customer(key) {
+                Some((kind, id)) => read_record(rows, tenant, &kind, &id),
+                None => None,
+            };
+            match found {
+                Some(record) => self.remove_record(rows, &record),
+                // The row leads nowhere, and would be found again and again.
+                None => self.writer(rows).delete(Table::RecordByCustomer, key),
+            }
+        }
+        page.len() == most
+    }
+
+    fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
+        let (tenant, content) = (&record.tenant, &record.content);
+        let of = HistoryOf::Record(content.kind.clone(), content.id.clone());
+        self.forget_versions(rows, tenant, &of);
+        let mut writer = self.writer(rows);
+        for key in index_rows(record) {
+            writer.delete(Table::RecordByCustomer, &key);
+        }
+        let key = keys::record(tenant, &content.kind, &content.id);
+        writer.delete(Table::Record, &key);
+    }
+
+    /// Writes a record from a file.
+    pub(crate) fn take_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (content, file): (Content, FileColumns<'_>),
+        by: WrittenBy,
+    ) -> Taken {
+        let known = read_record(rows, tenant, &content.kind, &content.id);
+        if file.names.is_empty() {
+            return self.write_record(rows, tenant, known.as_ref(), content, None, by);
+        }
+        let (whole, copied) = file.record(known.as_ref(), content);
+        if whole.check().is_err() {
+            // Together with what people have written since the row was read, it is too much.
+            return Taken::Unchanged;
+        }
+        self.write_record(rows, tenant, known.as_ref(), whole, Some(copied), by)
+    }
+
+    /// Writes a record and the row that leads to it from its customer. `copied` has the hashes of its texts, if it
+    /// comes from a file.
+    pub(crate) fn write_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        known: Option<&Record>,
+        content: Content,
+        copied: Option<Hashes>,
+        by: WrittenBy,
+    ) -> Taken {
+        let before = || known.map(|known| known.copied.clone());
+        let copied = copied.or_else(before).unwrap_or_default();
+        if let Some(same) = known.filter(|known| known.content == content) {
+            if same.copied != copied {
+                let row = Record {
+                    copied,
+                    ..same.clone()
+                };
+                let key = keys::record(tenant, &row.content.kind, &row.content.id);
+                self.writer(rows).put(Table::Record, &key, &row);
+            }
+            return Taken::Unchanged;
+        }
+        let now = self.meta.now;
+        let record = Record {
+            tenant: tenant.clone(),
+            version: known.map_or(0, |known| known.version) + 1,
+            created_at: known.map_or(now, |known| known.created_at),
+            updated_at: now,
+            written_by: by,
+            content,
+            copied,
+        };
+        let (kind, id) = (&record.content.kind, &record.content.id);
+        if let Some(known) = known {
+            let of = HistoryOf::Record(kind.clone(), id.clone());
+            self.keep_version(rows, tenant, &of, known.into());
+        }
+        let old = known.map(index_rows).unwrap_or_default();
+        let new = index_rows(&record);
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::RecordByCustomer, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::RecordByCustomer, key, Vec::new());
+        }
+        writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
+        let before = known.and_then(|known| known.content.customer.as_ref());
+        for owner in before.into_iter().chain(&record.content.customer) {
+            self.touch(tenant, owner);
+        }
+        match known {
+            Some(_) => Taken::Updated,
+            None => Taken::Created,
+        }
+    }
+
+    /// The writer of changes that follow from the command being applied.
+    pub(crate) fn written_by(&self) -> WrittenBy {
+        match &self.batch.author {
+            Some(name) => WrittenBy::Token(name.clone()),
+            None => WrittenBy::Exchange,
+        }
+    }
+
+    /// Keeps the version of a thing that is about to be replaced. The one that is then one too many goes.
+    pub(crate) fn keep_version(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        of: &HistoryOf,
+        mut version: Version,
+    ) {
+        if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_KEPT) {
+            let key = keys::version(tenant, of, oldest);
+            let row = rows.get(Table::History, &key);
+            if let Some(row) = row.and_then(|row| decode_row::<Version>(&row)) {
+                self.forget_version(rows, &key, row.until);
+            }
+        }
+        let now = self.meta.now;
+        version.until = Some(now);
+        let key = keys::version(tenant, of, version.number);
+        let mut writer = self.writer(rows);
+        writer.put(Table::History, &key, &version);
+        writer.put_bytes(Table::HistoryByAge, &keys::by_age(now, &key), Vec::new());
+    }
+
+    /// Removes the history of a thing that is being removed.
+    pub(crate) fn forget_versions(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        of: &HistoryOf,
+    ) {
+        let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
+        let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
+        for (key, row) in &page {
+            let until = decode_row::<Version>(row).and_then(|row| row.until);
+            self.forget_version(rows, key, until);
+        }
+    }
+
+    fn forget_version(&mut self, rows: &mut dyn Rows, key: &[u8], until: Option<TimeMs>) {
+        let mut writer = self.writer(rows);
+        writer.delete(Table::History, key);
+        if let Some(until) = until {
+            writer.delete(Table::HistoryByAge, &keys::by_age(until, key));
+        }
+    }
+}
+
+/// The rows that lead to a record: from its customer, and for a lead from the agent who goes on with it.
+fn index_rows(record: &Record) -> Vec<Vec<u8>> {
+    let (content, made_at) = (&record.content, record.created_at);
+    let (kind, id) = (&content.kind, &content.id);
+    let of_customer = content
+        .customer
+        .as_ref()
+        .map(|customer| keys::of_customer(&record.tenant, customer, kind, made_at, id));
+    of_customer.into_iter().chain(list_row(record)).collect()
+}

@@ -1,0 +1,424 @@
+//! Customers are sorted: one at once when something has happened to the customer, and all of them in portions that
+//! a node has worked out.
+//!
+//! Invariants: the numbers of standings are the sums over all customers, and each customer has an index row for each
+//! segment. So [`State::note_standing`] is called wherever the row of a customer changes in these things.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::call::cdr::{CdrRow, record_of};
+use crate::crm::customer::read_customer;
+use crate::crm::segmentation::{
+    Portion, Rules, SortStep, Sorted, SortingRound, SortingRow, StandingCounts, Thresholds,
+    counts_key, read_sorting, segment_key, sorting_key,
+};
+use crate::crm::{Customer, OfferResult, Offered, Standing, keys};
+use crate::desktop::notes::Summary;
+use crate::ids::{CallId, ClientName, CustomerId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::command::{Refusal, Reply};
+use crate::state::engine::store::Writer;
+use crate::state::{Of, State};
+use crate::time::TimeMs;
+
+/// An answer to an offer that is to be noted on the customer.
+#[derive(Debug)]
+struct Answered {
+    offered: Offered,
+    /// The answer that stood about the same talk before.
+    before: Option<OfferResult>,
+}
+
+/// The customers that an entry has touched.
+#[derive(Debug, Default)]
+pub(crate) struct Touched {
+    /// Customers who are to be sorted, with the offers that they have answered.
+    customers: BTreeMap<Of<CustomerId>, Vec<Answered>>,
+    /// By how much the numbers of each client company have changed.
+    counts: BTreeMap<(TenantId, Option<ClientName>), StandingCounts>,
+    /// An import has touched them. It is one event, and not one for each customer.
+    pub(crate) by_import: bool,
+    /// Calls that have begun because somebody is called back.
+    pub(crate) called_back: Vec<CallId>,
+    /// Tenants whose customers are sorted by other rules from now on.
+    other_rules: Vec<TenantId>,
+}
+
+/// The rules of a site, and what the last look at all customers has found. Many customers are sorted by them together.
+pub(crate) struct Order {
+    site: Arc<Site>,
+    thresholds: Thresholds,
+}
+
+/// The same, ready for use.
+pub(crate) struct Sorting<'o> {
+    known: Rules<'o>,
+    /// For customers who have just been made: nothing belongs to them yet.
+    new: Rules<'o>,
+}
+
+impl Order {
+    pub(crate) fn sorting(&self) -> Sorting<'_> {
+        let known = Rules::of(&self.site, &self.thresholds);
+        let new = known.clone().for_newcomers();
+        Sorting { known, new }
+    }
+}
+
+impl Sorting<'_> {
+    /// A customer with the standing of this time.
+    pub(crate) fn sorted(
+        &self,
+        rows: &dyn Rows,
+        (customer, is_new): (Customer, bool),
+        now: TimeMs,
+    ) -> Customer {
+        let rules = if is_new { &self.new } else { &self.known };
+        rules.sorted(rows, customer, now)
+    }
+}
+
+/// Writes the numbers that an entry has changed.
+pub(crate) fn write_counts(touched: Touched, writer: &mut Writer<'_>) {
+    for ((tenant, client), counted) in touched.counts {
+        if counted == StandingCounts::default() {
+            continue;
+        }
+        let key = counts_key(&tenant, client.as_ref());
+        let mut counts: StandingCounts = writer.read(Table::Standing, &key).unwrap_or_default();
+        counts.add(&counted, 1);
+        writer.put(Table::Standing, &key, &counts);
+    }
+}
+
+impl State {
+    /// Notes that something has happened to a customer, who is sorted when the command has been carried out.
+    pub(crate) fn touch(&mut self, tenant: &TenantId, id: &CustomerId) {
+        let key = (tenant.clone(), id.clone());
+        self.batch.touched.customers.entry(key).or_default();
+    }
+
+    /// The contact of a call was written, or something else stands there now. `before` is the answer to the offer
+    /// that stood there.
+    pub(crate) fn contact_written(&mut self, record: &CdrRow, before: Option<OfferResult>) {
+        let Some(id) = &record.customer else {
+            return;
+        };
+        self.touch(&record.tenant, id);
+        let Summary {
+            strategy, answer, ..
+        } = &record.summary;
+        let (Some(segment), Some(answer)) = (strategy, answer) else {
+            return;
+        };
+        if before == Some(answer.result) {
+            return;
+        }
+        let offered = Offered {
+            segment: segment.clone(),
+            result: answer.result,
+            at: answer.at,
+        };
+        let key = (record.tenant.clone(), id.clone());
+        let answers = self.batch.touched.customers.entry(key).or_default();
+        answers.push(Answered { offered, before });
+    }
+
+    /// Sorts the customers to whom something has happened with the last command.
+    pub(crate) fn sort_touched(&mut self, rows: &mut dyn Rows) {
+        let mut touched = std::mem::take(&mut self.batch.touched.customers);
+        while let Some(((tenant, _), _)) = touched.first_key_value() {
+            let tenant = tenant.clone();
+            let order = self.order(rows, &tenant);
+            let sorting = order.as_ref().map(Order::sorting);
+            let next = |touched: &mut BTreeMap<Of<CustomerId>, Vec<Answered>>| {
+                let first = touched.first_entry()?;
+                (first.key().0 == tenant).then(|| first.remove_entry())
+            };
+            while let Some(((_, id), answers)) = next(&mut touched) {
+                if !answers.is_empty() {
+                    self.note_answers(rows, (&tenant, &id), answers);
+                }
+                self.sort_customer(rows, sorting.as_ref(), (&tenant, &id));
+            }
+        }
+        self.batch.touched.by_import = false;
+        for tenant in std::mem::take(&mut self.batch.touched.other_rules) {
+            self.forget_round(rows, &tenant);
+        }
+    }
+
+    /// Notes whether a site sorts customers by other rules than the one before.
+    pub(crate) fn site_rules(&mut self, before: Option<&Site>, site: &Site) {
+        let now = self.meta.now;
+        let rules = |site: &Site| SortingRound::of(site, now, None).rules;
+        if before.is_some_and(|before| rules(before) != rules(site)) {
+            let tenant = site.tenant.clone();
+            self.batch.touched.other_rules.push(tenant);
+        }
+    }
+
+    /// The last look at all customers counts no more, also if its rules come back soon: customers to whom something
+    /// happens until then are sorted by others.
+    fn forget_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
+        if let Some(mut row) = read_sorting(rows, tenant) {
+            // No site ever needs this one.
+            row.round = SortingRound::default();
+            let key = sorting_key(tenant);
+            self.writer(rows).put(Table::Standing, &key, &row);
+        }
+    }
+
+    /// Puts tier and offer of their customers on the calls with which somebody is called back: these begin without a
+    /// look at the rows.
+    pub(crate) fn meet_called_back(&mut self, rows: &dyn Rows) {
+        for id in std::mem::take(&mut self.batch.touched.called_back) {
+            let call = self.calls.get(&id);
+            let known =
+                call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
+            if let Some((known, call)) = known.zip(self.calls.get_mut_quietly(&id)) {
+                call.tier = known.tier().map(str::to_owned);
+                call.summary.strategy = known.standing.strategy;
+            }
+        }
+    }
+
+    /// Notes on a customer how offers were answered, and counts that.
+    fn note_answers(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, id): (&TenantId, &CustomerId),
+        answers: Vec<Answered>,
+    ) {
+        let Some(mut customer) = read_customer(rows, tenant, id) else {
+            return;
+        };
+        let client = (tenant.clone(), customer.profile.client.clone());
+        let counts = self.batch.touched.counts.entry(client).or_default();
+        for Answered { offered, before } in answers {
+            if let Some(before) = before {
+                counts.add(&StandingCounts::answer(&offered.segment, before), -1);
+            }
+            counts.add(&StandingCounts::answer(&offered.segment, offered.result), 1);
+            customer.offered = Some(offered);
+        }
+        let key = keys::customer(tenant, id);
+        self.writer(rows).put(Table::Customer, &key, &customer);
+    }
+
+    /// Sorts a customer now. Without a site, the standing stays as it is.
+    pub(crate) fn sort_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        sorting: Option<&Sorting<'_>>,
+        (tenant, id): (&TenantId, &CustomerId),
+    ) {
+        // The customer may have been removed with the same command.
+        let Some(before) = read_customer(rows, tenant, id) else {
+            return;
+        };
+        let mut customer = before.clone();
+        customer.touched = self.meta.index;
+        if let Some(sorting) = sorting {
+            customer = sorting.sorted(rows, (customer, false), self.meta.now);
+        }
+        self.store_sorted(rows, &before, &customer);
+        if !self.batch.touched.by_import {
+            self.tell_standing(&before.standing, &customer);
+        }
+    }
+
+    /// The rules by which the customers of a tenant are sorted now; `None` without a site.
+    pub(crate) fn order(&self, rows: &dyn Rows, tenant: &TenantId) -> Option<Order> {
+        let site = Arc::clone(self.site(tenant)?);
+        let mut segments = site.standing.segments.iter();
+        let row = match segments.any(|one| one.top_percent.is_some()) {
+            true => read_sorting(rows, tenant),
+            false => None,
+        };
+        let thresholds = row.map(|row| row.thresholds).unwrap_or_default();
+        Some(Order { site, thresholds })
+    }
+
+    fn store_sorted(&mut self, rows: &mut dyn Rows, before: &Customer, after: &Customer) {
+        let key = keys::customer(&after.tenant, &after.profile.id);
+        self.writer(rows).put(Table::Customer, &key, after);
+        self.note_standing(rows, Some(before), Some(after));
+    }
+
+    /// Brings numbers and index rows in line with the row of a customer, which is `None` before the customer is made
+    /// and after the end.
+    pub(crate) fn note_standing(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Customer>,
+        after: Option<&Customer>,
+    ) {
+        let Some(one) = after.or(before) else {
+            return;
+        };
+        let (tenant, id) = (&one.tenant, &one.profile.id);
+        let none = Standing::default();
+        let old = &before.map_or(&none, |before| &before.standing).segments;
+        let new = &after.map_or(&none, |after| &after.standing).segments;
+        let mut writer = self.writer(rows);
+        for left in old.difference(new) {
+            let key = segment_key(tenant, left, id);
+            writer.delete(Table::CustomerBySegment, &key);
+        }
+        for joined in new.difference(old) {
+            let key = segment_key(tenant, joined, id);
+            writer.put_bytes(Table::CustomerBySegment, &key, Vec::new());
+        }
+        // An older program has counted nobody.
+        let before = before.filter(|before| before.touched > 0);
+        let counts = &mut self.batch.touched.counts;
+        for (one, times) in [(before, -1), (after, 1)] {
+            let Some(one) = one else {
+                continue;
+            };
+            let client = (tenant.clone(), one.profile.client.clone());
+            let counts = counts.entry(client).or_default();
+            counts.add(&StandingCounts::of(one), times);
+        }
+    }
+
+    /// Reports that a customer is in other segments now, or has another tier or offer.
+    pub(crate) fn tell_standing(&mut self, before: &Standing, customer: &Customer) {
+        let now = &customer.standing;
+        let is_same = before.segments == now.segments
+            && before.tier == now.tier
+            && before.strategy == now.strategy;
+        if is_same {
+            return;
+        }
+        let segments: Vec<&str> = now.segments.iter().map(String::as_str).collect();
+        let fields = [
+            ("segments", Value::from(segments.join(","))),
+            ("tier", customer.tier().into()),
+            ("offer", now.strategy.clone().into()),
+        ];
+        self.event("customer.sorted", &customer.profile.id, fields);
+    }
+
+    /// Carries out a step of sorting all customers. It is refused if another site is in force than the one by which
+    /// it was worked out, or if another node has gone on meanwhile.
+    pub(crate) fn sort_step(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (site_version, step): (u64, SortStep),
+    ) -> Result<Reply, Refusal> {
+        let site = self.sites.get(tenant);
+        if site.is_none_or(|site| site.version != site_version) {
+            return Err(Refusal::Stale);
+        }
+        match step {
+            SortStep::Begin { round, thresholds } => {
+                self.begin_sorting(rows, tenant, (round, thresholds))
+            }
+            SortStep::Portion(portion) => self.take_portion(rows, tenant, portion),
+        }
+    }
+
+    fn begin_sorting(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (round, thresholds): (SortingRound, Thresholds),
+    ) -> Result<Reply, Refusal> {
+        let known = read_sorting(rows, tenant);
+        if known.is_some_and(|known| known.round == round) {
+            return Err(Refusal::Stale);
+        }
+        let now = self.meta.now;
+        let row = SortingRow {
+            tenant: tenant.clone(),
+            round,
+            index: self.meta.index,
+            after: None,
+            looked: 0,
+            changed: 0,
+            thresholds,
+            began_at: now,
+            updated_at: now,
+            ended_at: None,
+        };
+        let key = sorting_key(tenant);
+        self.writer(rows).put(Table::Standing, &key, &row);
+        Ok(Reply::Done)
+    }
+
+    fn take_portion(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        portion: Portion,
+    ) -> Result<Reply, Refusal> {
+        let row = read_sorting(rows, tenant);
+        let row = row.filter(|row| row.ended_at.is_none() && row.after == portion.after);
+        let mut row = row.ok_or(Refusal::Stale)?;
+        let (count, most) = (portion.changes.len(), limits::SORTED_AT_ONCE);
+        if count > most {
+            let what = format!("{count} customers at once, at most {most} are taken");
+            return Err(Refusal::Conflict(what));
+        }
+        for Sorted { customer, standing } in portion.changes {
+            let Some(before) = read_customer(rows, tenant, &customer) else {
+                continue;
+            };
+            // Something has happened to the customer since the node has looked.
+            let is_newer = before.touched > portion.seen;
+            if is_newer || (before.touched > 0 && before.standing == standing) {
+                continue;
+            }
+            let after = Customer {
+                standing,
+                touched: before.touched.max(1),
+                ..before.clone()
+            };
+            self.store_sorted(rows, &before, &after);
+            row.changed += 1;
+        }
+        let now = self.meta.now;
+        row.after = portion.until;
+        row.looked = row.looked.saturating_add(portion.looked);
+        row.updated_at = now;
+        row.ended_at = portion.is_last.then_some(now);
+        let key = sorting_key(tenant);
+        self.writer(rows).put(Table::Standing, &key, &row);
+        if portion.is_last {
+            let fields = [
+                ("looked", Value::from(row.looked)),
+                ("changed", row.changed.into()),
+            ];
+            self.event("customer.all_sorted", tenant, fields);
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Refuses the answer to an offer that nobody can have made in this call.
+    pub(crate) fn has_offer(&self, rows: &dyn Rows, call: CallId) -> Result<(), Refusal> {
+        if self.strategy_in(rows, call).is_some() {
+            return Ok(());
+        }
+        let what = format!("there is no offer on the card of the customer in {call}");
+        Err(Refusal::Conflict(what))
+    }
+
+    /// The segment whose offer stood on the card in a call.
+    fn strategy_in(&self, rows: &dyn Rows, id: CallId) -> Option<String> {
+        if let Some(call) = self.calls.get(&id).filter(|call| !call.recorded) {
+            return call.summary.strategy.clone();
+        }
+        let mut new = self.batch.cdrs.iter();
+        match new.find(|cdr| cdr.call == id) {
+            Some(cdr) => cdr.summary.strategy.clone(),
+            None => record_of(rows, id)?.summary.strategy,
+        }
+    }
+}

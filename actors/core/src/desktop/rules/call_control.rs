@@ -1,0 +1,243 @@
+//! Calls that people control at their screens while the phone stands beside it: a ringing phone answers by
+//! itself or declines, a talk is put on hold and resumed, and a phone hangs up.
+//!
+//! Nothing is asked of a phone that not every phone can do. To answer, it is called anew and asked to pick
+//! up by itself; the first ringing ends before that, so that a phone with one line is free. A hold by
+//! command is one of the exchange: the phone goes on as before, and hears nothing.
+//!
+//! Invariants: nobody lets the phone of somebody else answer, except administrators; a hold that the phone
+//! itself has begun is ended there.
+
+use crate::acd::agent::{Activity, AgentRow};
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::ids::{AgentId, CallId, LegId, TenantId};
+use crate::pbx::rules::forward::rings;
+use crate::state::State;
+use crate::state::command::Refusal;
+
+impl CallRow {
+    /// True while the leg that rang at the same phone before this one has not ended.
+    pub(crate) fn rings_before(&self, leg: &LegRow) -> bool {
+        let before = leg.after.and_then(|before| self.leg(before));
+        before.is_some_and(LegRow::is_live)
+    }
+
+    /// True for a leg that is called anew, so that its phone answers by itself.
+    pub fn is_called_anew(&self, leg: LegId) -> bool {
+        self.legs.iter().any(|other| other.after == Some(leg))
+    }
+}
+
+impl State {
+    /// The call in which an agent is, or that rings for the agent. One of a queue comes first, then a talk,
+    /// then the newest.
+    pub fn call_at(&self, agent: &AgentRow) -> Option<&CallRow> {
+        if let Activity::Offered(call) | Activity::Talking(call) = &agent.activity {
+            return self.calls.get(call);
+        }
+        let station = (agent.tenant.clone(), agent.extension.clone()?);
+        let calls = self.occupied.get(&station)?.iter();
+        let calls = calls.filter_map(|call| self.calls.get(call));
+        let own = calls.filter(|call| !call.is_over()).filter_map(|call| {
+            let leg = self.own_leg(call, agent)?;
+            Some((leg.answered_at.is_some(), call))
+        });
+        let first = own.max_by_key(|(talks, call)| (*talks, call.id));
+        first.map(|(_, call)| call)
+    }
+
+    /// A live call of a tenant, and the agent for whom somebody acts in it.
+    pub(crate) fn call_and_agent(
+        &self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(&CallRow, Option<&AgentRow>), Refusal> {
+        // The answer is the same as for a call that never existed.
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let Some(agent) = agent else {
+            return Ok((call, None));
+        };
+        let row = self.agents.get(&(tenant.clone(), agent.clone()));
+        let row = row.ok_or_else(|| Refusal::NotFound(format!("agent {agent}")))?;
+        Ok((call, Some(row)))
+    }
+
+    /// The legs of the phones that ring for a call: those of this agent, or else of the party that rings
+    /// first.
+    fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
+        let is_meant = |leg: &&LegRow| {
+            let is_own = match row {
+                Some(row) => self.is_at(call, leg, row),
+                None => matches!(leg.role, LegRole::Agent(_) | LegRole::Extension(_)),
+            };
+            is_own && rings(leg) && leg.seen == Observed::Fresh
+        };
+        let Some(first) = call.legs.iter().find(is_meant) else {
+            return Vec::new();
+        };
+        let own = call.legs.iter().filter(|leg| leg.role == first.role);
+        own.filter(is_meant).cloned().collect()
+    }
+
+    /// Lets the phones of an agent answer by themselves that ring for a call, or else those that ring first.
+    pub(crate) fn answer_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Refusal> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        if row.is_some_and(|row| row.seated_by_other) {
+            let what = "a supervisor has chosen this phone, so it is answered by hand";
+            return Err(Refusal::Conflict(what.to_owned()));
+        }
+        let rung = self.ringing_phones(call, row);
+        let first = rung.first();
+        let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
+        if first.answers {
+            return Ok(());
+        }
+        for before in rung {
+            self.call_anew(id, before);
+        }
+        Ok(())
+    }
+
+    /// Ends the ringing at a phone, and calls it anew with the wish to answer by itself.
+    fn call_anew(&mut self, id: CallId, before: LegRow) {
+        self.mark_ending(id, before.id, Cause::ELSEWHERE);
+        let leg = LegRow {
+            id: LegId(self.mint()),
+            started_at: self.meta.now,
+            answers: true,
+            after: Some(before.id),
+            sip_call_id: String::new(),
+            ..before
+        };
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.legs.push(leg);
+        }
+    }
+
+    /// Puts those on hold with whom an agent talks, or else the called party rather than the caller; or
+    /// lets them talk on.
+    pub(crate) fn hold_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        (on, agent): (bool, Option<&AgentId>),
+    ) -> Result<(), Refusal> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        let is_meant = |leg: &&LegRow| match row {
+            Some(row) => self.is_at(call, leg, row),
+            None => match &leg.role {
+                LegRole::Agent(_) | LegRole::Extension(_) => true,
+                LegRole::Caller => call.from.extension.is_some(),
+                LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+            },
+        };
+        let is_up =
+            call.introducing().is_none() && call.talking().all(|leg| leg.answered_at.is_some());
+        let holds = call.talking().filter(is_meant).last().filter(|_| is_up);
+        let holds = holds.ok_or_else(|| {
+            Refusal::Conflict(format!("nobody talks in {id} who can hold the others"))
+        })?;
+        if holds.held == on {
+            return Ok(());
+        }
+        if !on && !holds.held_here {
+            let what = "the phone itself holds: press its key to talk on";
+            return Err(Refusal::Conflict(what.to_owned()));
+        }
+        let leg = holds.id;
+        let row = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
+        if let Some(row) = row {
+            (row.held, row.held_here) = (on, on);
+        }
+        self.hold_noted(id, leg, self.meta.now, true);
+        Ok(())
+    }
+
+    /// The phones of an agent that ring for a call decline it, or else those that ring first. A caller of a
+    /// queue is offered to the next agent; any other call goes on as if the extension were busy.
+    pub(crate) fn decline_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Refusal> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        let rung = self.ringing_phones(call, row);
+        let first = rung.first().cloned();
+        let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
+        let LegRole::Agent(own) = &first.role else {
+            self.decline_at_extension(id, &first);
+            return Ok(());
+        };
+        // A callback rings at agents before anybody has a place in the queue.
+        if call.visit.is_none() {
+            self.callback_refused(id, own);
+            return Ok(());
+        }
+        let call = call.clone();
+        // The record tells this from an offer that nobody has answered.
+        for leg in &rung {
+            self.mark_ending(id, leg.id, Cause::from_status(603));
+        }
+        self.end_offer(id, own);
+        self.offer_refused(&call, &(tenant.clone(), own.clone()), Cause::BUSY);
+        Ok(())
+    }
+
+    /// Hangs up the phone of an agent. The others go on as if that had been done by hand: they talk with
+    /// each other, hear the questions of the queue, or hang up as well. A phone that rings declines.
+    pub(crate) fn leave_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: &AgentId,
+    ) -> Result<(), Refusal> {
+        let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
+        let own = row.and_then(|row| self.own_leg(call, row));
+        let own = own.ok_or_else(|| Refusal::Conflict(format!("agent {agent} is not in {id}")))?;
+        if own.answered_at.is_some() {
+            let stays = (own.want == Desired::Answer).then_some(own.id);
+            if let Some(leg) = stays {
+                self.mark_ending(id, leg, Cause::NORMAL);
+            }
+            return Ok(());
+        }
+        // The agent calls: from this phone, which is not connected yet, or by command.
+        let is_prompting = call.is_prompting();
+        if is_prompting || own.role == LegRole::Caller {
+            if is_prompting {
+                // Otherwise the same call of a campaign would ring again and again.
+                self.task_untaken(id);
+            }
+            return self.hang_up(tenant, id);
+        }
+        self.decline_by_command(tenant, id, Some(agent))
+    }
+
+    pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Refusal> {
+        // The answer is the same as for a call that never existed.
+        let Some(row) = self.calls.get(&call).filter(|row| row.tenant == *tenant) else {
+            return Err(Refusal::NotFound(call.to_string()));
+        };
+        let ending = match (&row.ending, row.answered_at) {
+            (Some(ending), _) => *ending,
+            (None, Some(_)) => (Disposition::Answered, Cause::NORMAL),
+            (None, None) => (
+                Disposition::Rejected,
+                Cause {
+                    status: 480,
+                    q850: 31,
+                },
+            ),
+        };
+        self.clear_call(call, ending);
+        Ok(())
+    }
+}

@@ -1,0 +1,48 @@
+//! Counting how often agents open the usual questions.
+//!
+//! The texts are no part of the state: the node that takes the command looks whether the site has the question. So a count
+//! costs the same for ten questions and for ten thousand.
+
+use crate::desktop::faq::{FaqRow, faq_key, faq_use, faqs};
+use crate::ids::TenantId;
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::command::Reply;
+use crate::state::{State, decode_row};
+
+impl State {
+    /// An agent has opened the answer to a usual question.
+    pub(crate) fn faq_opened(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        question: &str,
+    ) -> Reply {
+        let mut row = faq_use(rows, tenant, question);
+        let key = faq_key(tenant, question);
+        if row.opened == 0 {
+            self.forget_questions(rows, tenant, &key);
+        }
+        row.opened = row.opened.saturating_add(1);
+        row.last_at = self.meta.now;
+        self.writer(rows).put(Table::Faq, &key, &row);
+        // It is no deed for the audit trail.
+        self.batch.is_continued = true;
+        Reply::Done
+    }
+
+    /// Forgets some questions that nobody has opened for a year. They follow a new one, whose key is a hash: so all have
+    /// their turn.
+    fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
+        let now = self.meta.now;
+        let page = rows.scan(Table::Faq, &faqs(tenant), Some(new), limits::FAQS_LOOKED);
+        let is_old = |row: &[u8]| {
+            let row = decode_row::<FaqRow>(row);
+            row.is_none_or(|row| now.since(row.last_at) > limits::FAQ_KEPT_MS)
+        };
+        let mut writer = self.writer(rows);
+        for (key, _) in page.iter().filter(|(_, row)| is_old(row)) {
+            writer.delete(Table::Faq, key);
+        }
+    }
+}

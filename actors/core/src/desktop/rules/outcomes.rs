@@ -1,0 +1,542 @@
+//! After the talk: agents say how it went, write a note, and end their wrap-up.
+//!
+//! Where a queue forces an outcome, wrap-up goes on until the agent has chosen one, by screen or by phone.
+//! An agent cannot end it before; a supervisor can, and after [`limits::OUTCOME_WAIT_MS`] it ends by itself.
+//! Then the record says that none was given.
+//!
+//! Invariants: an agent writes only about own talks; what is written about a call that is over stands in
+//! its record and on the customer's timeline in the same commit.
+
+use crate::acd::agent::{Activity, AgentRow};
+use crate::call::cdr::CdrRow;
+pub use crate::call::cdr::record_of;
+use crate::call::{CallRow, LegRole, LegRow};
+use crate::crm::{Interaction, OfferResult, keys};
+use crate::desktop::notes::{ChosenOutcome, GuideWay, NONE_GIVEN, OfferAnswer, TalkNote, Written};
+use crate::desktop::session::LastTalk;
+use crate::encoding::decode_row;
+use crate::ids::{AgentId, CallId, QueueName, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::rules::station::no_agent;
+use crate::ports::{Rows, Table};
+use crate::security::access::Role;
+use crate::site::OutcomeRule;
+use crate::state::command::{Action, Refusal};
+use crate::state::{Deadline, Of, State};
+
+/// Contacts of one customer that are looked through for a call: they began in the same millisecond.
+const CONTACTS_AT_ONCE: usize = 16;
+
+impl State {
+    /// The talk of an agent that ends now, with the wrap-up behind it: of so many ms, and longer if the
+    /// queue wants an outcome that the agent has not chosen yet.
+    pub(crate) fn last_talk(
+        &self,
+        key: &Of<AgentId>,
+        call: &CallRow,
+        (queue, wrap_ms): (Option<&QueueName>, u64),
+    ) -> LastTalk {
+        let now = self.meta.now;
+        let outcome = call.summary.outcome_of(&key.1).map(str::to_owned);
+        let site = self.site(&key.0);
+        let spec = queue.and_then(|queue| site?.queues.get(queue));
+        let has_outcomes = site.is_some_and(|site| !site.workplace.outcomes.is_empty());
+        let task = call.task.as_ref().filter(|task| task.agent == key.1);
+        let campaign = task.and_then(|task| site?.campaign(&task.campaign));
+        let rule = campaign
+            .map(|spec| spec.outcome)
+            .or(spec.map(|spec| spec.outcome));
+        let is_forced = rule == Some(OutcomeRule::Forced);
+        // Somebody who asked not to be shown is not shown here either.
+        let other = Some(self.served(call)).filter(|other| !other.hidden);
+        let number = other.as_ref().map(|other| match other.e164 {
+            Some(number) => number.to_string(),
+            None => other.number.clone(),
+        });
+        LastTalk {
+            call: call.id,
+            number: number.unwrap_or_default(),
+            name: other.map(|other| other.display).unwrap_or_default(),
+            queue: queue.cloned(),
+            customer: call.customer.clone(),
+            ended_at: now,
+            awaits_outcome: is_forced && has_outcomes && outcome.is_none(),
+            outcome,
+            wraps_until: now.plus(wrap_ms),
+            has_note: call.summary.note_of(&key.1).is_some(),
+            task: task.cloned(),
+            is_proven: call.from.is_proven(),
+        }
+    }
+
+    /// A leg has ended on which an agent may have talked without a queue. Nothing is wrapped up unless it was a call
+    /// for a campaign, but the agent can call there again, and the last words of the note may still be on their way.
+    pub(crate) fn direct_talk_over(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_supervisors();
+        let mut others = call.legs.iter().filter(|other| other.id != leg.id);
+        let has_talked = is_up(leg) && others.any(is_up);
+        let station = Self::station_of(call, &leg.role).filter(|_| has_talked);
+        let Some(key) = station.and_then(|station| self.agent_at(&station)) else {
+            return;
+        };
+        let called = call.case.map(|case| (key.0.clone(), case, call.started_at));
+        self.batch.cases.called.extend(called);
+        let agent = self.agents.get(&key);
+        // The talk that is being wrapped up stays the last one.
+        let is_free = |agent: &&AgentRow| agent.activity == Activity::Idle;
+        let agent = agent.filter(is_free);
+        // An agent who has signed out during a call for a campaign has had that talk all the same.
+        let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == key.1);
+        if agent.is_none_or(|agent| !is_own_task && !self.is_at(call, leg, agent)) {
+            return;
+        }
+        let mut last = self.last_talk(&key, call, (None, self.wraps_task(&key, call)));
+        if leg.role == LegRole::Caller {
+            let number = last.task.as_ref().map(|task| task.number.to_string());
+            let number = number.unwrap_or_else(|| call.to.clone());
+            (last.number, last.name) = (number, String::new());
+        }
+        if last.task.is_some() {
+            return self.wrap_task_up(&key, last);
+        }
+        if let Some(agent) = self.agents.get_mut_quietly(&key) {
+            agent.workplace.last = Some(last);
+        }
+        self.look_at_draft(&key);
+    }
+
+    /// How long an agent wraps up a call for a campaign, ms; 0 for any other call.
+    fn wraps_task(&self, key: &Of<AgentId>, call: &CallRow) -> u64 {
+        let own = call.task.as_ref().filter(|task| task.agent == key.1);
+        let Some((task, site)) = own.zip(self.site(&key.0)) else {
+            return 0;
+        };
+        let of_agent = site.agents.get(&key.1).and_then(|spec| spec.wrap_ms);
+        let of_campaign = site.campaign(&task.campaign).map(|spec| spec.wrap_ms);
+        of_agent.or(of_campaign).unwrap_or(0)
+    }
+
+    /// An agent has talked with a customer for a campaign, and now says how it went.
+    fn wrap_task_up(&mut self, key: &Of<AgentId>, last: LastTalk) {
+        let until = last.ends_at();
+        // The time so far does not belong to the queue of the last caller.
+        self.count_time(key);
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        agent.serving = None;
+        agent.workplace.last = Some(last);
+        if until > self.meta.now && agent.signed_in {
+            agent.activity = Activity::WrapUp(until);
+            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        } else {
+            self.outcome_missing(key);
+        }
+    }
+
+    /// Refuses an agent who would end the wrap-up without the outcome that the queue wants.
+    pub(crate) fn may_end_wrap_up(&self, key: &Of<AgentId>) -> Result<(), Refusal> {
+        let awaits = self
+            .agents
+            .get(key)
+            .is_some_and(|agent| agent.awaits_outcome());
+        let leads = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
+        if awaits && !leads {
+            let what = "the last call has no outcome yet: choose one first";
+            return Err(Refusal::Conflict(what.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Ends the wrap-up of an agent. A pause that was to follow begins. Nothing changes if it is over: its time
+    /// may have passed just now.
+    pub(crate) fn end_wrap_up(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
+        self.may_end_wrap_up(key)?;
+        let now = self.meta.now;
+        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        if !matches!(agent.activity, Activity::WrapUp(_)) {
+            return Ok(());
+        }
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.activity = Activity::Idle;
+            agent.idle_since = now;
+        }
+        self.outcome_missing(key);
+        Ok(())
+    }
+
+    /// If wrap-up has ended while an outcome was missing, the record says that none was given.
+    pub(crate) fn outcome_missing(&mut self, key: &Of<AgentId>) {
+        self.look_at_draft(key);
+        let agent = self.agents.get(key);
+        let agent = agent.filter(|agent| !matches!(agent.activity, Activity::WrapUp(_)));
+        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let Some(last) = last.filter(|last| last.awaits_outcome).cloned() else {
+            return;
+        };
+        let fields = [
+            ("call", Value::from(last.call.to_string())),
+            ("queue", last.queue.map(|queue| queue.to_string()).into()),
+        ];
+        self.event("agent.outcome_missing", &key.1, fields);
+        self.note_outcome(key, last.call, NONE_GIVEN);
+        let outcome = ChosenOutcome {
+            name: NONE_GIVEN.to_owned(),
+            agent: Some(key.1.clone()),
+            by: self.writer_name(Some(&key.1)),
+            at: self.meta.now,
+        };
+        self.write_about(last.call, Written::Outcome(outcome));
+    }
+
+    /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
+    fn note_outcome(&mut self, key: &Of<AgentId>, call: CallId, name: &str) {
+        let now = self.meta.now;
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        let last = agent.workplace.last.as_mut();
+        let Some(last) = last.filter(|last| last.call == call) else {
+            return;
+        };
+        last.outcome = Some(name.to_owned());
+        let was_awaited = std::mem::take(&mut last.awaits_outcome);
+        let until = last.wraps_until;
+        if !was_awaited || !matches!(agent.activity, Activity::WrapUp(_)) {
+            return;
+        }
+        if until > now {
+            agent.activity = Activity::WrapUp(until);
+            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        } else {
+            agent.activity = Activity::Idle;
+            agent.idle_since = now;
+            self.look_at_draft(key);
+        }
+    }
+
+    /// The name under which the present writer is noted: the token's, or that of the agent who has
+    /// dialled a code.
+    fn writer_name(&self, agent: Option<&AgentId>) -> String {
+        let author = self.batch.author.clone();
+        author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
+    }
+
+    /// True for an agent who is in a call, whose last talk was there, or whom nobody has answered there just now.
+    pub fn has_talk(&self, key: &Of<AgentId>, id: CallId) -> bool {
+        let Some(agent) = self.agents.get(key) else {
+            return false;
+        };
+        let last = agent.workplace.last.as_ref();
+        let vain = agent.workplace.unanswered.as_ref();
+        let call = self.calls.get(&id).filter(|call| call.tenant == key.0);
+        last.is_some_and(|last| last.call == id)
+            || vain.is_some_and(|vain| vain.call == id)
+            || call.is_some_and(|call| {
+                let mut legs = call.legs.iter().filter(|leg| leg.is_live());
+                legs.any(|leg| self.is_at(call, leg, agent))
+            })
+    }
+
+    /// Refuses somebody who is no agent and would write about a call that the tenant never had, or about
+    /// one whose record is deleted. The answer is the same for both.
+    pub(crate) fn may_write_about(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        action: &Action,
+    ) -> Result<(), Refusal> {
+        let (Action::Outcome { call, agent, .. }
+        | Action::Note { call, agent, .. }
+        | Action::Offer { call, agent, .. }
+        | Action::Guide { call, agent, .. }) = action
+        else {
+            return Ok(());
+        };
+        // The talks of an agent are those of the agent's tenant: see `may_write`.
+        if agent.is_some() {
+            return Ok(());
+        }
+        self.knows_call(rows, tenant, *call)
+    }
+
+    /// Refuses a call that the tenant never had, or whose record is deleted.
+    pub(crate) fn knows_call(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+    ) -> Result<(), Refusal> {
+        let live = self.calls.get(&call).map(|row| row.tenant == *tenant);
+        let is_theirs = live.unwrap_or_else(|| {
+            let mut new = self.batch.cdrs.iter();
+            match new.find(|cdr| cdr.call == call) {
+                Some(cdr) => cdr.tenant == *tenant,
+                None => record_of(rows, call).is_some_and(|cdr| cdr.tenant == *tenant),
+            }
+        });
+        if is_theirs {
+            Ok(())
+        } else {
+            Err(Refusal::NotFound(call.to_string()))
+        }
+    }
+
+    /// Refuses an agent who would write about the talk of somebody else. Others were asked for in
+    /// [`Self::may_write_about`].
+    pub(crate) fn may_write(
+        &self,
+        tenant: &TenantId,
+        (call, agent): (CallId, Option<&AgentId>),
+    ) -> Result<(), Refusal> {
+        let key = agent.map(|agent| (tenant.clone(), agent.clone()));
+        if key.is_none_or(|key| self.has_talk(&key, call)) {
+            return Ok(());
+        }
+        Err(Refusal::NotFound(format!("talk of yours in {call}")))
+    }
+
+    /// Refuses an outcome that the site does not have.
+    pub(crate) fn knows_outcome(&self, tenant: &TenantId, name: &str) -> Result<(), Refusal> {
+        let site = self.site(tenant);
+        let known = site.map(|site| site.workplace.outcomes.as_slice());
+        if known.is_some_and(|known| known.iter().any(|one| one == name)) {
+            return Ok(());
+        }
+        Err(Refusal::NotFound(format!("outcome \"{name}\" in the site")))
+    }
+
+    /// Notes the outcome of a talk, and a note with it.
+    pub(crate) fn choose_outcome(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        (name, note): (String, Option<String>),
+    ) -> Result<(), Refusal> {
+        self.may_write(tenant, (id, agent.as_ref()))?;
+        self.knows_outcome(tenant, &name)?;
+        if let Some(note) = &note {
+            check_text("the note", note, limits::NOTE_BYTES)?;
+        }
+        let own = agent.as_ref().map(|agent| (tenant.clone(), agent.clone()));
+        let of_call = |(key, row): (&Of<AgentId>, &AgentRow)| {
+            let last = row.workplace.last.as_ref();
+            let is_theirs = key.0 == *tenant && last.is_some_and(|last| last.call == id);
+            is_theirs.then(|| key.clone())
+        };
+        // An outcome for the whole call is one for each agent who talked there.
+        let talked: Vec<Of<AgentId>> = match own {
+            Some(own) => vec![own],
+            None => self.agents.iter().filter_map(of_call).collect(),
+        };
+        let live = self.calls.get(&id).and_then(|call| call.visit.as_ref());
+        let last = talked.first().and_then(|key| self.agents.get(key));
+        let last = last.and_then(|agent| agent.workplace.last.as_ref());
+        let queue = live.map(|visit| &visit.queue);
+        let queue = queue.or_else(|| last.filter(|last| last.call == id)?.queue.as_ref());
+        let fields = [
+            ("outcome", Value::from(name.as_str())),
+            ("agent", agent.as_ref().map(ToString::to_string).into()),
+            ("queue", queue.map(ToString::to_string).into()),
+        ];
+        self.event("call.outcome", id, fields);
+        self.outcome_opens(tenant, (id, agent.as_ref()), &name);
+        for key in &talked {
+            self.note_outcome(key, id, &name);
+        }
+        let note = note.map(|text| self.note_of_writer(agent.clone(), text));
+        let outcome = ChosenOutcome {
+            name,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.meta.now,
+        };
+        self.write_about(id, Written::Outcome(outcome));
+        if let Some(note) = note {
+            self.write_about(id, note);
+        }
+        Ok(())
+    }
+
+    /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
+    pub(crate) fn dial_outcome(&mut self, key: &Of<AgentId>, place: usize) -> Result<(), Refusal> {
+        let site = self.site(&key.0);
+        let outcome = site.and_then(|site| site.workplace.outcome_at(place));
+        let outcome = outcome.map(str::to_owned);
+        let outcome = outcome.ok_or_else(|| Refusal::NotFound(format!("outcome {place}")))?;
+        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        let call = match &agent.activity {
+            Activity::Talking(call) => Some(*call),
+            Activity::Idle | Activity::Offered(_) | Activity::WrapUp(_) => {
+                agent.workplace.last.as_ref().map(|last| last.call)
+            }
+        };
+        let call = call.ok_or_else(|| Refusal::NotFound(String::from("talk yet")))?;
+        self.choose_outcome(&key.0, (call, Some(key.1.clone())), (outcome, None))
+    }
+
+    /// A note of the present writer about the talk of an agent, or about the whole call.
+    fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> Written {
+        Written::Note(TalkNote {
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.meta.now,
+            text,
+        })
+    }
+
+    /// Writes the note of an agent on a call. The notes of others stay.
+    pub(crate) fn write_note(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        text: String,
+    ) -> Result<(), Refusal> {
+        self.may_write(tenant, (id, agent.as_ref()))?;
+        check_text("the note", &text, limits::NOTE_BYTES)?;
+        let live = self.calls.get(&id);
+        let (own, by) = (agent.as_ref(), self.writer_name(agent.as_ref()));
+        let mut goes_on = live.is_some_and(|call| call.summary.note_by(own, &by).is_some());
+        let note = self.note_of_writer(agent.clone(), text);
+        let key = agent.map(|agent| (tenant.clone(), agent));
+        let row = key.and_then(|key| self.agents.get_mut_quietly(&key));
+        let last = row.and_then(|row| row.workplace.last.as_mut());
+        if let Some(last) = last.filter(|last| last.call == id) {
+            goes_on |= std::mem::replace(&mut last.has_note, true);
+        }
+        // The trail has the beginning of a note, and not each of its words.
+        self.batch.is_continued = goes_on;
+        self.write_about(id, note);
+        Ok(())
+    }
+
+    /// Notes how the customer has answered the offer on the card.
+    pub(crate) fn answer_offer(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        result: OfferResult,
+    ) -> Result<(), Refusal> {
+        self.may_write(tenant, (id, agent.as_ref()))?;
+        let fields = [
+            ("result", Value::from(result.as_str())),
+            ("agent", agent.as_ref().map(ToString::to_string).into()),
+        ];
+        self.event("call.offer", id, fields);
+        let answer = OfferAnswer {
+            result,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.meta.now,
+        };
+        self.write_about(id, Written::Answer(answer));
+        Ok(())
+    }
+
+    /// Notes which way a talk took through a script of the site.
+    pub(crate) fn follow_guide(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        (guide, answers): (String, Vec<String>),
+    ) -> Result<(), Refusal> {
+        self.may_write(tenant, (id, agent.as_ref()))?;
+        if answers.len() > limits::GUIDE_ANSWERS {
+            let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
+            let why =
+                format!("{given} answers in a script, and {most} are kept: leave out the last");
+            return Err(Refusal::Conflict(why));
+        }
+        let spec = self.site(tenant);
+        let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
+        let spec =
+            spec.ok_or_else(|| Refusal::NotFound(format!("script \"{guide}\" in the site")))?;
+        if !spec.leads(&answers) {
+            let why = format!("the script \"{guide}\" has no way with these answers");
+            return Err(Refusal::Conflict(why));
+        }
+        let live = self.calls.get(&id);
+        // The trail has the first answer, and not each further one.
+        self.batch.is_continued =
+            live.is_some_and(|call| call.summary.has_way(agent.as_ref(), &guide));
+        let way = GuideWay {
+            guide,
+            answers,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.meta.now,
+        };
+        self.write_about(id, Written::Guide(way));
+        Ok(())
+    }
+
+    /// Writes something about a call: into its row, or into its record once that is written.
+    fn write_about(&mut self, id: CallId, entry: Written) {
+        let is_live = self.calls.get(&id).is_some_and(|call| !call.recorded);
+        if !is_live {
+            self.batch.written_later.push((id, entry));
+            return;
+        }
+        let Some(call) = self.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        call.summary.write(entry);
+    }
+
+    /// Brings the contact of a call in line with its record.
+    pub(crate) fn complete_contact(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
+        let Some(customer) = &record.customer else {
+            return;
+        };
+        let prefix = keys::contacts_at(&record.tenant, customer, record.started_at);
+        let page = rows.scan(Table::Interaction, &prefix, None, CONTACTS_AT_ONCE);
+        let read = |(key, row): (Vec<u8>, Vec<u8>)| Some((key, decode_row::<Interaction>(&row)?));
+        let mut contacts = page.into_iter().filter_map(read);
+        let own = contacts.find(|(_, contact)| contact.call == Some(record.call));
+        if let Some((key, mut contact)) = own {
+            contact.take_summary(&record.summary);
+            self.writer(rows).put(Table::Interaction, &key, &contact);
+        }
+    }
+
+    /// Notes that an outcome was chosen, which may open a case.
+    fn outcome_opens(
+        &mut self,
+        tenant: &TenantId,
+        (call, agent): (CallId, Option<&AgentId>),
+        outcome: &str,
+    ) {
+        let site = self.site(tenant);
+        let kind = site.and_then(|site| site.workplace.cases.get(outcome));
+        if let Some(kind) = kind.cloned() {
+            let wanted = (tenant.clone(), call, agent.cloned(), kind);
+            self.batch.cases.wanted.push(wanted);
+        }
+    }
+
+    /// Notes that an agent may have left a talk. A draft about it is written at the end of the command.
+    pub(crate) fn look_at_draft(&mut self, key: &Of<AgentId>) {
+        let agent = self.agents.get(key);
+        if agent.is_some_and(|agent| agent.workplace.draft.is_some()) {
+            self.batch.cases.drafts.insert(key.clone());
+        }
+    }
+}
+
+/// Refuses a text that is too long, or that has other control characters than new lines and tabs.
+pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Refusal> {
+    if text.len() > most {
+        let bytes = text.len();
+        let why = format!("{what} has {bytes} bytes, and {most} are kept: write it shorter");
+        return Err(Refusal::Conflict(why));
+    }
+    let is_odd = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
+    if text.chars().any(is_odd) {
+        return Err(Refusal::Conflict(format!("{what} has control characters")));
+    }
+    Ok(())
+}

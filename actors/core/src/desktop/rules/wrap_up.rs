@@ -1,0 +1,140 @@
+//! The end of the work on a talk: outcome, note, answer to the offer, case and next call in one commit, and then the
+//! agent is free.
+//!
+//! Everything is checked before anything is written, so that a part which is refused leaves nothing behind.
+
+mod draft;
+mod next_call;
+
+use super::outcomes::check_text;
+use crate::call::cdr::{CdrRow, record_of};
+use crate::desktop::notes::{Summary, Written};
+use crate::desktop::rules::wrap_up::next_call::of_talk;
+use crate::ids::TenantId;
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply, TalkEnd};
+
+impl State {
+    /// Writes all that an agent has to say about a talk, or nothing.
+    pub(crate) fn write_talk_end(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        end: TalkEnd,
+    ) -> Result<Reply, Refusal> {
+        self.check_talk_end(rows, tenant, &end)?;
+        let talk = (end.call, end.agent.clone());
+        let case = end.case.map(|change| of_talk(change, &talk));
+        let case = case.map(|change| self.known_case(rows, tenant, change));
+        let case = case.map(|change| self.plan_case(rows, tenant, change));
+        let mut case = case.transpose()?;
+        if let Some(planned) = &mut case {
+            planned.join_note(self.began(rows, end.call), end.agent.as_ref());
+        }
+        let next = end.next;
+        let next = next.map(|wish| self.plan_next_call(rows, tenant, (end.call, wish)));
+        let next = next.transpose()?;
+
+        // From here on nothing is refused.
+        self.outdate_draft(tenant, &talk, (case.is_some(), next.is_some()));
+        let reply = match case {
+            Some(planned) => {
+                let (id, version) = self.write_case(rows, planned, self.written_by());
+                Reply::Case { id, version }
+            }
+            None => Reply::Done,
+        };
+        if let Some(next) = next {
+            self.write_next_call(rows, tenant, next);
+        }
+        if let Some(outcome) = end.outcome {
+            self.choose_outcome(tenant, talk.clone(), (outcome, None))?;
+        }
+        if let Some(result) = end.offer {
+            self.answer_offer(tenant, talk.clone(), result)?;
+        }
+        if let Some(note) = end.note {
+            self.write_note(tenant, talk, note)?;
+            self.batch.is_continued = false;
+        }
+        if let Some(agent) = end.agent.filter(|_| end.is_done) {
+            self.end_wrap_up(&(tenant.clone(), agent))?;
+        }
+        Ok(reply)
+    }
+
+    /// Refuses what cannot be written about a talk, apart from its case and the next call.
+    fn check_talk_end(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        end: &TalkEnd,
+    ) -> Result<(), Refusal> {
+        match &end.agent {
+            Some(agent) => self.may_write(tenant, (end.call, Some(agent)))?,
+            None => self.knows_call(rows, tenant, end.call)?,
+        }
+        if let Some(outcome) = &end.outcome {
+            self.knows_outcome(tenant, outcome)?;
+        }
+        if let Some(note) = &end.note {
+            check_text("the note", note, limits::NOTE_BYTES)?;
+        }
+        if end.offer.is_some() {
+            self.has_offer(rows, end.call)?;
+        }
+        if end.is_done {
+            let what = "only an agent has a wrap-up that could end";
+            let agent = end.agent.clone();
+            let agent = agent.ok_or_else(|| Refusal::Conflict(what.to_owned()))?;
+            let key = (tenant.clone(), agent);
+            let last = self.agents.get(&key);
+            let last = last.and_then(|agent| agent.workplace.last.as_ref());
+            let is_last = last.is_some_and(|last| last.call == end.call);
+            if end.outcome.is_none() || !is_last {
+                self.may_end_wrap_up(&key)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds to the records of calls that are over what was written about them with this command. They
+    /// and the contacts of their customers are there by now.
+    pub(crate) fn complete_records(&mut self, rows: &mut dyn Rows) {
+        for (id, entry) in std::mem::take(&mut self.batch.written_later) {
+            let result = |summary: &Summary| summary.answer.as_ref().map(|answer| answer.result);
+            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes());
+            let mut new = self.batch.cdrs.iter_mut();
+            let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
+                Some(cdr) => {
+                    let before = told(cdr);
+                    let is_other = cdr.summary.write(entry);
+                    (cdr.clone(), before, is_other)
+                }
+                None => {
+                    // The person was erased while the agent was writing about the call.
+                    let is_personal = matches!(entry, Written::Note(_) | Written::Guide(_));
+                    let is_too_late = |cdr: &CdrRow| cdr.is_erased && is_personal;
+                    let cdr = record_of(rows, id).filter(|cdr| !is_too_late(cdr));
+                    let Some(mut cdr) = cdr else { continue };
+                    let before = told(&cdr);
+                    let is_other = cdr.summary.write(entry);
+                    if is_other {
+                        let key = cdr.id.0.to_be_bytes();
+                        self.writer(rows).put(Table::Cdr, &key, &cdr);
+                    }
+                    (cdr, before, is_other)
+                }
+            };
+            if is_other {
+                let (answer, outcomes) = before;
+                self.count_outcome(&record, &outcomes);
+                self.complete_contact(rows, &record);
+                self.contact_written(&record, answer);
+                self.follow_outcome(rows, &record);
+            }
+        }
+    }
+}

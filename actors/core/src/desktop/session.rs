@@ -1,0 +1,134 @@
+//! The last talk of an agent, a call for help, messages of supervisors and the recordings on which they have left a
+//! mark, as the agent's screen shows them.
+//! They are a part of the agent's row, so that a screen at another node shows the same.
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::Cause;
+use crate::crm::case::CaseChange;
+use crate::ids::{CallId, CustomerId, QueueName, RecordingId};
+use crate::limits;
+use crate::outbound::task::{CallTask, NewTask};
+use crate::time::TimeMs;
+
+/// The part of an agent's row for the agent's screen.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Workplace {
+    /// The talk that ended last.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub last: Option<LastTalk>,
+    /// The agent has called for a supervisor, and none has reacted yet.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub help: Option<HelpWanted>,
+    /// Messages of supervisors since sign-in, oldest first.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub messages: Vec<Memo>,
+    /// The agent has begun to write something that belongs to the end of a talk.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub draft: Option<Box<TalkDraft>>,
+    /// Recordings of own talks on which supervisors have left a mark, the latest one last. Some may be deleted
+    /// by now.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub reviewed: Vec<RecordingId>,
+    /// The last call that the agent has made in vain.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub unanswered: Option<Unanswered>,
+}
+
+/// A party that an agent has called, for a talk or in one, and that has not answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unanswered {
+    /// The call.
+    pub call: CallId,
+    /// Why the party has not answered.
+    pub cause: Cause,
+    /// Since when that is known.
+    pub at: TimeMs,
+}
+
+/// A case and a next call that an agent has begun to write, in a talk or in its wrap-up. They are written with the end
+/// of the talk, or when wrap-up ends without that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TalkDraft {
+    /// The call.
+    pub call: CallId,
+    /// The case that is to be opened or changed.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub case: Option<CaseChange>,
+    /// The next call with the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub next: Option<NewTask>,
+}
+
+impl TalkDraft {
+    /// True if nothing is written there any more.
+    pub fn is_empty(&self) -> bool {
+        self.case.is_none() && self.next.is_none()
+    }
+}
+
+/// The talk of an agent that ended last. An outcome and a note can still be given for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastTalk {
+    /// The call.
+    pub call: CallId,
+    /// The number at the other end, with its country code if it has one.
+    pub number: String,
+    /// The name that the other end gave; may be empty.
+    pub name: String,
+    /// The queue from which it came.
+    pub queue: Option<QueueName>,
+    /// The customer at the other end.
+    pub customer: Option<CustomerId>,
+    /// When it ended.
+    pub ended_at: TimeMs,
+    /// The outcome that the agent has chosen, or [`crate::desktop::notes::NONE_GIVEN`].
+    pub outcome: Option<String>,
+    /// When wrap-up ends, once no outcome is missing.
+    pub wraps_until: TimeMs,
+    /// The queue wants an outcome, and the agent has not chosen any: wrap-up goes on.
+    pub awaits_outcome: bool,
+    /// The agent has written a note about it.
+    pub has_note: bool,
+    /// The task of a campaign for which the agent had called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub task: Option<CallTask>,
+    /// The other end has proved the number, or was called there.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_proven: bool,
+}
+
+impl LastTalk {
+    /// When wrap-up ends if the agent does nothing.
+    pub fn ends_at(&self) -> TimeMs {
+        let extra = if self.awaits_outcome {
+            limits::OUTCOME_WAIT_MS
+        } else {
+            0
+        };
+        self.wraps_until.plus(extra)
+    }
+}
+
+/// An agent's call for a supervisor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HelpWanted {
+    /// Since when.
+    pub at: TimeMs,
+    /// A sentence of the agent; may be empty.
+    pub text: String,
+    /// The queue of the agent's call, if there is one.
+    pub queue: Option<QueueName>,
+}
+
+/// A message of a supervisor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Memo {
+    /// When it was sent.
+    pub at: TimeMs,
+    /// The name of the supervisor's token.
+    pub from: String,
+    /// The message.
+    pub text: String,
+}

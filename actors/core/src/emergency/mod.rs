@@ -1,0 +1,3 @@
+//! Emergency calls: trunk pre-emption, the callback window, and operation without quorum.
+
+pub mod rules;

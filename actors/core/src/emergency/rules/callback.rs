@@ -1,0 +1,77 @@
+//! An extension has called an emergency service. The service may call back, for an hour: then the phones of the
+//! extension ring whatever it has set, and no mailbox takes the call. [`emergency`](super::preemption) dials these
+//! calls.
+
+use crate::call::Emergency;
+use crate::call::stage::Stage;
+use crate::ids::{CallId, Extension};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::security::usage::UsageRow;
+use crate::state::{Deadline, Of, State};
+use crate::time::TimeMs;
+
+impl State {
+    /// A call to an emergency service begins.
+    pub(crate) fn begin_emergency(&mut self, id: CallId, number: String) {
+        let until = self.meta.now.plus(limits::EMERGENCY_RING_MS);
+        let fields = [("service", Value::from(number.as_str()))];
+        self.event("call.emergency", id, fields);
+        if let Some(key) = self.extension_of_caller(id) {
+            self.let_call_back(&key);
+        }
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::ringing(until);
+            call.emergency = Some(Emergency {
+                number,
+                cleared_at: None,
+                again_at: TimeMs::default(),
+            });
+        }
+        self.emergencies.insert(id);
+        self.undialled.insert(id);
+        self.at(until, Deadline::Call(id));
+        if let Some(key) = self.extension_of_caller(id) {
+            self.watch_emergencies(&key);
+        }
+    }
+
+    /// The extension from which a call comes.
+    fn extension_of_caller(&self, id: CallId) -> Option<Of<Extension>> {
+        let call = self.calls.get(&id)?;
+        Some((call.tenant.clone(), call.from.extension.clone()?))
+    }
+
+    /// The emergency service may call back: the phones of the caller ring then, whatever was set.
+    pub(crate) fn let_call_back(&mut self, key: &Of<Extension>) {
+        if let Some(mut row) = self.forwarding.get(key).cloned() {
+            (row.do_not_disturb, row.always, row.busy) = (false, None, None);
+            self.store_forwarding(row);
+        }
+        let now = self.meta.now;
+        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
+        self.usage.get_or_insert_with(key, new).begin_emergency(now);
+    }
+
+    /// A call of this extension to an emergency service ends.
+    pub(crate) fn note_emergency(&mut self, key: Of<Extension>) {
+        let now = self.meta.now;
+        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
+        self.usage.get_or_insert_with(&key, new).emergency_at = Some(now);
+    }
+
+    /// True while the emergency service that an extension has called may call back.
+    pub(crate) fn awaits_help(&self, key: &Of<Extension>) -> bool {
+        let called_at = self.usage.get(key).and_then(|row| row.emergency_at);
+        let called_ms = called_at.map(|at| self.meta.now.since(at));
+        called_ms.is_some_and(|ms| ms < limits::EMERGENCY_CALLED_BACK_MS)
+            || self.emergencies_of(key).next().is_some()
+    }
+
+    /// True for a call that may be that of the service: one from outside.
+    pub(crate) fn may_be_help(&self, id: CallId, key: &Of<Extension>) -> bool {
+        let party = self.calls.get(&id).map(|call| self.served(call));
+        let is_outside = party.is_some_and(|party| party.trunk.is_some());
+        is_outside && self.awaits_help(key)
+    }
+}

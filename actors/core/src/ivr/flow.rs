@@ -1,0 +1,434 @@
+//! Leads a caller through the menus and flows of a site, as a pure state machine. Live calls use it
+//! ([`guided`](crate::call::stages)), and so does `strowger flow test`.
+//!
+//! Invariants: each prompt gets one answer, and an answer to an earlier prompt changes nothing; one
+//! answer causes a bounded number of steps; secret digits never come here, only whether they were right.
+//!
+//! A new kind of step is a variant of [`FlowStep`] and its arms here: in `follow` if it takes no time,
+//! else in [`ScriptRun::answer`] and [`ScriptRun::expects`].
+
+pub mod dtmf;
+pub mod lookup;
+pub mod record;
+pub mod secure_dtmf;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use self::record::Take;
+use self::secure_dtmf::SecretAsked;
+use crate::call::LegRole;
+use crate::ids::HoursName;
+use crate::ivr::speech::Key;
+use crate::limits;
+use crate::site::{AskedDigits, FlowStep, MenuSpec, Onward, Prompt, Script, Site, Target};
+use crate::time::TimeMs;
+
+/// How far a caller has come in the menus and flows of a site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScriptRun {
+    /// The menu or flow.
+    pub script: Script,
+    /// The step of the flow, from 0; always 0 in a menu.
+    pub step: usize,
+    /// Number of the prompt that the caller hears, from 1 in each call. An answer names it.
+    pub prompt: u32,
+    /// How often this step was left without an answer that it takes.
+    pub failed: u32,
+    /// Values by name: digits that the caller has typed, and texts that the site has set.
+    pub values: BTreeMap<String, String>,
+    /// The menus and flows to which the caller can go back, the last one last.
+    pub before: Vec<Script>,
+    /// How far the caller has come at a step that records.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub take: Take,
+}
+
+/// The answer of a caller to a prompt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MenuAnswer {
+    /// None: the prompt is over, and the time in which a key could be pressed, or something could be
+    /// looked up.
+    Silence,
+    /// A key of a menu.
+    Key(Key),
+    /// Digits of a question.
+    Digits(String),
+    /// A secret code, of which nothing else is known.
+    Code {
+        /// It was the right one.
+        is_right: bool,
+    },
+    /// The values that were looked up for the caller, by name.
+    Found(BTreeMap<String, String>),
+    /// The key is unknown where it was looked up.
+    Unknown,
+    /// Secret digits of which nobody could say whether they are right.
+    Unchecked,
+}
+
+/// The keys that answer a prompt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Expects {
+    /// None: the caller only has to hear it.
+    Nothing,
+    /// A single one.
+    Key,
+    /// This single one, or none at all. Others change nothing, and are not kept for a later prompt.
+    Only(Option<Key>),
+    /// So many digits at most.
+    Digits(usize),
+    /// These digits, which are secret.
+    Code(String),
+    /// Secret digits that are checked before anything is committed.
+    Secret(SecretAsked),
+    /// Any: the site has changed, and does not have the question any more. They may be secret.
+    Outdated,
+    /// None: something is looked up. Keys are kept for the next question.
+    LookUp,
+}
+
+/// The next thing for a caller in a menu or flow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// A prompt: [`ScriptRun::heard`] says which.
+    Hears,
+    /// The answer to something that is looked up: [`ScriptRun::asks`] says what.
+    LooksUp,
+    /// The recording of the caller's own words: [`ScriptRun::take`] says how far that has come.
+    Speaks,
+    /// The caller leaves for this destination.
+    Leaves(Target),
+    /// The site ends the call.
+    Ends,
+    /// The site has changed, and does not have this menu, flow or step any more.
+    Gone,
+}
+
+/// The effect of an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answered {
+    /// The keys as the record of the call names them; `None` if they chose nothing, or are secret.
+    pub chosen: Option<String>,
+    /// The next thing for the caller.
+    pub next: Next,
+}
+
+/// A caller's stay in a menu or flow, for the record of the call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MenuVisit {
+    /// The menu or flow.
+    pub script: Script,
+    /// The party.
+    pub party: LegRole,
+    /// When it came.
+    pub from: TimeMs,
+    /// When it left; `None` while it is there.
+    pub to: Option<TimeMs>,
+    /// Its answers, in order, without secret ones.
+    pub keys: Vec<String>,
+    /// It hears the messages of a mailbox there, and leaves none.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub collects: bool,
+}
+
+/// Which hours are open now.
+pub type IsOpen<'a> = &'a dyn Fn(&HoursName) -> bool;
+
+/// The part of a site at which a caller is.
+enum Present<'s> {
+    Menu(&'s MenuSpec),
+    Step(&'s FlowStep),
+}
+
+/// Why a caller is led on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum By {
+    /// The caller has pressed a key.
+    Key,
+    /// The site leads there by itself.
+    Rule,
+}
+
+impl ScriptRun {
+    /// A caller comes to a menu or flow, and has heard so many prompts in this call before. `caller` is
+    /// the caller's number, if it is proven.
+    pub fn begin(
+        script: Script,
+        (heard, caller): (u32, Option<String>),
+        site: &Site,
+        is_open: IsOpen<'_>,
+    ) -> (Self, Next) {
+        let caller = caller.map(|number| (lookup::CALLER.to_owned(), number));
+        let mut run = Self {
+            script,
+            step: 0,
+            prompt: heard,
+            failed: 0,
+            values: caller.into_iter().collect(),
+            before: Vec::new(),
+            take: Take::default(),
+        };
+        let next = run.follow(site, is_open);
+        (run, next)
+    }
+
+    /// The site has changed what the caller hears: the menu or flow begins anew.
+    pub fn begin_anew(&mut self, site: &Site, is_open: IsOpen<'_>) -> Answered {
+        self.begins_at(0);
+        let next = self.follow(site, is_open);
+        Answered { chosen: None, next }
+    }
+
+    /// The prompt that the caller hears now, and how long the exchange waits for a key behind it, ms.
+    pub fn heard<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
+        match self.present(site)? {
+            Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
+            Present::Step(FlowStep::Play(prompt)) => Some((prompt, 0)),
+            Present::Step(FlowStep::Ask(ask)) => Some((&ask.prompt, ask.wait_ms)),
+            Present::Step(FlowStep::Record(step)) => self.take.heard(step),
+            Present::Step(
+                FlowStep::When { .. }
+                | FlowStep::During { .. }
+                | FlowStep::Set { .. }
+                | FlowStep::Go(_)
+                | FlowStep::LookUp(_),
+            ) => None,
+        }
+    }
+
+    /// The keys that answer the present prompt.
+    pub fn expects(&self, site: &Site) -> Expects {
+        match self.present(site) {
+            Some(Present::Menu(_)) => Expects::Key,
+            Some(Present::Step(FlowStep::Ask(ask))) => match &ask.digits {
+                AskedDigits::Any { most, .. } => Expects::Digits(*most),
+                AskedDigits::Code(code) => Expects::Code(code.clone()),
+                AskedDigits::Checked(check) => Expects::Secret(SecretAsked {
+                    check: check.clone(),
+                    values: self.values.clone(),
+                    wants_values: true,
+                }),
+            },
+            Some(Present::Step(FlowStep::LookUp(_))) => Expects::LookUp,
+            Some(Present::Step(FlowStep::Record(_))) => self.take.expects(),
+            Some(Present::Step(
+                FlowStep::Play(_)
+                | FlowStep::When { .. }
+                | FlowStep::During { .. }
+                | FlowStep::Set { .. }
+                | FlowStep::Go(_),
+            ))
+            | None => Expects::Nothing,
+        }
+    }
+
+    /// The caller has answered the present prompt.
+    pub fn answer(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> Answered {
+        let mut chosen = None;
+        let next = match self.present(site) {
+            None => Next::Gone,
+            Some(Present::Menu(menu)) => {
+                let choice = match answer {
+                    MenuAnswer::Key(key) => menu.keys.get(key).map(|way| (key, way)),
+                    MenuAnswer::Silence
+                    | MenuAnswer::Digits(_)
+                    | MenuAnswer::Code { .. }
+                    | MenuAnswer::Found(_)
+                    | MenuAnswer::Unknown
+                    | MenuAnswer::Unchecked => None,
+                };
+                match choice {
+                    Some((key, way)) => {
+                        chosen = Some(key.as_char().to_string());
+                        self.lead(way, By::Key, site, is_open)
+                    }
+                    None => self.fail(menu.tries, &menu.otherwise, site, is_open),
+                }
+            }
+            // The same question would get the same answer for a while.
+            Some(Present::Step(FlowStep::Ask(ask))) if *answer == MenuAnswer::Unchecked => {
+                self.lead(&ask.otherwise, By::Rule, site, is_open)
+            }
+            Some(Present::Step(FlowStep::Ask(ask))) => {
+                let is_taken = match (&ask.digits, answer) {
+                    (AskedDigits::Any { least, most, into }, MenuAnswer::Digits(digits)) => {
+                        let fits = (*least..=*most).contains(&digits.len());
+                        if fits {
+                            self.values.insert(into.clone(), digits.clone());
+                            chosen = Some(digits.clone());
+                        }
+                        fits
+                    }
+                    (
+                        AskedDigits::Code(_) | AskedDigits::Checked(_),
+                        MenuAnswer::Code { is_right },
+                    ) => *is_right,
+                    (AskedDigits::Checked(check), MenuAnswer::Found(found)) => {
+                        self.take_checked(site, check, found);
+                        true
+                    }
+                    _ => false,
+                };
+                if is_taken {
+                    self.pass(site, is_open)
+                } else {
+                    self.fail(ask.tries, &ask.otherwise, site, is_open)
+                }
+            }
+            Some(Present::Step(FlowStep::LookUp(step))) => {
+                match self.take_found(site, step, answer) {
+                    Some(way) => self.lead(way, By::Rule, site, is_open),
+                    None => self.pass(site, is_open),
+                }
+            }
+            Some(Present::Step(FlowStep::Record(_))) => self.goes_on(site, is_open, answer),
+            // It has been heard, or the site has changed meanwhile.
+            Some(Present::Step(_)) => self.pass(site, is_open),
+        };
+        Answered { chosen, next }
+    }
+
+    /// The values that the caller has typed or spoken, without those that were set or looked up.
+    pub fn typed(&self, site: &Site) -> BTreeMap<String, String> {
+        let steps = site.flows.values().flat_map(|flow| &flow.steps);
+        let names = steps.filter_map(|step| match step {
+            FlowStep::Ask(ask) => match &ask.digits {
+                AskedDigits::Any { into, .. } => Some(into),
+                AskedDigits::Code(_) | AskedDigits::Checked(_) => None,
+            },
+            FlowStep::Record(step) => Some(&step.into),
+            FlowStep::Play(_)
+            | FlowStep::When { .. }
+            | FlowStep::During { .. }
+            | FlowStep::Set { .. }
+            | FlowStep::Go(_)
+            | FlowStep::LookUp(_) => None,
+        });
+        let typed = names.filter_map(|name| {
+            let value = self.values.get(name)?;
+            Some((name.clone(), value.clone()))
+        });
+        typed.collect()
+    }
+
+    fn present<'s>(&self, site: &'s Site) -> Option<Present<'s>> {
+        match &self.script {
+            Script::Menu(name) => site.menus.get(name).map(Present::Menu),
+            Script::Flow(name) => {
+                let flow = site.flows.get(name)?;
+                flow.steps.get(self.step).map(Present::Step)
+            }
+            // Callers leave menus and flows for it.
+            Script::Mailbox(_) => None,
+        }
+    }
+
+    /// This step of a flow begins, or a menu.
+    fn begins_at(&mut self, step: usize) {
+        (self.step, self.failed, self.take) = (step, 0, Take::default());
+    }
+
+    /// The next step of the flow follows.
+    fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> Next {
+        self.begins_at(self.step + 1);
+        self.follow(site, is_open)
+    }
+
+    /// The caller has not given an answer that the menu or question takes.
+    fn fail(&mut self, tries: u32, otherwise: &Onward, site: &Site, is_open: IsOpen<'_>) -> Next {
+        self.failed += 1;
+        self.take = Take::default();
+        if self.failed >= tries {
+            return self.lead(otherwise, By::Rule, site, is_open);
+        }
+        self.follow(site, is_open)
+    }
+
+    fn lead(&mut self, way: &Onward, by: By, site: &Site, is_open: IsOpen<'_>) -> Next {
+        match self.leaves(way, by) {
+            Some(next) => next,
+            None => self.follow(site, is_open),
+        }
+    }
+
+    /// Goes where the site leads. Returns what comes next if that is no menu or flow.
+    fn leaves(&mut self, way: &Onward, by: By) -> Option<Next> {
+        let script = match way {
+            Onward::To(Target::Script(script)) if script.mailbox().is_none() => {
+                let from = std::mem::replace(&mut self.script, script.clone());
+                if self.before.len() >= limits::SCRIPTS_BACK {
+                    self.before.remove(0);
+                }
+                self.before.push(from);
+                None
+            }
+            Onward::To(target) => return Some(Next::Leaves(target.clone())),
+            Onward::HangUp => return Some(Next::Ends),
+            Onward::Repeat => None,
+            Onward::Back => match self.before.pop() {
+                // Without a key the caller would be led in a circle.
+                None if by == By::Rule => return Some(Next::Ends),
+                before => before,
+            },
+        };
+        if let Some(script) = script {
+            self.script = script;
+        }
+        self.begins_at(0);
+        None
+    }
+
+    /// Carries out the steps that take no time, up to the next prompt.
+    fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> Next {
+        for _ in 0..limits::SCRIPT_STEPS {
+            let step = match self.present(site) {
+                None => return Next::Gone,
+                Some(Present::Menu(_)) => return self.stop(Next::Hears),
+                Some(Present::Step(step)) => step,
+            };
+            let way = match step {
+                FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) => {
+                    return self.stop(Next::Hears);
+                }
+                FlowStep::LookUp(step) if self.question(step).is_some() => {
+                    return self.stop(Next::LooksUp);
+                }
+                // A value in the key is missing, such as the number of a caller who hides it.
+                FlowStep::LookUp(step) => {
+                    self.forget_found(site, &step.look_up);
+                    Some(step.if_unknown())
+                }
+                FlowStep::Set { name, to } => {
+                    self.values.insert(name.clone(), to.clone());
+                    None
+                }
+                FlowStep::When { name, is, go } => {
+                    let is_so = self.values.get(name) == Some(is);
+                    is_so.then_some(go)
+                }
+                FlowStep::During { hours, go } => is_open(hours).then_some(go),
+                FlowStep::Go(go) => Some(go),
+            };
+            match way {
+                None => self.step += 1,
+                Some(way) => {
+                    if let Some(next) = self.leaves(way, By::Rule) {
+                        return next;
+                    }
+                }
+            }
+        }
+        Next::Ends
+    }
+
+    /// The caller stays at this step until there is an answer.
+    fn stop(&mut self, next: Next) -> Next {
+        self.prompt = self.prompt.saturating_add(1);
+        if self.prompt > limits::PROMPTS_PER_CALL {
+            return Next::Ends;
+        }
+        next
+    }
+}

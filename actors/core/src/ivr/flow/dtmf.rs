@@ -1,0 +1,397 @@
+//! Makes answers of the keys that a caller presses in a menu or flow.
+//!
+//! Each prompt gets one answer. Keys that come before their question are kept for it. The owner of a call
+//! has them in memory alone if they are secret. Other digits are committed as they are typed: if another node
+//! takes the call over, it puts the question again, and the caller goes on with the next digit.
+
+use std::collections::VecDeque;
+
+use super::secure_dtmf::SecretDigits;
+use super::{Expects, MenuAnswer};
+use crate::ivr::speech::Key;
+use crate::limits;
+
+/// Ends an answer of several digits before the pause that would end it, and the words of a caller who is
+/// recorded.
+pub(crate) const COMPLETE: char = '#';
+
+/// No digits are this code.
+const NO_CODE: &str = "";
+
+/// The thing that a caller has given by keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Given {
+    /// An answer, which is committed.
+    Answer(MenuAnswer),
+    /// Secret digits. They are checked, and only the result is committed.
+    Secret(SecretDigits),
+}
+
+impl From<MenuAnswer> for Given {
+    fn from(answer: MenuAnswer) -> Self {
+        Self::Answer(answer)
+    }
+}
+
+/// The use of several digits.
+#[derive(Clone, Copy)]
+enum Use<'c> {
+    /// They become a value.
+    Value,
+    /// They have to be this code.
+    Code(&'c str),
+    /// They are checked elsewhere.
+    Secret,
+}
+
+/// The keys of a caller that are no answer yet.
+#[derive(Debug, Default)]
+pub struct Answering {
+    /// The present prompt has its answer.
+    is_done: bool,
+    /// The digits of the answer so far.
+    digits: String,
+    /// Digits of the same answer that were typed before another node took the call over.
+    kept: String,
+    /// The last digit was the last possible one, and many press # behind it all the same.
+    is_full: bool,
+    /// Keys that came before their question.
+    early: VecDeque<Key>,
+    /// The answer was secret. Keys behind it may belong to it, so that no later question gets them.
+    hides_more: bool,
+}
+
+impl Answering {
+    /// The caller hears another prompt.
+    pub fn next_prompt(&mut self) {
+        (self.is_done, self.hides_more) = (false, false);
+        self.digits.clear();
+        self.kept.clear();
+    }
+
+    /// The caller had typed these digits when another node took the call over, and hears the question
+    /// again.
+    pub fn go_on(&mut self, kept: &str) {
+        kept.clone_into(&mut self.kept);
+    }
+
+    /// True if the caller has begun an answer of several digits.
+    pub fn is_begun(&self) -> bool {
+        !self.digits.is_empty()
+    }
+
+    /// How many digits the caller has typed since the question was put.
+    pub fn typed(&self) -> usize {
+        self.digits.len()
+    }
+
+    /// The digits of the answer so far, which may be secret. A caller who hears the question again goes on,
+    /// or begins again: then the new digits begin with those that were typed before. If all together are just
+    /// as many as the question takes, the caller has gone on.
+    pub fn digits(&self, most: usize) -> String {
+        let is_whole = self.kept.len() + self.digits.len() == most;
+        if !is_whole && self.digits.starts_with(&self.kept) {
+            self.digits.clone()
+        } else {
+            format!("{}{}", self.kept, self.digits)
+        }
+    }
+
+    /// The caller has heard the whole prompt: # belongs to its answer from now on.
+    pub fn heard_all(&mut self) {
+        self.is_full = false;
+    }
+
+    /// Takes in a key. Returns the answer that it completes. `expects` is `None` while it is not known
+    /// which question comes next.
+    pub fn press(&mut self, key: Key, expects: Option<&Expects>) -> Option<Given> {
+        let is_surplus = std::mem::take(&mut self.is_full) && key.as_char() == COMPLETE;
+        if is_surplus || self.hides_more {
+            return None;
+        }
+        match expects.filter(|_| !self.is_done) {
+            None | Some(Expects::LookUp) => {
+                self.keep(key);
+                None
+            }
+            // The key ends what the caller hears, and answers the next question.
+            Some(Expects::Nothing) => {
+                self.keep(key);
+                Some(self.done(MenuAnswer::Silence))
+            }
+            Some(Expects::Key) => Some(self.done(MenuAnswer::Key(key))),
+            Some(Expects::Only(wanted)) => {
+                (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key)))
+            }
+            Some(Expects::Digits(most)) => self.type_digit(key, *most, Use::Value),
+            Some(Expects::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
+            Some(Expects::Secret(asked)) => self.type_digit(key, asked.check.most, Use::Secret),
+            Some(Expects::Outdated) => {
+                self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE))
+            }
+        }
+    }
+
+    /// The answer that keys make which came before this question.
+    pub fn catch_up(&mut self, expects: &Expects) -> Option<Given> {
+        if *expects == Expects::Nothing {
+            let skips = !self.early.is_empty();
+            return skips.then(|| self.done(MenuAnswer::Silence));
+        }
+        if *expects == Expects::LookUp {
+            return None;
+        }
+        if let Expects::Only(_) = expects {
+            self.early.clear();
+        }
+        while let Some(key) = self.early.pop_front() {
+            let answer = self.press(key, Some(expects));
+            if answer.is_some() {
+                return answer;
+            }
+        }
+        None
+    }
+
+    /// Nothing was pressed for as long as the caller may take. Returns `None` if the present prompt has
+    /// its answer.
+    pub fn pause(&mut self, expects: &Expects) -> Option<Given> {
+        let (most, used) = match expects {
+            Expects::Digits(most) => (*most, Use::Value),
+            Expects::Code(code) => (code.len(), Use::Code(code)),
+            Expects::Secret(asked) => (asked.check.most, Use::Secret),
+            // Digits were typed for another question, which may have been for a code.
+            Expects::Nothing
+            | Expects::Key
+            | Expects::Only(_)
+            | Expects::Outdated
+            | Expects::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
+        };
+        (!self.is_done).then(|| self.complete(most, used))
+    }
+
+    fn keep(&mut self, key: Key) {
+        if self.early.len() < limits::EARLY_KEYS {
+            self.early.push_back(key);
+        }
+    }
+
+    fn type_digit(&mut self, key: Key, most: usize, used: Use<'_>) -> Option<Given> {
+        let key = key.as_char();
+        if key == COMPLETE {
+            return Some(self.complete(most, used));
+        }
+        if key.is_ascii_digit() {
+            self.digits.push(key);
+        }
+        if self.kept.len() + self.digits.len() > most {
+            // These are too many for one answer: the caller has begun again.
+            self.kept.clear();
+        }
+        // As long as the new digits are the same as before, only a further one or a pause tells whether the
+        // caller has begun again.
+        let (kept, digits) = (&self.kept, &self.digits);
+        let is_same = kept.starts_with(digits.as_str()) || digits.starts_with(kept.as_str());
+        let is_open = !kept.is_empty() && is_same;
+        self.is_full = !is_open && self.digits(most).len() >= most;
+        self.is_full.then(|| self.complete(most, used))
+    }
+
+    /// The answer of the digits so far.
+    fn complete(&mut self, most: usize, used: Use<'_>) -> Given {
+        let digits = self.digits(most);
+        self.digits.clear();
+        self.kept.clear();
+        let answer = match used {
+            _ if digits.is_empty() => MenuAnswer::Silence,
+            Use::Secret => {
+                (self.is_done, self.hides_more) = (true, true);
+                return Given::Secret(digits.into());
+            }
+            Use::Code(code) => MenuAnswer::Code {
+                is_right: digits == code,
+            },
+            Use::Value => MenuAnswer::Digits(digits),
+        };
+        self.done(answer)
+    }
+
+    fn done(&mut self, answer: MenuAnswer) -> Given {
+        self.is_done = true;
+        answer.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::ivr::flow::secure_dtmf::SecretAsked;
+    use crate::site::SecretCheck;
+
+    /// Presses these keys. Returns the answers that they complete.
+    fn press(answering: &mut Answering, keys: &str, expects: &Expects) -> Vec<Given> {
+        let keys = keys.chars().filter_map(Key::parse);
+        let answers = keys.filter_map(|key| answering.press(key, Some(expects)));
+        answers.collect()
+    }
+
+    fn digits(text: &str) -> Given {
+        MenuAnswer::Digits(text.to_owned()).into()
+    }
+
+    fn silence() -> Option<Given> {
+        Some(MenuAnswer::Silence.into())
+    }
+
+    #[test]
+    fn digits_are_complete_when_full_by_hash_or_a_pause() {
+        let expects = Expects::Digits(4);
+        let mut answering = Answering::default();
+        assert_eq!(press(&mut answering, "12*34#", &expects), [digits("1234")]);
+        answering.next_prompt();
+        assert_eq!(answering.catch_up(&expects), None, "# was no answer");
+        assert_eq!(press(&mut answering, "56#", &expects), [digits("56")]);
+        answering.next_prompt();
+        assert!(press(&mut answering, "7", &expects).is_empty() && answering.is_begun());
+        assert_eq!(answering.pause(&expects), Some(digits("7")));
+        assert_eq!(answering.pause(&expects), None, "one answer for a prompt");
+        answering.next_prompt();
+        assert_eq!(answering.pause(&expects), silence());
+    }
+
+    #[test]
+    fn callers_go_on_after_a_takeover_or_begin_again() {
+        let expects = Expects::Digits(4);
+        for (kept, keys, wanted) in [
+            ("12", "34", "1234"),
+            ("12", "1234", "1234"),
+            ("123", "1", "1231"),
+            ("12", "", "12"),
+            ("12", "3#", "123"),
+            // The rest of the number begins as the whole does.
+            ("1", "123", "1123"),
+            ("12", "12", "1212"),
+            // Another number.
+            ("123", "1245", "1245"),
+            ("1231", "4", "4"),
+        ] {
+            let mut answering = Answering::default();
+            answering.go_on(kept);
+            let answers = press(&mut answering, keys, &expects);
+            let paused = answering.pause(&expects);
+            let answers: Vec<_> = answers.into_iter().chain(paused).collect();
+            assert_eq!(answers, [digits(wanted)], "{kept} {keys}");
+        }
+    }
+
+    #[test]
+    fn of_a_code_it_is_told_only_whether_it_was_right() {
+        let expects = Expects::Code("4711".to_owned());
+        for (keys, is_right) in [("4711", true), ("4712", false), ("47#", false)] {
+            let answers = press(&mut Answering::default(), keys, &expects);
+            assert_eq!(
+                answers,
+                [Given::from(MenuAnswer::Code { is_right })],
+                "{keys}"
+            );
+        }
+    }
+
+    #[test]
+    fn secret_digits_are_given_whole_to_be_checked() {
+        let expects = Expects::Secret(SecretAsked {
+            check: SecretCheck {
+                least: 4,
+                most: 6,
+                ..SecretCheck::default()
+            },
+            values: BTreeMap::new(),
+            wants_values: false,
+        });
+        let secret = |digits: &str| Given::Secret(digits.to_owned().into());
+        for (keys, wanted) in [("4711#", "4711"), ("471100", "471100")] {
+            let given = press(&mut Answering::default(), keys, &expects);
+            assert_eq!(given, [secret(wanted)], "{keys}");
+        }
+        let mut answering = Answering::default();
+        assert!(press(&mut answering, "47", &expects).is_empty());
+        assert_eq!(answering.pause(&expects), Some(secret("47")));
+        // The rest comes while they are checked.
+        assert!(press(&mut answering, "11", &expects).is_empty());
+        answering.next_prompt();
+        assert_eq!(answering.catch_up(&Expects::Digits(2)), None);
+        assert_eq!(answering.pause(&expects), silence());
+    }
+
+    #[test]
+    fn digits_for_a_question_that_is_gone_are_not_told() {
+        let mut answering = Answering::default();
+        assert!(press(&mut answering, "47", &Expects::Code("4711".to_owned())).is_empty());
+        for expects in [Expects::Outdated, Expects::Nothing] {
+            answering.next_prompt();
+            assert!(press(&mut answering, "47", &Expects::Outdated).is_empty());
+            let told = answering.pause(&expects);
+            assert_eq!(told, Some(MenuAnswer::Code { is_right: false }.into()));
+        }
+    }
+
+    #[test]
+    fn hash_is_an_answer_once_a_prompt_was_heard() {
+        let hash = Key::parse('#').map(MenuAnswer::Key).expect("a key");
+        let hash = Given::from(hash);
+        let mut answering = Answering::default();
+        assert_eq!(
+            press(&mut answering, "12", &Expects::Digits(2)),
+            [digits("12")]
+        );
+        answering.next_prompt();
+        answering.heard_all();
+        assert_eq!(press(&mut answering, "#", &Expects::Key), [hash]);
+    }
+
+    #[test]
+    fn a_caller_who_speaks_ends_with_one_key_alone() {
+        let hash = Key::parse('#').expect("a key");
+        let speaks = Expects::Only(Some(hash));
+        let mut answering = Answering::default();
+        assert_eq!(press(&mut answering, "1#", &Expects::Key).len(), 1);
+        answering.next_prompt();
+        let early = answering.catch_up(&speaks);
+        assert_eq!(early, None, "# came before the tone");
+        assert!(press(&mut answering, "123*", &speaks).is_empty());
+        let ends = press(&mut answering, "#1", &speaks);
+        assert_eq!(ends, [Given::from(MenuAnswer::Key(hash))]);
+        answering.next_prompt();
+        let told = Expects::Only(None);
+        assert_eq!(answering.catch_up(&told), None);
+        assert!(press(&mut answering, "1#", &told).is_empty());
+        assert_eq!(answering.pause(&told), silence());
+    }
+
+    #[test]
+    fn early_keys_answer_the_questions_that_follow() {
+        let mut answering = Answering::default();
+        let one = Given::from(MenuAnswer::Key(Key::parse('1').expect("a key")));
+        assert_eq!(press(&mut answering, "1234", &Expects::Key), [one]);
+        answering.next_prompt();
+        let skipped = answering.catch_up(&Expects::Nothing);
+        assert_eq!(skipped, silence(), "an announcement");
+        answering.next_prompt();
+        let next = answering.catch_up(&Expects::Digits(3));
+        assert_eq!(next, Some(digits("234")));
+        answering.next_prompt();
+        assert_eq!(answering.catch_up(&Expects::Key), None, "none are left");
+    }
+
+    #[test]
+    fn keys_wait_while_something_is_looked_up() {
+        let mut answering = Answering::default();
+        assert!(press(&mut answering, "12", &Expects::LookUp).is_empty());
+        assert_eq!(answering.catch_up(&Expects::LookUp), None);
+        answering.next_prompt();
+        let next = answering.catch_up(&Expects::Digits(2));
+        assert_eq!(next, Some(digits("12")));
+    }
+}

@@ -1,0 +1,32 @@
+//! Secrets for the hosts where the exchange looks something up, or copies it.
+
+use crate::cluster::rules::nodes::RemovalMode;
+use crate::site::Site;
+use crate::state::State;
+use crate::state::engine::store::look_up_secret;
+
+impl State {
+    /// Forgets the secrets for hosts that leave with a change of the site.
+    pub(crate) fn site_look_ups(
+        &mut self,
+        before: Option<&Site>,
+        site: &Site,
+        leaving: RemovalMode,
+    ) {
+        let before = before.map(Site::hosts_with_secret).unwrap_or_default();
+        let hosts = site.hosts_with_secret();
+        for (name, old) in &before {
+            let new = hosts.get(name);
+            let is_void = match leaving {
+                RemovalMode::Forgotten => new.is_none(),
+                // The secret in force must not go to another host. That of a version that returns comes with the
+                // command.
+                RemovalMode::Kept => new.is_some_and(|new| new != old),
+            };
+            if is_void {
+                let secret = (site.tenant.clone(), look_up_secret(name));
+                self.batch.secrets.push((secret, None));
+            }
+        }
+    }
+}

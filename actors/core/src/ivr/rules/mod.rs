@@ -1,0 +1,3 @@
+//! IVR: the rules that `apply` runs.
+
+pub(crate) mod lookups;

@@ -1,0 +1,339 @@
+//! The caller is in a menu or flow: hears a prompt, and answers it with keys. The site says what comes
+//! next ([`script`](crate::ivr::flow)).
+//!
+//! Invariants: the row says which prompt the caller hears, and what was typed so far, so that another node
+//! puts the same question again and goes on from there; secret digits are never committed. The same holds for
+//! what is looked up while the caller waits.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Ivr, Speaking, SpokenAnswer, Stage};
+use crate::call::stages::{Step, unanswered};
+use crate::call::{CallRow, Cause, Disposition, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{BlobId, CallId, HoursName, LegId, RecordingId};
+use crate::ivr::flow::record::{Take, Taken};
+use crate::ivr::flow::{Answered, Expects, MenuAnswer, MenuVisit, Next, ScriptRun};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::site::{Script, Site};
+use crate::state::State;
+use crate::time::TimeMs;
+use crate::voicemail::mailbox::MailSound;
+
+impl Step for Ivr {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Menu
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        // The first key ends the prompt.
+        let prompt = self.run.prompt;
+        let is_answered = observed.answering == Some(prompt);
+        if !call.is_callers(leg) || is_answered || self.asks.is_some() {
+            return Audio::Silence;
+        }
+        match (self.run.take, &self.spoken, &self.text) {
+            (Take::Speaks, ..) => Audio::Mailbox(MailSound::Tone, prompt),
+            (Take::Saves, ..) => Audio::Silence,
+            (Take::Hears, Some(spoken), _) => {
+                Audio::Mailbox(MailSound::Spoken(spoken.recording()), prompt)
+            }
+            (Take::Asked | Take::Chooses | Take::Hears, _, Some(text)) => {
+                Audio::Text(text.clone(), prompt)
+            }
+            (Take::Asked | Take::Chooses | Take::Hears, _, None) => {
+                Audio::MenuPrompt(self.sound, prompt)
+            }
+        }
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered(cause))
+    }
+
+    fn due(&self, _state: &mut State, _call: CallId) {}
+}
+
+impl Ivr {
+    /// The stay of a caller at the step that the run has reached; `None` if the caller does not stay.
+    pub(crate) fn at(
+        run: &ScriptRun,
+        next: &Next,
+        spoken: Option<SpokenAnswer>,
+        site: &Site,
+    ) -> Option<Self> {
+        let (prompt, wait_ms, asks) = match next {
+            Next::Hears => {
+                let (prompt, wait_ms) = run.heard(site)?;
+                (Some(prompt), wait_ms, None)
+            }
+            Next::LooksUp => (None, 0, Some(run.asks(site)?)),
+            Next::Speaks if run.take == Take::Speaks => (None, run.records(site)?.longest_ms, None),
+            Next::Speaks => (None, 0, None),
+            Next::Leaves(_) | Next::Ends | Next::Gone => return None,
+        };
+        Some(Self {
+            run: run.clone(),
+            sound: prompt.map_or(BlobId([0; 32]), |prompt| prompt.sound),
+            wait_ms,
+            text: prompt.and_then(|prompt| prompt.spoken(&run.values)),
+            asks,
+            typed: String::new(),
+            spoken,
+        })
+    }
+
+    /// True while the site still has at this place what the caller hears, or what is looked up.
+    fn is_present(&self, site: &Site) -> bool {
+        if self.asks.is_some() {
+            return self.run.asks(site) == self.asks;
+        }
+        if let Some(spoken) = &self.spoken {
+            let step = self.run.records(site);
+            return step.is_some_and(|step| spoken.answers(step));
+        }
+        let heard = self.run.heard(site);
+        heard.is_some_and(|(prompt, _)| prompt.sound == self.sound)
+    }
+}
+
+impl CallRow {
+    /// The menu or flow in which the caller is now.
+    pub fn guided(&self) -> Option<&Ivr> {
+        match &self.stage {
+            Stage::Ivr(guided) => Some(guided),
+            _ => None,
+        }
+    }
+
+    /// True where the keys of the caller are answers, which may be secret: in a menu, flow or mailbox, at the door
+    /// of a conference room, and while a party of a talk types secret digits.
+    pub(crate) fn asks_for_keys(&self) -> bool {
+        let is_asked = matches!(
+            self.stage,
+            Stage::Ivr(_) | Stage::ConferencePin(_) | Stage::SecureDtmf(_)
+        );
+        is_asked || self.mailbox().is_some()
+    }
+
+    /// How many queues the caller has left by rule since the last choice in a menu or flow. With a
+    /// choice each time, callers may come back as often as they like.
+    pub(crate) fn exits_in_a_row(&self) -> usize {
+        let chosen = self.menus.iter().rev().find(|visit| !visit.keys.is_empty());
+        let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
+        self.exits.iter().filter(|exit| exit.at >= since).count()
+    }
+
+    /// The caller hears a prompt of a menu, flow or mailbox, or has left (`None`). True if the caller has
+    /// just come there.
+    pub(crate) fn note_menu(&mut self, script: Option<&Script>, now: TimeMs) -> bool {
+        let last = self.menus.last_mut().filter(|last| last.to.is_none());
+        if let Some(last) = last {
+            if Some(&last.script) == script {
+                return false;
+            }
+            last.to = Some(now);
+        }
+        let party = self.caller().map(|leg| leg.role.clone());
+        let Some((script, party)) = script.zip(party) else {
+            return false;
+        };
+        if self.menus.len() >= limits::MENUS_PER_CALL {
+            self.menus.remove(0);
+        }
+        self.menus.push(MenuVisit {
+            script: script.clone(),
+            party,
+            from: now,
+            to: None,
+            keys: Vec::new(),
+            collects: false,
+        });
+        true
+    }
+}
+
+impl State {
+    /// The keys that the caller can press now in a menu, flow or mailbox, or a party that types secret digits.
+    pub fn expects(&self, call: &CallRow) -> Option<Expects> {
+        let Some(guided) = call.guided() else {
+            let secret = self.secret_expected(call);
+            return secret.or_else(|| self.mailbox_expects(call));
+        };
+        let site = self.site(&call.tenant)?;
+        Some(if guided.is_present(site) {
+            guided.run.expects(site)
+        } else {
+            Expects::Outdated
+        })
+    }
+
+    /// The caller has answered a prompt, or has let it pass; or something was looked up.
+    pub(crate) fn menu_answered(
+        &mut self,
+        id: CallId,
+        (leg, prompt): (LegId, u32),
+        answer: &MenuAnswer,
+    ) {
+        let is_elsewhere = self.secret_given(id, (leg, prompt), answer)
+            || self.mailbox_answered(id, (leg, prompt), answer);
+        if is_elsewhere {
+            return;
+        }
+        let call = self.calls.get(&id);
+        let call = call.filter(|call| call.caller().is_some_and(|first| first.id == leg));
+        let Some((call, guided)) = call.and_then(|call| Some((call, call.guided()?))) else {
+            return;
+        };
+        // An answer to an earlier prompt may come twice. While the second copy of a recording is awaited, no
+        // key changes that.
+        if guided.run.prompt != prompt || guided.run.take == Take::Saves {
+            return;
+        }
+        let (tenant, mut run) = (call.tenant.clone(), guided.run.clone());
+        let asked = guided.asks.as_ref().map(|asks| asks.look_up.to_string());
+        let Some(site) = self.site(&tenant).cloned() else {
+            return;
+        };
+        let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        let Answered { chosen, next } = if guided.is_present(&site) {
+            run.answer(&site, &is_open, answer)
+        } else {
+            run.begin_anew(&site, &is_open)
+        };
+        if let Some(keys) = chosen {
+            self.note_choice(id, keys);
+        }
+        if let Some(look_up) = asked {
+            let outcome = match answer {
+                MenuAnswer::Found(_) => "found",
+                MenuAnswer::Unknown => "unknown",
+                MenuAnswer::Silence
+                | MenuAnswer::Key(_)
+                | MenuAnswer::Digits(_)
+                | MenuAnswer::Code { .. }
+                | MenuAnswer::Unchecked => "no_answer",
+            };
+            let fields = [
+                ("look_up", Value::from(look_up)),
+                ("outcome", outcome.into()),
+            ];
+            self.event("call.looked_up", id, fields);
+        }
+        if let Some(ending) = self.goes_on(id, run, next) {
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// The caller has typed a part of an answer. Another node goes on with it if this one dies.
+    pub(crate) fn digits_typed(&mut self, id: CallId, (leg, prompt): (LegId, u32), digits: String) {
+        let Some(call) = self.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        let is_callers = call.caller().is_some_and(|first| first.id == leg);
+        if let Stage::Ivr(guided) = &mut call.stage
+            && is_callers
+            && guided.run.prompt == prompt
+            && digits.len() <= limits::ANSWER_DIGITS
+        {
+            guided.typed = digits;
+        }
+    }
+
+    /// The keys that answer the present prompt of a mailbox.
+    fn mailbox_expects(&self, call: &CallRow) -> Option<Expects> {
+        match &call.stage {
+            Stage::VoicemailDeposit(leaving) => Some(leaving.expects()),
+            Stage::VoicemailRetrieval(collecting) => {
+                Some(self.collecting_expects(call, collecting))
+            }
+            _ => None,
+        }
+    }
+
+    /// The caller has answered a prompt of a mailbox, or has let it pass. False if the caller is in none.
+    fn mailbox_answered(
+        &mut self,
+        id: CallId,
+        (leg, prompt): (LegId, u32),
+        answer: &MenuAnswer,
+    ) -> bool {
+        let call = self.calls.get(&id);
+        let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
+            return false;
+        };
+        let is_callers = call.caller().is_some_and(|first| first.id == leg);
+        // An answer to an earlier prompt may come twice.
+        if is_callers && call.prompts == prompt {
+            match call.stage.clone() {
+                Stage::VoicemailDeposit(leaving) => self.leaving_answered(id, leaving, answer),
+                Stage::VoicemailRetrieval(collecting) => {
+                    self.collecting_answered(id, collecting, answer)
+                }
+                _ => {}
+            }
+        }
+        true
+    }
+
+    /// Two nodes have what the caller has spoken, or that could not be reached in time. `is_silent` says that
+    /// the caller of a flow has said nothing.
+    pub(crate) fn sound_kept(
+        &mut self,
+        id: CallId,
+        recording: RecordingId,
+        (is_safe, is_silent): (bool, bool),
+    ) {
+        let call = self.calls.get(&id).filter(|call| {
+            let saves = call.saves();
+            saves.is_some_and(|spoken| spoken.recording == recording)
+        });
+        match call.map(|call| call.stage.clone()) {
+            Some(Stage::VoicemailDeposit(leaving)) => self.message_kept(id, leaving, is_safe),
+            Some(Stage::VoicemailRetrieval(collecting)) => {
+                self.greeting_kept(id, collecting, is_safe)
+            }
+            Some(Stage::Ivr(guided)) => self.words_kept(id, *guided, is_silent),
+            _ => {}
+        }
+    }
+
+    /// A deadline of a caller who speaks may have passed.
+    pub(crate) fn speaking_due(&mut self, id: CallId, speaking: Option<Speaking>) {
+        let due = speaking.filter(|speaking| speaking.until <= self.meta.now);
+        let call = self.calls.get(&id);
+        let at = call.and_then(|call| Some((call.caller()?.id, call.prompts)));
+        match due.zip(at) {
+            Some((speaking, _)) if speaking.is_done => {
+                self.sound_kept(id, speaking.spoken.recording, (false, false));
+            }
+            Some((_, at)) => self.menu_answered(id, at, &MenuAnswer::Silence),
+            None => {}
+        }
+    }
+
+    /// The sound of a caller's words is safe, or could not be saved in time. If there is nothing but
+    /// silence in it, it is dropped, and the caller has said nothing.
+    fn words_kept(&mut self, id: CallId, guided: Ivr, is_silent: bool) {
+        let Some(spoken) = &guided.spoken else {
+            return;
+        };
+        let taken = if is_silent {
+            Taken::Nothing
+        } else {
+            Taken::Kept(spoken.recording())
+        };
+        if is_silent && let Some(spoken) = self.take_words(id) {
+            self.drop_words(&spoken);
+        }
+        let mut run = guided.run;
+        let next = self.after_words(id, &mut run, taken);
+        if let Some(ending) = self.goes_on(id, run, next) {
+            self.clear_call(id, ending);
+        }
+    }
+}

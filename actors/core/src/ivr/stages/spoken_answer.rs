@@ -1,0 +1,280 @@
+//! A caller says something at the step `record` of a flow.
+//!
+//! Invariants: the recording has a row from its first moment on, so that another node goes on with it; all
+//! recordings of this kind take a bounded time together, and callers who have proved nothing get a part of
+//! that; a mailbox gets the message once the caller has left the step, and not before.
+
+use crate::call::CallRow;
+use crate::call::stage::{Ivr, Speaking, SpokenAnswer, Stage};
+use crate::ids::{CallId, HoursName, RecordingId};
+use crate::ivr::flow::record::{Take, Taken};
+use crate::ivr::flow::{Next, ScriptRun};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::recording::RecordingRow;
+use crate::site::{RecordStep, RecordingOwner};
+use crate::state::{Deadline, State};
+use crate::time::TimeMs;
+use crate::voicemail::mailbox::{MessageRow, Spoken};
+
+impl SpokenAnswer {
+    /// The recording.
+    pub fn recording(&self) -> RecordingId {
+        self.speaking.spoken.recording
+    }
+
+    /// True if the caller has answered this step.
+    pub(crate) fn answers(&self, step: &RecordStep) -> bool {
+        self.into == step.into && self.owner == step.owner
+    }
+
+    /// The row of the recording. What is said about a talk belongs to the queue of that talk.
+    fn row(&self, call: &CallRow, ended_at: Option<TimeMs>) -> RecordingRow {
+        let queue = match &self.owner {
+            Some(RecordingOwner::Queue(queue)) => Some(queue),
+            Some(RecordingOwner::Mailbox(_)) | None => {
+                call.survey.as_ref().map(|survey| &survey.queue)
+            }
+        };
+        RecordingRow {
+            queue: queue.cloned(),
+            queues: queue.cloned().into_iter().collect(),
+            answers: Some(self.into.clone()),
+            ..RecordingRow::new(self.speaking.spoken, call, ended_at)
+        }
+    }
+}
+
+impl Ivr {
+    /// The words that the caller speaks now, or has spoken while two nodes do not have them yet.
+    pub(crate) fn speaking(&self) -> Option<&Speaking> {
+        let speaks = matches!(self.run.take, Take::Speaks | Take::Saves);
+        let spoken = self.spoken.as_ref().filter(|_| speaks);
+        spoken.map(|spoken| &spoken.speaking)
+    }
+}
+
+impl CallRow {
+    /// The silence that ends what the caller speaks into a mailbox or flow, ms.
+    pub(crate) fn ending_silence_ms(&self) -> u64 {
+        let spoken = self.guided().and_then(|guided| guided.spoken.as_ref());
+        spoken.map_or(limits::MESSAGE_SILENCE_MS, |spoken| spoken.silence_ms)
+    }
+}
+
+impl State {
+    /// The caller has gone on in a flow: begins or ends the recording of a step, if that is due. Returns
+    /// how the caller goes on, which is another way if there is nothing to record.
+    pub(crate) fn follow_words(
+        &mut self,
+        id: CallId,
+        mut run: ScriptRun,
+        next: Next,
+    ) -> (ScriptRun, Next, Option<SpokenAnswer>) {
+        let before = self.take_words(id);
+        let stays = matches!(next, Next::Hears | Next::Speaks);
+        let take = if stays { run.take } else { Take::Asked };
+        let taken = match (take, before) {
+            (Take::Asked, before) => {
+                if let Some(spoken) = before {
+                    self.keep_words(id, spoken);
+                }
+                return (run, next, None);
+            }
+            // Another key than # was pressed.
+            (Take::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
+                return (run, next, Some(spoken));
+            }
+            (Take::Speaks, before) => {
+                if let Some(spoken) = before {
+                    self.drop_words(&spoken);
+                    run.values.remove(&spoken.into);
+                }
+                match self.begin_words(id, &run) {
+                    Some(spoken) => return (run, next, Some(spoken)),
+                    None => Taken::NoRoom,
+                }
+            }
+            (Take::Saves, before) => {
+                match before.and_then(|spoken| self.finish_words(id, spoken)) {
+                    Some(spoken) => return (run, next, Some(spoken)),
+                    None => Taken::Nothing,
+                }
+            }
+            (Take::Chooses | Take::Hears, before) => return (run, next, before),
+        };
+        let next = self.after_words(id, &mut run, taken);
+        (run, next, None)
+    }
+
+    /// The next thing for a caller whose words have come to their end.
+    pub(crate) fn after_words(&self, id: CallId, run: &mut ScriptRun, taken: Taken) -> Next {
+        let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
+        let found = tenant.and_then(|tenant| Some((self.site(&tenant)?, tenant)));
+        let Some((site, tenant)) = found else {
+            return Next::Gone;
+        };
+        let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        run.taken(site, &is_open, taken).next
+    }
+
+    /// Takes the words of a caller out of the row.
+    pub(crate) fn take_words(&mut self, id: CallId) -> Option<SpokenAnswer> {
+        self.calls.get(&id)?.guided()?.spoken.as_ref()?;
+        match &mut self.calls.get_mut(&id)?.stage {
+            Stage::Ivr(guided) => guided.spoken.take(),
+            _ => None,
+        }
+    }
+
+    /// True while there is room for what the caller is about to say.
+    fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
+        let call = self.calls.get(&id);
+        let is_proven = call.is_some_and(|call| self.served(call).is_proven());
+        let percent = if is_proven {
+            100
+        } else {
+            limits::MESSAGES_OF_STRANGERS_PERCENT
+        };
+        let has_room = self.meta.spoken_ms.saturating_mul(100) / limits::SPOKEN_MS < percent;
+        has_room
+            && self.can_store_audio()
+            && match &step.owner {
+                Some(RecordingOwner::Mailbox(mailbox)) => self.takes_message_of(id, mailbox),
+                Some(RecordingOwner::Queue(_)) | None => true,
+            }
+    }
+
+    /// The caller speaks from now on. `None` if there is no room for that.
+    fn begin_words(&mut self, id: CallId, run: &ScriptRun) -> Option<SpokenAnswer> {
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        let site = self.site(&tenant).cloned()?;
+        let step = run.records(&site)?;
+        if !self.takes_words_of(id, step) {
+            return None;
+        }
+        let (now, recording) = (self.meta.now, RecordingId(self.mint()));
+        let until = now.plus(step.longest_ms);
+        let spoken = SpokenAnswer {
+            into: step.into.clone(),
+            owner: step.owner.clone(),
+            speaking: Speaking {
+                spoken: Spoken {
+                    recording,
+                    since: now,
+                },
+                is_done: false,
+                until,
+            },
+            silence_ms: step.wait_ms,
+            room_ms: step.longest_ms,
+        };
+        self.meta.spoken_ms = self.meta.spoken_ms.saturating_add(spoken.room_ms);
+        let row = spoken.row(self.calls.get(&id)?, None);
+        self.batch.recordings.push(row);
+        self.at(until, Deadline::Call(id));
+        Some(spoken)
+    }
+
+    /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
+    /// be kept.
+    fn finish_words(&mut self, id: CallId, spoken: SpokenAnswer) -> Option<SpokenAnswer> {
+        if spoken.speaking.is_done {
+            return Some(spoken);
+        }
+        let now = self.meta.now;
+        let lasts_ms = now.since(spoken.speaking.spoken.since);
+        if lasts_ms < limits::SPOKEN_MS_MIN {
+            self.drop_words(&spoken);
+            return None;
+        }
+        self.free_words(spoken.room_ms);
+        self.meta.spoken_ms = self.meta.spoken_ms.saturating_add(lasts_ms);
+        let until = now.plus(limits::MESSAGE_SAVED_MS);
+        self.at(until, Deadline::Call(id));
+        let spoken = SpokenAnswer {
+            speaking: Speaking {
+                is_done: true,
+                until,
+                ..spoken.speaking
+            },
+            room_ms: lasts_ms,
+            ..spoken
+        };
+        let row = spoken.row(self.calls.get(&id)?, Some(now));
+        self.batch.recordings.push(row);
+        Some(spoken)
+    }
+
+    pub(crate) fn drop_words(&mut self, spoken: &SpokenAnswer) {
+        self.batch.unrecorded.push(spoken.recording());
+        self.free_words(spoken.room_ms);
+    }
+
+    /// The call ends while the caller is at a step that records. The words are kept as far as they were
+    /// spoken.
+    pub(crate) fn stop_words(&mut self, id: CallId) {
+        if let Some(spoken) = self.take_words(id) {
+            self.keep_words(id, spoken);
+        }
+    }
+
+    /// The caller has left the step: the record of the call names the recording, and a mailbox gets its
+    /// message. If that is full by now, the recording stays with the call alone.
+    fn keep_words(&mut self, id: CallId, spoken: SpokenAnswer) {
+        let Some(spoken) = self.finish_words(id, spoken) else {
+            return;
+        };
+        let recording = spoken.recording();
+        let survey = self
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.survey.as_mut());
+        if let Some(survey) = survey.filter(|survey| !survey.is_over) {
+            let answers = &mut survey.answers;
+            answers.insert(spoken.into.clone(), recording.to_string());
+        }
+        self.note_choice(id, recording.to_string());
+        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) =
+            (&spoken.owner, self.calls.get(&id))
+        else {
+            return;
+        };
+        let since = spoken.speaking.spoken.since;
+        let message = MessageRow {
+            id: recording,
+            tenant: call.tenant.clone(),
+            mailbox: mailbox.clone(),
+            from: self.served(call),
+            to: call.to.clone(),
+            customer: call.customer.clone(),
+            call: id,
+            left_at: since,
+            ended_at: Some(since.plus(spoken.room_ms)),
+            heard_at: None,
+            is_greeting: false,
+            is_to_mail: false,
+            is_lost: false,
+            removal: None,
+        };
+        if self.put_message(message) {
+            self.free_words(spoken.room_ms);
+        }
+    }
+
+    /// Notes the keys that a caller has chosen, or what was spoken, for the record and as an event.
+    pub(crate) fn note_choice(&mut self, id: CallId, keys: String) {
+        let call = self.calls.get_mut(&id);
+        let Some(last) = call.and_then(|call| call.menus.last_mut()) else {
+            return;
+        };
+        let fields = [
+            ("menu", Value::from(last.script.to_string())),
+            ("keys", keys.as_str().into()),
+        ];
+        if last.keys.len() < limits::ANSWERS_PER_MENU {
+            last.keys.push(keys);
+        }
+        self.event("call.menu_answered", id, fields);
+    }
+}

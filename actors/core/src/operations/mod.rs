@@ -1,0 +1,9 @@
+//! Operations: alarms, events, background jobs and retention.
+
+pub mod alarm;
+pub mod condition;
+pub mod dead_letter;
+pub mod event;
+pub mod progress;
+pub mod removed;
+pub mod rules;

@@ -1,0 +1,108 @@
+//! Alarm events: for conditions that nodes report about themselves, and for cluster-wide alarms.
+
+use crate::ids::NodeId;
+use crate::limits;
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::event::Value;
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+
+impl State {
+    /// A node has reported its conditions. A condition that it reported before keeps its time.
+    pub(crate) fn conditions_told(
+        &mut self,
+        id: NodeId,
+        incarnation: u64,
+        told: Vec<Condition>,
+    ) -> Reply {
+        let now = self.meta.now;
+        let Some(node) = self.nodes.get(&id) else {
+            return Reply::Refused(Refusal::NotFound(id.to_string()));
+        };
+        if !node.up || node.incarnation != incarnation {
+            return Reply::Refused(Refusal::Stale);
+        }
+        let before = node.conditions.clone();
+        let mut after: Vec<Condition> = Vec::new();
+        for one in told.into_iter().take(limits::CONDITIONS_MAX) {
+            let mut one = one.bounded();
+            if after.iter().any(|known| known.is_same(&one)) {
+                continue;
+            }
+            let known = before.iter().find(|known| known.is_same(&one));
+            one.since = known.map_or(now, |known| known.since);
+            after.push(one);
+        }
+        if after == before {
+            return Reply::Done;
+        }
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.conditions.clone_from(&after);
+        }
+        let is_in = |list: &[Condition], one: &Condition| list.iter().any(|it| it.is_same(one));
+        let reports_severity = self.has_level(2);
+        let is_known = |one: &Condition| {
+            before
+                .iter()
+                .any(|it| it.is_same(one) && (it.severity == one.severity || !reports_severity))
+        };
+        for one in after.iter().filter(|one| !is_known(one)) {
+            self.condition_event("alarm.raised", id, one);
+        }
+        for one in before.iter().filter(|one| !is_in(&after, one)) {
+            self.condition_event("alarm.cleared", id, one);
+        }
+        Reply::Done
+    }
+
+    /// Emits each transition once, however often it is reported.
+    pub(crate) fn change_alarms(
+        &mut self,
+        node: NodeId,
+        raised: Vec<Condition>,
+        cleared: &[(String, String)],
+    ) -> Reply {
+        for alarm in raised.into_iter().map(Condition::bounded) {
+            let known = self.alarms.get(&(alarm.code.clone(), alarm.key.clone()));
+            if known.is_none_or(|known| known.severity != alarm.severity) {
+                self.condition_event("alarm.raised", node, &alarm);
+                self.alarms.insert(alarm);
+            }
+        }
+        for key in cleared {
+            if let Some(alarm) = self.alarms.remove(key) {
+                self.condition_event("alarm.cleared", node, &alarm);
+            }
+        }
+        Reply::Done
+    }
+
+    pub(crate) fn acknowledge_alarms(&mut self, mut row: AcknowledgementRow) -> Reply {
+        row.by = self.batch.author.clone().unwrap_or_default();
+        let fields = [
+            ("code", row.code.as_str().into()),
+            ("by", row.by.as_str().into()),
+        ];
+        self.event("alarm.acknowledged", &row.code, fields);
+        self.acknowledgements.insert(row);
+        Reply::Done
+    }
+
+    fn condition_event(&mut self, kind: &str, id: NodeId, one: &Condition) {
+        let fields = [
+            ("code", Value::from(one.code.clone())),
+            ("severity", one.severity.as_str().to_owned().into()),
+            ("what", one.what.clone().into()),
+        ];
+        if !self.has_level(2) {
+            return self.event(kind, id, fields);
+        }
+        let [code, severity, what] = fields;
+        let (cause, since) = (
+            ("cause", one.key.as_str().into()),
+            ("since_at", one.since.rfc3339().into()),
+        );
+        self.event(kind, id, [code, severity, what, cause, since]);
+    }
+}

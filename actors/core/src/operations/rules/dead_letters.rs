@@ -1,0 +1,127 @@
+//! Rules of the dead-letter list: rejection, resending, retention and erasure.
+
+use crate::call::cdr::record_of;
+use crate::crm::Person;
+use crate::crm::personal_data::Traces;
+use crate::ids::TenantId;
+use crate::limits;
+use crate::operations::dead_letter::{DEAD_LETTERS_MAX, DeadLetterChange, DeadLetterRow, Delivery};
+use crate::ports::Rows;
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::state::engine::store::cut;
+
+impl State {
+    pub(crate) fn change_dead_letters(
+        &mut self,
+        rows: &mut dyn Rows,
+        change: DeadLetterChange,
+    ) -> Reply {
+        match change {
+            DeadLetterChange::Rejected(tenant, delivery, reason) => {
+                return self.add_dead_letter(tenant, *delivery, cut(reason));
+            }
+            DeadLetterChange::Resend(ids) => ids
+                .into_iter()
+                .for_each(|id| self.resend_dead_letter(rows, id)),
+            DeadLetterChange::Remove(ids) => {
+                ids.iter().for_each(|id| drop(self.dead_letters.remove(id)))
+            }
+        }
+        Reply::Done
+    }
+
+    fn add_dead_letter(&mut self, tenant: TenantId, delivery: Delivery, reason: String) -> Reply {
+        let all = self.dead_letters.values();
+        let listed = all
+            .filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
+        let known = listed
+            .clone()
+            .find(|row| row.delivery == delivery)
+            .map(|row| (row.id, row.at));
+        if known.is_none() && listed.count() >= DEAD_LETTERS_MAX {
+            return Reply::Refused(Refusal::Conflict("its dead-letter list is full".to_owned()));
+        }
+        let (id, at) = known.unwrap_or_else(|| (self.mint(), self.meta.now));
+        self.dead_letters.insert(DeadLetterRow {
+            id,
+            tenant,
+            delivery,
+            reason,
+            at,
+            is_resending: false,
+        });
+        Reply::Done
+    }
+
+    /// False if the receiver has left the site, or now serves another client.
+    pub fn can_resend(&self, row: &DeadLetterRow) -> bool {
+        self.site(&row.tenant)
+            .is_some_and(|site| match &row.delivery {
+                Delivery::Event {
+                    webhook, client, ..
+                } => site
+                    .webhooks
+                    .get(webhook)
+                    .is_some_and(|spec| spec.client == *client),
+                Delivery::Call { crm, .. } => {
+                    site.crms.get(crm).is_some_and(|spec| spec.calls.is_some())
+                }
+            })
+    }
+
+    fn resend_dead_letter(&mut self, rows: &mut dyn Rows, id: u64) {
+        let Some(row) = self
+            .dead_letters
+            .get(&id)
+            .filter(|row| self.can_resend(row))
+            .cloned()
+        else {
+            return;
+        };
+        match &row.delivery {
+            Delivery::Event { .. } => self.dead_letters.insert(DeadLetterRow {
+                is_resending: true,
+                ..row
+            }),
+            Delivery::Call { crm, call } => {
+                self.dead_letters.remove(&id);
+                if let Some(cdr) = record_of(&*rows, *call).filter(|cdr| !cdr.is_erased) {
+                    self.queue_crm_write(rows, crm, &cdr);
+                }
+            }
+        }
+    }
+
+    /// Dead letters are retained as long as CDRs.
+    pub(crate) fn expire_dead_letters(&mut self) {
+        let is_expired = |row: &&DeadLetterRow| {
+            let days = self
+                .site(&row.tenant)
+                .map_or(limits::RECORDS_DAYS, |site| site.records_days);
+            self.meta.now.since(row.at) > u64::from(days) * limits::DAY_MS
+        };
+        let expired = self
+            .dead_letters
+            .values()
+            .take_while(is_expired)
+            .take(limits::RECORDS_PRUNED_PER_TICK);
+        for id in expired.map(|row| row.id).collect::<Vec<_>>() {
+            self.dead_letters.remove(&id);
+        }
+    }
+
+    pub(crate) fn erase_from_dead_letters(&mut self, tenant: &TenantId, person: &Person) {
+        let Some(site) = self.site(tenant) else {
+            return;
+        };
+        let traces = Traces::new(tenant, site, person);
+        let erased = self
+            .dead_letters
+            .values()
+            .filter_map(|row| traces.in_dead_letter(row));
+        for row in erased.collect::<Vec<_>>() {
+            self.dead_letters.insert(row);
+        }
+    }
+}

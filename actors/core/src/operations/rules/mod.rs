@@ -1,0 +1,7 @@
+//! Operations: the rules that `apply` runs.
+
+pub(crate) mod alarms;
+pub(crate) mod dead_letters;
+pub(crate) mod progress;
+pub(crate) mod removed;
+pub(crate) mod retention;

@@ -1,0 +1,173 @@
+//! Site changes destroy no user data: rows of removed objects are retained, and return with a rollback.
+//!
+//! CDRs, recordings, customers, cases, campaign lists and statistics need nothing here, because no site
+//! change touches them.
+
+use crate::cluster::rules::nodes::RemovalMode;
+use crate::ids::Extension;
+use crate::limits;
+use crate::operations::removed::{Removal, RemovedContent, RemovedRow};
+use crate::operations::rules::progress::duties;
+use crate::ports::Rows;
+use crate::site::Site;
+use crate::state::engine::store::phone_secret;
+use crate::state::{Deadline, State};
+
+impl RemovedContent {
+    /// True if `site` has every object to which the row belongs.
+    fn has_owner_in(&self, site: &Site) -> bool {
+        let has = |extension: &Extension| site.extensions.contains_key(extension);
+        match self {
+            Self::Forwarding(row) => has(&row.extension),
+            Self::Usage(row) => has(&row.extension),
+            Self::Phone(row, _) => row.spec.extensions.iter().all(has),
+            Self::Token(row) => {
+                let (agent, client) = (row.spec.agent.as_ref(), row.spec.client.as_ref());
+                agent.is_none_or(|agent| site.agents.contains_key(agent))
+                    && client.is_none_or(|client| site.clients.contains_key(client))
+            }
+            Self::Progress(row) => duties(site).any(|duty| duty == row.duty),
+            Self::Hours(row) => site.hours.contains_key(&row.times.name),
+        }
+    }
+}
+
+impl State {
+    /// Retains the rows that applying `site` is about to delete.
+    pub(crate) fn retain_removed(
+        &mut self,
+        rows: &dyn Rows,
+        site: &Site,
+        removal: Removal,
+        leaving: RemovalMode,
+    ) {
+        let tenant = &site.tenant;
+        let usage = self.usage.values().filter(|row| row.tenant == *tenant);
+        let mut all: Vec<RemovedContent> = usage.cloned().map(RemovedContent::Usage).collect();
+        let progress = self.progress.values().filter(|row| row.tenant == *tenant);
+        all.extend(progress.cloned().map(RemovedContent::Progress));
+        let hours = self
+            .hours
+            .values()
+            .filter(|row| row.tenant == *tenant && row.spoken.is_some());
+        all.extend(hours.cloned().map(RemovedContent::Hours));
+        if leaving == RemovalMode::Forgotten {
+            let forwarding = self.forwarding.values().filter(|row| row.tenant == *tenant);
+            all.extend(forwarding.cloned().map(RemovedContent::Forwarding));
+            let tokens = self
+                .tokens
+                .values()
+                .filter(|row| row.spec.tenant == *tenant);
+            all.extend(tokens.cloned().map(RemovedContent::Token));
+            let phones = self
+                .phones
+                .values()
+                .filter(|row| row.spec.tenant == *tenant);
+            all.extend(phones.map(|row| RemovedContent::Phone(row.clone(), None)));
+        }
+        for mut content in all
+            .into_iter()
+            .filter(|content| !content.has_owner_in(site))
+        {
+            // A phone that keeps a line keeps its password.
+            if let RemovedContent::Phone(row, secret) = &mut content
+                && !row
+                    .spec
+                    .extensions
+                    .iter()
+                    .any(|line| site.extensions.contains_key(line))
+            {
+                *secret = self.secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
+            }
+            // Not minted: one entry mints fewer ids than a large site has rows.
+            let id = self.removed.keys().next_back().map_or(1, |last| last + 1);
+            self.removed.insert(RemovedRow {
+                id,
+                tenant: tenant.clone(),
+                removal,
+                content,
+            });
+        }
+    }
+
+    /// Restores what was removed after `version`, to which the site is being rolled back.
+    pub(crate) fn restore_removed(&mut self, site: &Site, version: u64) {
+        self.restore_messages(site, version);
+        let returning = self.removed.values().filter(|row| {
+            row.tenant == site.tenant
+                && version < row.removal.version
+                && row.content.has_owner_in(site)
+        });
+        // Newest first, so that the row closest to `version` wins.
+        let returning: Vec<u64> = returning.rev().map(|row| row.id).collect();
+        for id in returning {
+            if let Some(row) = self.removed.remove(&id) {
+                self.restore_row(row.content);
+            }
+        }
+    }
+
+    fn restore_row(&mut self, content: RemovedContent) {
+        match content {
+            RemovedContent::Forwarding(row) => self.store_forwarding(row),
+            RemovedContent::Usage(row) => self.usage.insert(row),
+            RemovedContent::Progress(row) => self.progress.insert(row),
+            RemovedContent::Hours(row) => self.hours.insert(row),
+            RemovedContent::Token(row) => {
+                let is_replaced = self
+                    .tokens
+                    .values()
+                    .any(|other| other.spec.name == row.spec.name);
+                if is_replaced || !row.is_valid(self.meta.now) {
+                    return;
+                }
+                if let Some(end) = row.ends_at {
+                    self.at(end, Deadline::Token(row.id));
+                }
+                self.event(
+                    "token.restored",
+                    row.id,
+                    [("name", row.spec.name.as_str().into())],
+                );
+                self.tokens.insert(row);
+            }
+            RemovedContent::Phone(row, secret) => match self.phones.get_mut(&row.spec.mac) {
+                Some(phone) if phone.added_at == row.added_at => {
+                    phone.spec.extensions = row.spec.extensions
+                }
+                None if secret.is_some() || row.is_due => {
+                    let name = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
+                    self.batch.secrets.push((name, secret));
+                    self.phones.insert(row);
+                }
+                // An operator has removed or reassigned the phone since.
+                Some(_) | None => {}
+            },
+        }
+    }
+
+    /// Deletes retained rows whose time is over.
+    pub(crate) fn expire_removed(&mut self) {
+        let is_expired =
+            |row: &&RemovedRow| self.meta.now.since(row.removal.at) > limits::REMOVED_KEPT_MS;
+        let expired = self
+            .removed
+            .values()
+            .take_while(is_expired)
+            .take(limits::RECORDS_PRUNED_PER_TICK);
+        for id in expired.map(|row| row.id).collect::<Vec<_>>() {
+            self.removed.remove(&id);
+        }
+    }
+
+    /// After a restore the cluster has new keys and a new log, so sealed passwords and positions are void.
+    pub(crate) fn refounded_removed(&mut self) {
+        for id in self.removed.keys().copied().collect::<Vec<_>>() {
+            match self.removed.get_mut(&id).map(|row| &mut row.content) {
+                Some(RemovedContent::Phone(row, secret)) => row.is_due |= secret.take().is_some(),
+                Some(RemovedContent::Progress(_)) => drop(self.removed.remove(&id)),
+                Some(_) | None => {}
+            }
+        }
+    }
+}

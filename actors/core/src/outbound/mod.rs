@@ -1,0 +1,5 @@
+//! Outbound campaigns: call lists, the dialer and the do-not-call list.
+
+pub mod campaign;
+pub mod rules;
+pub mod task;

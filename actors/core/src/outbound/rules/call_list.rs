@@ -1,0 +1,574 @@
+//! Tasks of campaigns: they are made by hand, from files, by rules and for cases, put off, and ended.
+//!
+//! Like customers, they are read and written at once, not at the end of the entry. Invariants: a task has exactly
+//! the index rows that belong to its state; the figures of a campaign count each of its tasks once; nobody who has an
+//! open task in a campaign gets another one there, except for another case.
+
+use crate::crm::customer::read_customer;
+use crate::crm::merge::present_id;
+use crate::desktop::rules::outcomes::check_text;
+use crate::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, Extension, TaskId, TenantId};
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::outbound::campaign::{CampaignRow, Round};
+use crate::outbound::task::{NewTask, Task, TaskState, keys, read_opt_out, read_task, tasks_at};
+use crate::ports::{Rows, Table};
+use crate::site::{CampaignSpec, Site};
+use crate::state::command::{Refusal, Reply, TaskBatch, TaskReply};
+use crate::state::{Of, State};
+use crate::time::TimeMs;
+
+/// Calls of the entry being applied that concern campaigns.
+#[derive(Debug, Default)]
+pub(crate) struct Noted {
+    /// Phones that have dialled the code for the next task, with the calls in which they wait for it.
+    pub(crate) asks: Vec<(CallId, Of<Extension>)>,
+    /// Callers who want no more calls, as they have said in a flow.
+    pub(crate) opt_outs: Vec<(TenantId, E164, CallId)>,
+    /// Records of the entry that were looked at.
+    pub(crate) records: usize,
+}
+
+/// A task that is to be made. Nothing refuses it any more.
+pub(crate) struct PlannedTask {
+    wish: NewTask,
+    number: E164,
+    due: TimeMs,
+    consent: String,
+}
+
+/// A task that was asked for.
+pub(crate) struct MadeTask {
+    /// Its id.
+    pub(crate) id: TaskId,
+    /// False if it was there before.
+    pub(crate) is_new: bool,
+}
+
+impl State {
+    /// Makes a task. If the same customer has an open one in the campaign that is for no other case, that one is taken
+    /// instead: the case, its time and the agent who has promised to call are noted there.
+    pub(crate) fn add_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        wish: NewTask,
+    ) -> Result<MadeTask, Refusal> {
+        let planned = self.plan_task(rows, tenant, wish)?;
+        Ok(self.add_planned(rows, tenant, planned))
+    }
+
+    /// Makes a task that was planned, and reports it.
+    pub(crate) fn add_planned(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        planned: PlannedTask,
+    ) -> MadeTask {
+        let made = self.make_task(rows, tenant, planned);
+        if made.is_new
+            && let Some(task) = read_task(rows, tenant, made.id)
+        {
+            self.task_event("task.added", &task, None);
+        }
+        made
+    }
+
+    /// Checks the wish for a task.
+    pub(crate) fn plan_task(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        mut wish: NewTask,
+    ) -> Result<PlannedTask, Refusal> {
+        // The customer may have been merged since the wish was written.
+        wish.customer = wish.customer.map(|id| present_id(rows, tenant, id));
+        let site = self.site(tenant);
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(site, &wish.campaign)?;
+        check_wish(site, &wish)?;
+        let number = number_of(rows, tenant, &wish)?;
+        if read_opt_out(rows, tenant, number).is_some() {
+            let what = format!("{number} does not want to be called for campaigns");
+            return Err(Refusal::Conflict(what));
+        }
+        let now = self.meta.now;
+        let due = wish.due.unwrap_or(now).max(now);
+        if due > now.plus(limits::TASK_AHEAD_MS) {
+            let what = "a task can be due in two years at most";
+            return Err(Refusal::Conflict(what.to_owned()));
+        }
+        let key = (tenant.clone(), wish.campaign.clone());
+        let open = self.campaigns.get(&key).map_or(0, |row| row.counts.left());
+        let is_full = open >= limits::TASKS_PER_CAMPAIGN;
+        if is_full && open_task(rows, tenant, &wish, number).is_none() {
+            let what = format!(
+                "campaign {} has {open} open tasks, and takes no more",
+                key.1
+            );
+            return Err(Refusal::Conflict(what));
+        }
+        Ok(PlannedTask {
+            consent: spec.consent.clone(),
+            wish,
+            number,
+            due,
+        })
+    }
+
+    fn make_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        planned: PlannedTask,
+    ) -> MadeTask {
+        let PlannedTask {
+            wish,
+            number,
+            due,
+            consent,
+        } = planned;
+        if let Some(open) = open_task(rows, tenant, &wish, number) {
+            let id = open.id;
+            self.join_task(rows, open, wish);
+            return MadeTask { id, is_new: false };
+        }
+        let now = self.meta.now;
+        let task = Task {
+            id: TaskId(self.mint()),
+            tenant: tenant.clone(),
+            campaign: wish.campaign,
+            customer: wish.customer,
+            number,
+            is_main_number: wish.number.is_none(),
+            state: TaskState::Due,
+            due,
+            agent: wish.agent,
+            case: wish.case,
+            why: wish.why,
+            consent,
+            made_at: now,
+            made_by: self.written_by(),
+            changed_at: now,
+            tries: 0,
+            attempts: Vec::new(),
+            agreed: None,
+            is_last: false,
+            is_reached: false,
+            note: String::new(),
+        };
+        let id = task.id;
+        self.write_task(rows, None, task);
+        MadeTask { id, is_new: true }
+    }
+
+    /// An open task is wanted once more. One of no case becomes that of the case, with its agent and time; for the same
+    /// case, another time or agent may have been promised.
+    fn join_task(&mut self, rows: &mut dyn Rows, open: Task, wish: NewTask) {
+        if wish.case.is_none() {
+            return;
+        }
+        let now = self.meta.now;
+        let is_own = open.case == wish.case;
+        let mut task = open.clone();
+        task.is_last = false;
+        // The same promise once more is no other time.
+        let due = wish.due.filter(|due| !is_own || *due != open.due);
+        if open.call().is_some() {
+            task.agreed = due.or(task.agreed);
+        } else if due.is_some() || !is_own {
+            task.call_again(due.unwrap_or(now).max(now));
+        }
+        task.agent = wish.agent.or(task.agent.filter(|_| !is_own));
+        (task.case, task.why) = (wish.case, wish.why);
+        if task != open {
+            self.write_task(rows, Some(&open), task);
+        }
+    }
+
+    /// Ends the tasks of a case. If an agent is calling, no further call follows that one.
+    pub(crate) fn end_tasks_of_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (case, why): (CaseId, &str),
+    ) {
+        let prefix = keys::of_case(tenant, case);
+        let tasks = tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        for task in tasks {
+            self.end_task(rows, task, why.to_owned());
+        }
+    }
+
+    /// Ends a task without a further call, whatever outcome the agent of the last call still chooses.
+    pub(crate) fn end_task(&mut self, rows: &mut dyn Rows, before: Task, note: String) {
+        if before.is_last || before.state == TaskState::Never {
+            return;
+        }
+        let mut task = before.clone();
+        task.is_last = true;
+        if task.state.is_open() {
+            task.note = note;
+            if task.call().is_none() {
+                task.state = TaskState::Done;
+                self.task_event("task.done", &task, None);
+            }
+        }
+        self.write_task(rows, Some(&before), task);
+    }
+
+    /// Puts customers on the list of a campaign.
+    pub(crate) fn list_tasks(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        batch: TaskBatch,
+    ) -> Result<Reply, Refusal> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(&site, &batch.campaign)?;
+        if batch.tasks.len() > limits::TASKS_PER_COMMAND {
+            return Err(Refusal::Conflict("the batch is too large".to_owned()));
+        }
+        let by_rule = batch.round.is_some();
+        let (mut made, mut known, mut refused) = (0u64, 0u64, Vec::new());
+        for (place, wish) in (0u64..).zip(batch.tasks) {
+            let wish = NewTask {
+                campaign: batch.campaign.clone(),
+                // The row that says since when somebody is listed goes with the customer.
+                customer: wish.customer.map(|id| present_id(rows, tenant, id)),
+                ..wish
+            };
+            let customer = wish.customer.clone().filter(|_| by_rule);
+            let listed = customer.map(|id| keys::listed(tenant, &id, &batch.campaign));
+            if let Some(key) = &listed
+                && self.is_listed(rows, spec, key)
+            {
+                known += 1;
+                continue;
+            }
+            let planned = match self.plan_task(rows, tenant, wish) {
+                Ok(planned) => planned,
+                Err(refusal) => {
+                    refused.push((place, refusal.to_string()));
+                    continue;
+                }
+            };
+            if self.make_task(rows, tenant, planned).is_new {
+                made += 1;
+            } else {
+                known += 1;
+            }
+            if let Some(key) = listed {
+                let now = self.meta.now.0.to_be_bytes().to_vec();
+                self.writer(rows).put_bytes(Table::TaskIndex, &key, now);
+            }
+        }
+        if let Some(round) = batch.round {
+            self.note_round(tenant, &batch.campaign, round, made);
+        }
+        if made > 0 {
+            let fields = [
+                ("made", Value::from(made)),
+                ("known", known.into()),
+                ("by_rule", Value::from(by_rule.then_some("yes"))),
+            ];
+            self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
+        }
+        Ok(Reply::Task(TaskReply::Listed {
+            made,
+            known,
+            refused,
+        }))
+    }
+
+    /// True if a rule has put a customer on the list before, and may not do so again yet.
+    fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
+        let at = rows.get(Table::TaskIndex, key);
+        let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
+        at.is_some_and(|at| is_listed_since(spec, TimeMs(u64::from_be_bytes(at)), self.meta.now))
+    }
+
+    /// A look at all customers has come further. One of a node that leads no more changes nothing.
+    fn note_round(&mut self, tenant: &TenantId, campaign: &CampaignName, round: Round, made: u64) {
+        let row = self.campaign_row(&(tenant.clone(), campaign.clone()));
+        let place = |round: &Round| (round.begun_at, round.ended_at.is_some(), round.looked_at);
+        let known = row.round.as_ref();
+        if known.is_some_and(|known| place(known) >= place(&round)) {
+            return;
+        }
+        let before = known.filter(|known| known.begun_at == round.begun_at);
+        let made = before.map_or(0, |known| known.made) + made;
+        row.round = Some(Round { made, ..round });
+    }
+
+    pub(crate) fn drop_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: TaskId,
+        why: String,
+    ) -> Result<(), Refusal> {
+        check_text("the reason", &why, limits::TASK_TEXT_BYTES)?;
+        let task = read_task(rows, tenant, id);
+        let task = task.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let note = if why.is_empty() {
+            "taken off the list".to_owned()
+        } else {
+            why
+        };
+        self.end_task(rows, task, note);
+        Ok(())
+    }
+
+    /// Checks a time for the next call on which a customer has agreed. Returns the task as it is.
+    pub(crate) fn plan_call_again(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        id: TaskId,
+        (at, agent): (TimeMs, Option<&AgentId>),
+    ) -> Result<Task, Refusal> {
+        let now = self.meta.now;
+        let site = self.site(tenant);
+        let is_known = |agent: &AgentId| site.is_some_and(|site| site.agents.contains_key(agent));
+        if let Some(agent) = agent.filter(|agent| !is_known(agent)) {
+            return Err(Refusal::NotFound(format!("agent {agent}")));
+        }
+        if at <= now || at > now.plus(limits::TASK_AHEAD_MS) {
+            let what = "the time must lie ahead, by two years at most";
+            return Err(Refusal::Conflict(what.to_owned()));
+        }
+        let before = read_task(rows, tenant, id);
+        let before = before.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        if before.state == TaskState::Never || read_opt_out(rows, tenant, before.number).is_some() {
+            let what = format!("{} does not want to be called again", before.number);
+            return Err(Refusal::Conflict(what));
+        }
+        if before.attempts.len() >= limits::TASK_ATTEMPTS {
+            let what = format!("{id} has had as many calls as a task may have");
+            return Err(Refusal::Conflict(what));
+        }
+        Ok(before)
+    }
+
+    pub(crate) fn pause_campaign(
+        &mut self,
+        tenant: &TenantId,
+        campaign: CampaignName,
+        on: bool,
+    ) -> Result<(), Refusal> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        campaign_of(&site, &campaign)?;
+        let key = (tenant.clone(), campaign);
+        if self.campaigns.get(&key).is_some_and(|row| row.is_paused) == on {
+            return Ok(());
+        }
+        self.campaign_row(&key).is_paused = on;
+        let kind = if on {
+            "campaign.paused"
+        } else {
+            "campaign.resumed"
+        };
+        self.campaign_event(kind, tenant, &key.1, []);
+        Ok(())
+    }
+
+    /// The row of a campaign, made if there is none yet.
+    pub(crate) fn campaign_row(&mut self, key: &Of<CampaignName>) -> &mut CampaignRow {
+        let new = || CampaignRow::new(key.0.clone(), key.1.clone());
+        self.campaigns.get_or_insert_with(key, new)
+    }
+
+    /// Writes a task with the rows by which it is found, and counts it where it belongs now.
+    pub(crate) fn write_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Task>,
+        mut task: Task,
+    ) {
+        // One that has ended is kept so long from its end on, also if its customer is merged into another one.
+        let is_given = |before: &Task| !before.state.is_open() && before.customer != task.customer;
+        if !before.is_some_and(is_given) {
+            task.changed_at = self.meta.now;
+        }
+        let old = before.map_or_else(Vec::new, keys::index_rows);
+        let new = keys::index_rows(&task);
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::TaskIndex, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::TaskIndex, key, Vec::new());
+        }
+        writer.put(Table::Task, &keys::task(&task.tenant, task.id), &task);
+        // Formulas do not see when it is due.
+        let same = |before: &Task| {
+            let is_same = before.customer == task.customer && before.state == task.state;
+            is_same && before.outcome() == task.outcome()
+        };
+        if let Some(customer) = task.customer.as_ref().filter(|_| !before.is_some_and(same)) {
+            self.touch(&task.tenant, customer);
+        }
+        let row = self.campaign_row(&(task.tenant.clone(), task.campaign.clone()));
+        if let Some(before) = before {
+            row.counts.take_out(before);
+        }
+        row.counts.add(&task);
+    }
+
+    /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may
+    /// be left.
+    pub(crate) fn remove_tasks_of(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> bool {
+        let most = limits::RECORDS_REMOVED;
+        let prefix = keys::of_customer(tenant, customer);
+        let tasks = tasks_at(rows, tenant, (&prefix, None), most);
+        let is_full = tasks.len() == most;
+        for task in tasks {
+            self.remove_task(rows, task);
+        }
+        let listed = rows.scan(
+            Table::TaskIndex,
+            &keys::all_listed(tenant, customer),
+            None,
+            most,
+        );
+        let mut writer = self.writer(rows);
+        for (key, _) in &listed {
+            writer.delete(Table::TaskIndex, key);
+        }
+        is_full || listed.len() == most
+    }
+
+    /// Removes a task. The figures of its campaign count it on, as one that is done.
+    pub(crate) fn remove_task(&mut self, rows: &mut dyn Rows, mut task: Task) {
+        if task.state.is_open() {
+            let before = task.clone();
+            task.state = TaskState::Done;
+            self.write_task(rows, Some(&before), task.clone());
+            task.changed_at = self.meta.now;
+        }
+        let mut writer = self.writer(rows);
+        for key in keys::index_rows(&task) {
+            writer.delete(Table::TaskIndex, &key);
+        }
+        writer.delete(Table::Task, &keys::task(&task.tenant, task.id));
+    }
+
+    /// Reports something about a task. `call` is the one in which it happened.
+    pub(crate) fn task_event(&mut self, kind: &str, task: &Task, call: Option<CallId>) {
+        let agent = task.attempts.last().map(|last| &last.agent);
+        let agent = agent.filter(|_| call.is_some()).or(task.agent.as_ref());
+        let fields = [
+            ("agent", agent.map(ToString::to_string).into()),
+            ("call", Value::from(call.map(|call| call.to_string()))),
+            (
+                "customer",
+                task.customer.as_ref().map(ToString::to_string).into(),
+            ),
+            ("case", task.case.map(|case| case.to_string()).into()),
+            ("outcome", task.outcome().map(str::to_owned).into()),
+        ];
+        let fields = self.with_campaign(&task.tenant, &task.campaign, fields);
+        self.event(kind, task.id, fields);
+    }
+
+    /// Reports something about a campaign.
+    fn campaign_event<const N: usize>(
+        &mut self,
+        kind: &str,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        fields: [(&'static str, Value); N],
+    ) {
+        let fields = self.with_campaign(tenant, campaign, fields);
+        self.event(kind, campaign, fields);
+    }
+
+    /// The fields of an event with the campaign and its queue and client company, by which it is known who may see
+    /// it.
+    fn with_campaign<const N: usize>(
+        &self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        fields: [(&'static str, Value); N],
+    ) -> Vec<(&'static str, Value)> {
+        let site = self.site(tenant);
+        let spec = site.and_then(|site| Some((site, site.campaign(campaign)?)));
+        let queue = spec.and_then(|(_, spec)| spec.queue.as_ref());
+        let client = spec.and_then(|(site, spec)| site.client_of_campaign(spec));
+        let of_campaign = [
+            ("campaign", Value::from(campaign.as_str())),
+            ("queue", queue.map(ToString::to_string).into()),
+            ("client", client.map(ToString::to_string).into()),
+        ];
+        of_campaign.into_iter().chain(fields).collect()
+    }
+}
+
+/// True if a customer who was put on a list then may not be put there again yet.
+pub fn is_listed_since(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
+    spec.repeat_ms
+        .is_none_or(|repeat_ms| now.since(at) < repeat_ms)
+}
+
+/// A campaign of a site.
+pub(crate) fn campaign_of<'s>(
+    site: &'s Site,
+    name: &CampaignName,
+) -> Result<&'s CampaignSpec, Refusal> {
+    let spec = site.campaign(name);
+    spec.ok_or_else(|| Refusal::NotFound(format!("campaign {name}")))
+}
+
+/// Refuses a wish with texts that are too long, or with an agent whom the site does not know.
+fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Refusal> {
+    check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+    match &wish.agent {
+        Some(agent) if !site.agents.contains_key(agent) => {
+            Err(Refusal::NotFound(format!("agent {agent}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The number that is to be called for a new task.
+fn number_of(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask) -> Result<E164, Refusal> {
+    let Some(id) = &wish.customer else {
+        let what = "a task needs a customer or a number";
+        return wish
+            .number
+            .ok_or_else(|| Refusal::Conflict(what.to_owned()));
+    };
+    let customer = read_customer(rows, tenant, id);
+    let customer = customer.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+    let number = wish
+        .number
+        .or_else(|| customer.profile.numbers.first().copied());
+    number.ok_or_else(|| Refusal::Conflict(format!("customer {id} has no number")))
+}
+
+/// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
+/// call promised for it does not end with another case, or with a call that goes on already.
+fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
+    let of_number = keys::of_number(tenant, number);
+    let of_customer = wish.customer.as_ref();
+    let of_customer = of_customer.map(|customer| keys::of_customer(tenant, customer));
+    let prefixes = std::iter::once(of_number).chain(of_customer);
+    let tasks =
+        prefixes.flat_map(|prefix| tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
+    let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
+    let open = tasks.filter(|task| {
+        let is_open = task.campaign == wish.campaign && task.state.is_open();
+        is_open && (is_own(task) || is_free(task))
+    });
+    open.min_by_key(|task| !is_own(task))
+}

@@ -1,0 +1,315 @@
+//! After a call for a campaign: the task is done, is called again, or never again; and numbers that nobody may dial
+//! for campaigns.
+//!
+//! The end of the call and the next step of its task are one commit, whichever way the call ended. A call that a dead
+//! node has lost counts as an attempt if the customer was dialled, so nobody is called twice in a row.
+//!
+//! Invariants: only the end of its present call moves a task on; an opt-out holds before anybody else is dialled.
+
+use crate::call::cdr::CdrRow;
+use crate::call::{CallRow, Cause, Disposition, LegRole};
+use crate::desktop::rules::outcomes::check_text;
+use crate::ids::{AgentId, CallId, TenantId};
+use crate::ivr::flow::ScriptRun;
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::outbound::task::{
+    CallTask, OptOut, Task, TaskState, keys, read_opt_out, read_task, tasks_at,
+};
+use crate::ports::{Rows, Table};
+use crate::site::Retry;
+use crate::state::command::{NewOptOut, Refusal};
+use crate::state::{Of, State};
+
+/// The value with which a flow says that the caller wants no more calls of campaigns: it is then `yes`.
+const OPT_OUT: &str = "opt_out";
+
+impl State {
+    /// Moves the tasks on whose calls have ended with this command.
+    pub(crate) fn follow_tasks(&mut self, rows: &mut dyn Rows) {
+        while let Some(cdr) = self.batch.cdrs.get(self.batch.tasks.records) {
+            self.batch.tasks.records += 1;
+            if let Some(own) = cdr.task.clone() {
+                let cdr = cdr.clone();
+                self.task_called(rows, &own, &cdr);
+            }
+        }
+    }
+
+    fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
+        let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
+            return;
+        };
+        let mut task = before.clone();
+        let is_present = before.call() == Some(cdr.call);
+        let is_outside = |role: &LegRole| matches!(role, LegRole::Trunk(..));
+        if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
+            self.not_dialled(&mut task, cdr, is_present);
+            return self.write_task(rows, Some(&before), task);
+        }
+        let outcome = cdr.summary.outcome().map(str::to_owned);
+        if let Some(attempt) = task.attempt_mut(cdr.call) {
+            attempt.disposition = Some(cdr.disposition);
+            attempt.outcome = outcome;
+        }
+        task.is_reached |= cdr.answered_at.is_some();
+        if is_present {
+            self.next_step(&mut task, cdr);
+        }
+        self.move_on(rows, &before, task, cdr.call);
+    }
+
+    /// Writes a task after an attempt. If the customer wants no more calls, that holds for all campaigns.
+    fn move_on(&mut self, rows: &mut dyn Rows, before: &Task, task: Task, call: CallId) {
+        let refuses = task.state == TaskState::Never && before.state != TaskState::Never;
+        let (tenant, number) = (task.tenant.clone(), task.number);
+        let why = task.outcome().unwrap_or_default().to_owned();
+        self.write_task(rows, Some(before), task.clone());
+        self.note_on_case(rows, &task);
+        if refuses {
+            self.opt_out(rows, &tenant, number, (why, Some(call)));
+        }
+    }
+
+    /// The agent's phone was not answered, or no line was free: the customer has noticed nothing, and this was no
+    /// attempt.
+    fn not_dialled(&mut self, task: &mut Task, cdr: &CdrRow, is_present: bool) {
+        let now = self.meta.now;
+        let attempt = task.attempts.iter().position(|one| one.call == cdr.call);
+        if let Some(place) = attempt {
+            let begun_at = task.attempts.remove(place).at;
+            task.tries = task.tries.saturating_sub(1);
+            let site = self.site(&task.tenant);
+            let day = site.map(|site| site.tariff.periods(begun_at).day);
+            let key = (task.tenant.clone(), task.campaign.clone());
+            if let Some(day) = day {
+                self.campaign_row(&key).take_call_back(day);
+            }
+        }
+        if !is_present {
+            return;
+        }
+        let was_taken = cdr.legs.iter().any(|leg| leg.answered_at.is_some());
+        if task.is_last {
+            task.state = TaskState::Done;
+            return self.task_event("task.done", task, Some(cdr.call));
+        }
+        let tries = task.tries;
+        let due = match task.agreed.take() {
+            Some(agreed) => agreed,
+            None if was_taken => now.plus(limits::TASK_REST_MS),
+            None => now,
+        };
+        task.call_again(due);
+        task.tries = tries;
+        if was_taken {
+            "the customer could not be dialled".clone_into(&mut task.note);
+        }
+        self.task_event("task.again", task, Some(cdr.call));
+    }
+
+    /// The agent's phone was not answered. An agent who leaves calls alone that the exchange gives is paused. This is
+    /// noted before callers are offered to agents, and not with the record.
+    pub(crate) fn task_untaken(&mut self, id: CallId) {
+        if let Some(key) = self.given_to(id) {
+            self.count_missed(&key, limits::PACED_CALLS_MISSED);
+        }
+    }
+
+    /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
+    pub(crate) fn task_taken(&mut self, id: CallId) {
+        let key = self.given_to(id);
+        if let Some(agent) = key.and_then(|key| self.agents.get_mut_quietly(&key)) {
+            agent.missed = 0;
+        }
+    }
+
+    /// The agent to whom the exchange has given this call for a campaign without being asked.
+    fn given_to(&self, id: CallId) -> Option<Of<AgentId>> {
+        let call = self.calls.get(&id)?;
+        let task = call.task.as_ref().filter(|task| task.is_paced)?;
+        Some((call.tenant.clone(), task.agent.clone()))
+    }
+
+    /// Decides what follows an attempt: by the outcome that the agent has chosen, or else by whether the customer
+    /// has answered.
+    fn next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
+        let now = self.meta.now;
+        let site = self.site(&task.tenant).cloned();
+        let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
+        let retry = task
+            .outcome()
+            .and_then(|outcome| spec?.retry_after(outcome));
+        // A campaign that has left the site may come back with its tasks.
+        let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
+        let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
+        let is_answered = cdr.answered_at.is_some();
+        task.note.clear();
+        let due = match (retry, task.agreed) {
+            (Some(Retry::Never), _) => {
+                task.state = TaskState::Never;
+                return self.task_event("task.never", task, Some(cdr.call));
+            }
+            _ if task.is_last || task.attempts.len() >= limits::TASK_ATTEMPTS => None,
+            (_, Some(agreed)) => Some(agreed.max(now)),
+            (Some(Retry::Again(after_ms)), None) => Some(now.plus(after_ms)),
+            (Some(Retry::Done), None) => None,
+            (None, None) if is_answered => None,
+            (None, None) if task.tries >= attempts => {
+                "called as often as the campaign allows".clone_into(&mut task.note);
+                None
+            }
+            (None, None) => Some(now.plus(pause_ms)),
+        };
+        let tries = task.tries;
+        let kind = match due {
+            Some(due) => {
+                task.call_again(due);
+                // A talk, or a time on which both have agreed, begins the count anew.
+                if !is_answered && task.agreed.is_none() {
+                    task.tries = tries;
+                }
+                "task.again"
+            }
+            None => {
+                task.state = TaskState::Done;
+                "task.done"
+            }
+        };
+        self.task_event(kind, task, Some(cdr.call));
+    }
+
+    /// An agent has chosen an outcome after the call, which may change what follows it.
+    pub(crate) fn follow_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+        let own = cdr.task.as_ref();
+        let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
+            return;
+        };
+        let outcome = cdr.summary.outcome().map(str::to_owned);
+        let mut task = before.clone();
+        let Some(attempt) = task.attempt_mut(cdr.call) else {
+            return;
+        };
+        // Notes are written about calls as well.
+        if attempt.outcome == outcome {
+            return;
+        }
+        attempt.outcome.clone_from(&outcome);
+        let last = task.attempts.last().map(|last| last.call);
+        let is_over = task.call().is_none() && task.state != TaskState::Never;
+        if last == Some(cdr.call) && is_over {
+            // A time that was promised at the end of the talk counts, and not the one by the outcome.
+            task.is_last |= task.agreed.is_none() && self.is_promised_again(rows, &task);
+            self.next_step(&mut task, cdr);
+        }
+        // Somebody may have called again before the agent chose the outcome.
+        let refuses = self.refuses_by(&task, outcome.as_deref()) && task.state != TaskState::Never;
+        let number = task.number;
+        self.move_on(rows, &before, task, cdr.call);
+        if refuses {
+            let why = outcome.unwrap_or_default();
+            self.opt_out(rows, &cdr.tenant, number, (why, Some(cdr.call)));
+        }
+    }
+
+    /// True if a customer with whom a talk ended like this wants no more calls.
+    fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
+        let site = self.site(&task.tenant);
+        let spec = site.and_then(|site| site.campaign(&task.campaign));
+        let retry = outcome.and_then(|outcome| spec?.retry_after(outcome));
+        retry == Some(Retry::Never)
+    }
+
+    /// Numbers are not to be dialled for campaigns any more.
+    pub(crate) fn opt_out_by_command(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        wishes: Vec<NewOptOut>,
+    ) -> Result<(), Refusal> {
+        if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
+            return Err(Refusal::Conflict("these are too many at once".to_owned()));
+        }
+        for wish in &wishes {
+            check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+        }
+        for wish in wishes {
+            self.opt_out(rows, tenant, wish.number, (wish.why, wish.call));
+        }
+        Ok(())
+    }
+
+    /// A number is not to be dialled for campaigns any more. Its tasks end, and a call to it that was not answered
+    /// yet is given up.
+    pub(crate) fn opt_out(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        if read_opt_out(rows, tenant, number).is_none() {
+            let row = OptOut {
+                tenant: tenant.clone(),
+                number,
+                at: self.meta.now,
+                by: self.written_by(),
+                why,
+                call,
+            };
+            let key = keys::opt_out(tenant, number);
+            self.writer(rows).put(Table::OptOut, &key, &row);
+            let fields = [
+                ("number", Value::from(number.to_string())),
+                ("call", call.map(|call| call.to_string()).into()),
+            ];
+            self.event("optout.added", "", fields);
+        }
+        let prefix = keys::of_number(tenant, number);
+        let tasks = tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        for before in tasks.into_iter().filter(|task| task.state.is_open()) {
+            let mut task = before.clone();
+            task.state = TaskState::Never;
+            self.task_event("task.never", &task, before.call());
+            self.write_task(rows, Some(&before), task);
+            let row = before.call().and_then(|call| self.calls.get(&call));
+            let rings = row.filter(|row| row.dials_for_task()).map(|row| row.id);
+            if let Some(call) = rings {
+                self.clear_call(call, (Disposition::Rejected, Cause::CLOSED));
+            }
+        }
+    }
+
+    /// A number may be dialled for campaigns again. Tasks that have ended stay so.
+    pub(crate) fn opt_in(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        number: E164,
+    ) -> Result<(), Refusal> {
+        if read_opt_out(rows, tenant, number).is_none() {
+            return Err(Refusal::NotFound(format!("opt-out {number}")));
+        }
+        let key = keys::opt_out(tenant, number);
+        self.writer(rows).delete(Table::OptOut, &key);
+        let fields = [("number", Value::from(number.to_string()))];
+        self.event("optout.removed", "", fields);
+        Ok(())
+    }
+
+    /// A flow may have set the value that says that the caller wants no more calls of campaigns.
+    pub(crate) fn note_opt_out(&mut self, id: CallId, run: &ScriptRun) {
+        let says_so = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
+        let call = self.calls.get(&id).filter(|_| says_so(run));
+        let has_said_so = |call: &CallRow| call.guided().is_some_and(|before| says_so(&before.run));
+        let Some(call) = call.filter(|call| !has_said_so(call)) else {
+            return;
+        };
+        let party = self.served(call);
+        if let Some(number) = party.e164.filter(|_| party.is_proven()) {
+            let entry = (call.tenant.clone(), number, id);
+            self.batch.tasks.opt_outs.push(entry);
+        }
+    }
+}

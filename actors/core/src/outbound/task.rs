@@ -1,0 +1,268 @@
+//! Tasks: calls that agents make for campaigns; and the numbers that nobody may dial for them.
+//!
+//! A task keeps each attempt with its number, time, agent and call. Together with the records and recordings of
+//! those calls that is the proof of what was done, and with which consent. Like customers, tasks are rows on disk
+//! only.
+
+pub mod keys;
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::Disposition;
+use crate::crm::history::WrittenBy;
+use crate::encoding::decode_row;
+use crate::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, TaskId, TenantId};
+use crate::limits;
+use crate::number::E164;
+use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
+
+/// How far a task has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TaskState {
+    /// Nobody has called yet.
+    #[default]
+    Due,
+    /// An agent is calling.
+    Dialling {
+        /// The call.
+        call: CallId,
+        /// The agent.
+        agent: AgentId,
+    },
+    /// Somebody has called, and will call again.
+    Again,
+    /// Nobody will call again for it.
+    Done,
+    /// The customer does not want to be called.
+    Never,
+}
+
+impl TaskState {
+    /// The words of all states, in the order in which a task comes to them.
+    pub const WORDS: [&str; 5] = ["due", "dialling", "again", "done", "never"];
+
+    /// The word in lists.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Due => "due",
+            Self::Dialling { .. } => "dialling",
+            Self::Again => "again",
+            Self::Done => "done",
+            Self::Never => "never",
+        }
+    }
+
+    /// True while somebody calls, or is to call.
+    pub fn is_open(&self) -> bool {
+        match self {
+            Self::Due | Self::Dialling { .. } | Self::Again => true,
+            Self::Done | Self::Never => false,
+        }
+    }
+}
+
+/// A call that an agent has made for a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// The call.
+    pub call: CallId,
+    /// When the agent took the task.
+    pub at: TimeMs,
+    /// The number.
+    pub number: E164,
+    /// The agent.
+    pub agent: AgentId,
+    /// How the call ended; `None` while it goes on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub disposition: Option<Disposition>,
+    /// The outcome that the agent has chosen.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcome: Option<String>,
+}
+
+/// A call that agents have to make for a campaign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Task {
+    /// Its id.
+    pub id: TaskId,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The customer to be called.
+    pub customer: Option<CustomerId>,
+    /// The number to be called.
+    pub number: E164,
+    /// The number is the main one of the customer, and changes with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_main_number: bool,
+    /// How far it has come.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub state: TaskState,
+    /// Nobody calls before this time.
+    pub due: TimeMs,
+    /// The agent who has promised to call. After a while, others may do it too.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The case for which it is.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub case: Option<CaseId>,
+    /// The reason of the call, as the agent reads it; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+    /// The consent on which the campaign relied when the task was made; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub consent: String,
+    /// When it was made.
+    pub made_at: TimeMs,
+    /// Its maker.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub made_by: WrittenBy,
+    /// When it was changed last.
+    pub changed_at: TimeMs,
+    /// Attempts since the customer last agreed on a time. The campaign says how many there may be.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tries: u32,
+    /// All attempts, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attempts: Vec<Attempt>,
+    /// The time on which agent and customer have agreed in the call that goes on, or was the last one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agreed: Option<TimeMs>,
+    /// No call follows the one that goes on, whatever becomes of it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_last: bool,
+    /// An agent has talked with the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_reached: bool,
+    /// Why it waits or has ended, if that is not plain from its attempts; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub note: String,
+}
+
+impl Task {
+    /// The call that is being made for it.
+    pub fn call(&self) -> Option<CallId> {
+        match &self.state {
+            TaskState::Dialling { call, .. } => Some(*call),
+            TaskState::Due | TaskState::Again | TaskState::Done | TaskState::Never => None,
+        }
+    }
+
+    /// When anybody may take it: the agent who has promised to call comes first for a while.
+    pub fn open_to_all(&self) -> TimeMs {
+        match &self.agent {
+            Some(_) => self.due.plus(limits::TASK_KEPT_MS),
+            None => self.due,
+        }
+    }
+
+    /// Somebody is to call again at this time, on which the customer has agreed.
+    pub fn call_again(&mut self, at: TimeMs) {
+        self.state = if self.attempts.is_empty() {
+            TaskState::Due
+        } else {
+            TaskState::Again
+        };
+        (self.due, self.tries) = (at, 0);
+        self.note.clear();
+    }
+
+    /// The outcome of the last attempt.
+    pub fn outcome(&self) -> Option<&str> {
+        self.attempts.last()?.outcome.as_deref()
+    }
+
+    /// The attempt that was made with a call.
+    pub fn attempt_mut(&mut self, call: CallId) -> Option<&mut Attempt> {
+        self.attempts.iter_mut().find(|one| one.call == call)
+    }
+}
+
+/// The wish for a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewTask {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The customer to be called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub customer: Option<CustomerId>,
+    /// The number to be called; `None` = the main one of the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub number: Option<E164>,
+    /// Nobody calls before this time; `None` = at once.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub due: Option<TimeMs>,
+    /// The case for which it is.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub case: Option<CaseId>,
+    /// The agent who has promised to call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The reason of the call, as the agent reads it; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+}
+
+/// A number that nobody may dial for a campaign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OptOut {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The number.
+    pub number: E164,
+    /// Since when.
+    pub at: TimeMs,
+    /// The writer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub by: WrittenBy,
+    /// The reason; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+    /// The call in which the customer has said so.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub call: Option<CallId>,
+}
+
+/// The task for which a call is made, as the call and its record keep it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallTask {
+    /// The task.
+    pub id: TaskId,
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The number to be called.
+    pub number: E164,
+    /// The agent who calls.
+    pub agent: AgentId,
+    /// The exchange has given the task to the agent, who did not ask for it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_paced: bool,
+}
+
+/// The task with this id.
+pub fn read_task(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: TaskId) -> Option<Task> {
+    decode_row(&rows.get(Table::Task, &keys::task(tenant, id))?)
+}
+
+/// The entry for a number that nobody may dial for campaigns; `None` if it may be dialled.
+pub fn read_opt_out(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+) -> Option<OptOut> {
+    decode_row(&rows.get(Table::OptOut, &keys::opt_out(tenant, number))?)
+}
+
+/// Tasks to which the index rows lead that begin like this, in the order of the rows, at most so many.
+pub fn tasks_at(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    (prefix, after): (&[u8], Option<&[u8]>),
+    most: usize,
+) -> Vec<Task> {
+    let page = rows.scan(Table::TaskIndex, prefix, after, most);
+    let ids = page.iter().filter_map(|(key, _)| keys::id_of(key));
+    ids.filter_map(|id| read_task(rows, tenant, id)).collect()
+}

@@ -1,0 +1,322 @@
+//! Finds where a dialled number leads for a caller: a pure look-up in the site.
+//!
+//! Feature codes come first, then emergency numbers, extensions, parking places, conference rooms,
+//! numbers of the site, and routes; among routes, the longest prefix counts. A number of the site takes
+//! an emergency call only if the site says so ([`Site::emergency_here`]), and while it is open. Callers who
+//! have not proved who they are reach public numbers only, and callers over a trunk take routes only if the
+//! site says so.
+//!
+//! Two exchanges may each think that the other one has a number. So no number is sent back over the
+//! trunk from which it was dialled ([`back`]).
+
+use crate::call::{Caller, Cause};
+use crate::ids::{BlobId, Extension, GroupName, HoursName, QueueName, TrunkName};
+use crate::ivr::speech::Language;
+use crate::pbx::forwarding::ForwardWhen;
+use crate::site::{Closed, NumberSpec, RouteSpec, Script, Site, Target};
+
+/// Digits of the place of an outcome that a phone dials.
+const OUTCOME_DIGITS: usize = 3;
+
+/// A code dialled by a phone of the house.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FeatureCode {
+    /// `*11`
+    SignIn,
+    /// `*12`
+    SignOut,
+    /// `*13`, for the first reason of the site; `*131` to `*139` for the first to ninth.
+    Pause(usize),
+    /// `*14`
+    Ready,
+    /// `*15`
+    ExtendWrapUp,
+    /// `*16` and a number: the outcome of the talk, by its place in the site.
+    Outcome(usize),
+    /// `*17`: calls the last caller of the agent again. The node puts the number in its place, if there is one.
+    CallAgain,
+    /// `*18`: calls for a supervisor.
+    Help,
+    /// `*19`: says the state of the agent.
+    State,
+    /// `*71` to `*74` and a number: forwards such calls there. Without a number the forward ends.
+    Forward(ForwardWhen, Option<String>),
+    /// `*70`: ends all forwards.
+    ForwardNone,
+    /// `*78` and `*79`: the phones of the extension do not ring, or ring again.
+    DoNotDisturb(bool),
+    /// `*8`: answers a call that rings in the pickup group, or at the extension behind it.
+    PickUp(Option<Extension>),
+    /// `*97`: plays the messages of the extension, or of the one behind it.
+    Messages(Option<Extension>),
+    /// `*10`: the agent takes the next task of a campaign.
+    NextTask,
+}
+
+impl FeatureCode {
+    /// The code with these digits at a site, which may have changed some.
+    pub fn of(site: &Site, digits: &str) -> Option<Self> {
+        let codes = &site.codes;
+        if let Some((when, _, to)) = codes.forward(digits) {
+            let to = Some(to).filter(|to| !to.is_empty());
+            return Some(Self::Forward(when, to.map(str::to_owned)));
+        }
+        if let Some(of) = Some(&codes.pickup).filter(|code| !code.is_empty())
+            && let Some(of) = digits.strip_prefix(of.as_str())
+        {
+            let of = Some(of).filter(|of| !of.is_empty());
+            return Some(Self::PickUp(of.map(Extension::from)));
+        }
+        if let Some(of) = Some(&codes.messages).filter(|code| !code.is_empty())
+            && let Some(of) = digits.strip_prefix(of.as_str())
+        {
+            let of = Some(of).filter(|of| !of.is_empty());
+            return Some(Self::Messages(of.map(Extension::from)));
+        }
+        match digits {
+            "" => None,
+            _ if digits == codes.forward_none => Some(Self::ForwardNone),
+            _ if digits == codes.dnd_on => Some(Self::DoNotDisturb(true)),
+            _ if digits == codes.dnd_off => Some(Self::DoNotDisturb(false)),
+            _ if digits == codes.next_task => Some(Self::NextTask),
+            _ => Self::from_digits(digits),
+        }
+    }
+
+    /// The code of agents with these digits: the same at every site.
+    fn from_digits(digits: &str) -> Option<Self> {
+        match digits {
+            "*11" => Some(Self::SignIn),
+            "*12" => Some(Self::SignOut),
+            "*13" => Some(Self::Pause(0)),
+            "*14" => Some(Self::Ready),
+            "*15" => Some(Self::ExtendWrapUp),
+            "*17" => Some(Self::CallAgain),
+            "*18" => Some(Self::Help),
+            "*19" => Some(Self::State),
+            _ => {
+                if let Some(place) = digits.strip_prefix("*16") {
+                    let is_place = (1..=OUTCOME_DIGITS).contains(&place.len())
+                        && place.bytes().all(|digit| digit.is_ascii_digit());
+                    return Some(Self::Outcome(place.parse().ok().filter(|_| is_place)?));
+                }
+                let place = digits.strip_prefix("*13")?;
+                ["1", "2", "3", "4", "5", "6", "7", "8", "9"]
+                    .iter()
+                    .position(|digit| *digit == place)
+                    .map(Self::Pause)
+            }
+        }
+    }
+}
+
+/// Where a call goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Destination {
+    /// To the phones of an extension.
+    Extension(Extension),
+    /// Into a queue.
+    Queue {
+        /// The queue.
+        queue: QueueName,
+        /// Prompt played once.
+        greeting: Option<BlobId>,
+        /// Music while waiting.
+        music: Option<BlobId>,
+    },
+    /// Out over a trunk of the rule that [`beyond`] finds.
+    Trunk {
+        /// The number that the rule takes: the dialled one, or the one to which it leads.
+        to: String,
+        /// Number dialled beyond the trunk.
+        number: String,
+    },
+    /// To an emergency service, over whatever trunk takes the call.
+    Emergency {
+        /// Its number.
+        number: String,
+    },
+    /// A feature code of the phone at this extension.
+    Code(FeatureCode, Extension),
+    /// To the members of a ring group.
+    Group(GroupName),
+    /// Into a menu, flow or mailbox.
+    Script(Script),
+    /// A parking place: to take up the call there, or to park one.
+    Parking(String),
+    /// The conference room with this number.
+    Room(String),
+    /// Closed at this time; the caller is told so in this language.
+    Closed(Language),
+    /// Nowhere.
+    Refused(Cause),
+}
+
+/// Decides where `to` leads for `from` while these hours are open.
+pub fn route(
+    site: &Site,
+    is_open: impl Fn(&HoursName) -> bool,
+    from: &Caller,
+    to: &str,
+) -> Destination {
+    if let (Some(code), Some(extension)) = (FeatureCode::of(site, to), &from.extension) {
+        return Destination::Code(code, extension.clone());
+    }
+    if let Some(number) = emergency(site, &is_open, from, to) {
+        return Destination::Emergency { number };
+    }
+    let trusted = from.is_proven();
+    let extension = Extension::from(to);
+    if site.extensions.contains_key(&extension) {
+        return if trusted {
+            Destination::Extension(extension)
+        } else {
+            Destination::Refused(Cause::FORBIDDEN)
+        };
+    }
+    if site.parking.contains_key(to) && from.extension.is_some() {
+        return Destination::Parking(to.to_owned());
+    }
+    if let Some(room) = site.room_at(to).filter(|_| trusted) {
+        // All others would share one, and hear each other's talks.
+        let is_personal = site.rooms.get(room).is_some_and(|spec| spec.personal);
+        return if is_personal && from.extension.is_none() {
+            Destination::Refused(Cause::FORBIDDEN)
+        } else {
+            Destination::Room(room.clone())
+        };
+    }
+    if let Some(number) = site.numbers.get(to) {
+        return to_number(site, is_open, from, (to, number));
+    }
+    let refused = Destination::Refused(if trusted {
+        Cause::UNKNOWN_NUMBER
+    } else {
+        Cause::FORBIDDEN
+    });
+    let way = may_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
+    way.flatten().unwrap_or(refused)
+}
+
+/// True for a caller who may take the routes and reach emergency services: an extension, or somebody
+/// who calls over a trunk for which the site allows it.
+pub fn may_dial_out(site: &Site, from: &Caller) -> bool {
+    let trunk = || site.trunks.get(from.trunk.as_ref()?);
+    from.extension.is_some() || trunk().is_some_and(|trunk| trunk.may_dial_out)
+}
+
+/// The trunk over which a call may not go out to this number: the one it came over, if the number was
+/// dialled there.
+pub fn back<'c>(from: &'c Caller, dialled: &str, to: &str) -> Option<&'c TrunkName> {
+    from.trunk.as_ref().filter(|_| dialled == to)
+}
+
+/// True when anybody may dial `to`.
+pub fn is_public(site: &Site, to: &str) -> bool {
+    !site.extensions.contains_key(&Extension::from(to))
+        && site.numbers.get(to).is_some_and(|number| number.public)
+}
+
+/// The emergency service that an extension reaches with `to`: its number alone, or behind the
+/// prefix for numbers outside, inside the country, or abroad. It comes before everything of the site that
+/// happens to have the same number, since somebody may need help. Only a number that answers emergency
+/// calls itself, as the site says, comes first while it is open. Without a trunk nobody outside can be
+/// reached, so the number is one like any other.
+///
+/// The trunk over which somebody calls is not a way out: its far end has sent the call here.
+fn emergency(
+    site: &Site,
+    is_open: impl Fn(&HoursName) -> bool,
+    from: &Caller,
+    to: &str,
+) -> Option<String> {
+    if !may_dial_out(site, from) {
+        return None;
+    }
+    let service = emergency_service(site, to)?;
+    let mut trunks = site.trunks.iter();
+    let leads_out = trunks.any(|(name, trunk)| {
+        let is_other = from.trunk.as_ref() != Some(name);
+        is_other && !trunk.destinations.is_empty()
+    });
+    let own = site.numbers.get(to);
+    let own = own.filter(|_| site.emergency_here.contains(to));
+    let own = own.is_some_and(|own| own.hours.as_ref().is_none_or(|(hours, _)| is_open(hours)));
+    (leads_out && !own).then(|| service.to_owned())
+}
+
+/// The emergency number that `to` holds behind any prefix. What is dialled before area codes counts only if
+/// it begins with 0, as the digit for a line does in many houses. In North America it is 1, and 1911 an
+/// extension like any other.
+pub fn emergency_service<'s>(site: &'s Site, to: &str) -> Option<&'s str> {
+    let numbering = &site.numbering;
+    let (trunk, abroad) = (&numbering.trunk_prefix, &numbering.international_prefix);
+    site.emergency.iter().map(String::as_str).find(|service| {
+        let Some(prefix) = to.strip_suffix(service) else {
+            return false;
+        };
+        let mut removed = site.routes.iter().filter(|route| route.strip > 0);
+        let country = &numbering.country;
+        prefix.is_empty()
+            || removed.any(|route| route.prefix.get(..route.strip) == Some(prefix))
+            || prefix == trunk.as_str() && prefix.starts_with('0')
+            || !country.is_empty()
+                && [format!("+{country}"), format!("{abroad}{country}")]
+                    .iter()
+                    .any(|national| national == prefix)
+    })
+}
+
+fn to_number(
+    site: &Site,
+    is_open: impl Fn(&HoursName) -> bool,
+    from: &Caller,
+    (dialled, number): (&str, &NumberSpec),
+) -> Destination {
+    if !number.public && !from.is_proven() {
+        return Destination::Refused(Cause::FORBIDDEN);
+    }
+    let to_target = |target: &Target, greeting| match target {
+        Target::Extension(extension) => Destination::Extension(extension.clone()),
+        Target::Queue(queue) => Destination::Queue {
+            queue: queue.clone(),
+            greeting,
+            music: site.queues.get(queue).and_then(|spec| spec.music),
+        },
+        Target::Group(group) => Destination::Group(group.clone()),
+        Target::Script(script) => Destination::Script(script.clone()),
+        Target::Outside(to) => {
+            to_trunk(site, from, (dialled, to)).unwrap_or(Destination::Refused(Cause::NOT_HERE))
+        }
+    };
+    match &number.hours {
+        Some((hours, closed)) if !is_open(hours) => match closed {
+            // The greeting belongs to the target of the open hours.
+            Closed::To(target) => to_target(target, None),
+            Closed::Told(language) => Destination::Closed(*language),
+        },
+        _ => to_target(&number.target, number.greeting),
+    }
+}
+
+/// The rule that sends `to` out over trunks, and the number dialled beyond them. No rule takes a number that a
+/// carrier might read as another one.
+pub fn beyond<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
+    let found = site
+        .routes
+        .iter()
+        .find(|route| to.starts_with(&route.prefix));
+    let rule = found?;
+    let number: String = to.chars().skip(rule.strip).collect();
+    (!number.is_empty() && crate::site::is_unambiguous(&number)).then_some((rule, number))
+}
+
+/// Out to a number to which the dialled one leads, unless the only way is back.
+fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<Destination> {
+    let (rule, number) = beyond(site, to)?;
+    let back = back(from, dialled, to);
+    let mut trunks = rule.trunks.iter();
+    let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
+    let to = to.to_owned();
+    leads_out.then_some(Destination::Trunk { to, number })
+}

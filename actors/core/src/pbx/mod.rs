@@ -1,0 +1,14 @@
+//! PBX features: the dial plan, registrations, transfer, forwarding, pickup, parking, conferences and BLF.
+
+pub mod business_hours;
+pub mod dial_plan;
+pub mod forwarding;
+pub mod parking;
+pub mod phone;
+pub mod provisioning;
+pub mod registration;
+pub mod ring_group;
+pub mod rules;
+pub mod stages;
+pub mod subscription;
+pub mod transfer;

@@ -1,0 +1,195 @@
+//! Calls that a person or program begins for an extension: its phones ring first, then the number
+//! is called as if the extension had dialled it. Or nobody is called, and a recording is played there, or
+//! a text spoken.
+//!
+//! Invariants: the number must be one that the extension may dial, and no emergency number or
+//! feature code, which are dialled at a phone; only a call that rings elsewhere is picked up in this way
+//! too. The extension has one call more, and pays for it.
+
+use crate::call::stage::Stage;
+use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
+use crate::encoding::decode_row;
+use crate::ids::{CallId, Extension, HoursName, LegId, RecordingId, TenantId};
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, FeatureCode, route};
+use crate::ports::{Rows, Table};
+use crate::recording::RecordingRow;
+use crate::state::command::{CallArrived, Dial, Refusal, Reply};
+use crate::state::{Deadline, State};
+
+impl State {
+    /// Begins a call for an extension, and reports the outcome.
+    pub(crate) fn dial(
+        &mut self,
+        rows: &dyn Rows,
+        id: String,
+        tenant: TenantId,
+        wish: Dial,
+    ) -> Reply {
+        let begun = self.begin_dial(rows, tenant, wish);
+        let (outcome, call, error) = match &begun {
+            Ok((call, _)) => ("done", Some(call.to_string()), None),
+            Err(refusal) => ("refused", None, Some(refusal.to_string())),
+        };
+        if !id.is_empty() {
+            let fields = [
+                ("outcome", outcome.into()),
+                ("error", Value::from(error)),
+                ("call", call.into()),
+            ];
+            self.event("command.outcome", id, fields);
+        }
+        match begun {
+            Ok((call, leg)) => Reply::Call { call, leg },
+            Err(refusal) => Reply::Refused(refusal),
+        }
+    }
+
+    /// Begins a call for an extension: its phones ring, and the number is called once one of them has answered.
+    pub(crate) fn begin_dial(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: TenantId,
+        wish: Dial,
+    ) -> Result<(CallId, LegId), Refusal> {
+        let (extension, to) = (wish.extension.clone(), wish.to.clone());
+        let site = self.site(&tenant).cloned();
+        let site = site.filter(|site| site.extensions.contains_key(&extension));
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("extension {extension}")))?;
+        let from = Caller::at_extension(extension.clone());
+        let destination = self.dial_leads(&tenant, &from, &to);
+        if let Some(recording) = wish.plays {
+            check_recording(rows, &tenant, recording)?;
+        } else if wish.says.is_none()
+            && let Some(why) = refused(&extension, &to, &destination)
+        {
+            return Err(Refusal::Conflict(why));
+        }
+        if self.refuse_crowded(&tenant, &from, &destination).is_some() {
+            let what = format!("extension {extension} has as many live calls as it may");
+            return Err(Refusal::Conflict(what));
+        }
+        let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
+        if targets.is_empty() {
+            let what = format!("no phone is registered at extension {extension}");
+            return Err(Refusal::Conflict(what));
+        }
+        let anchor = self.anchor();
+        let (address, epoch, node) =
+            anchor.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
+        let arrived = CallArrived {
+            tenant,
+            address,
+            node,
+            epoch,
+            from,
+            to,
+            sip_call_id: String::new(),
+            remote: None,
+            called: wish.called,
+            checkpoint: None,
+            replaces: None,
+            known_as: Vec::new(),
+            is_stranger: false,
+            source: None,
+            ack: Default::default(),
+        };
+        let party = self.find_party(rows, &arrived);
+        let mut call = self.new_call(arrived);
+        let id = call.id;
+        let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
+        call.stage = Stage::prompting(until, &wish);
+        // The caller's leg follows with the answer.
+        call.legs.clear();
+        let fields = [
+            ("from", Value::from(call.from.number.as_str())),
+            ("to", call.to.as_str().into()),
+        ];
+        self.event("call.dialled", id, fields);
+        if let Some(party) = party {
+            self.introduce(&mut call, &site, party);
+        }
+        self.calls.insert(call);
+        self.at(until, Deadline::Call(id));
+        let role = LegRole::Extension(extension);
+        let legs = targets.into_iter();
+        let legs: Vec<LegId> = legs
+            .map(|target| self.add_leg(id, role.clone(), target))
+            .collect();
+        Ok((id, legs.first().copied().unwrap_or_default()))
+    }
+
+    /// The extension has answered, and the other side is called. Returns how the call ends if that
+    /// is not possible any more.
+    pub(crate) fn dial_on(
+        &mut self,
+        id: CallId,
+        called: Option<E164>,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.calls.get(&id)?;
+        if self.comes_too_late(call) {
+            return Some((Disposition::Rejected, Cause::CLOSED));
+        }
+        let extension = call.from.extension.clone()?;
+        let destination = self.dial_leads(&call.tenant, &call.from, &call.to);
+        if refused(&extension, &call.to, &destination).is_some() {
+            return Some((Disposition::Rejected, Cause::UNKNOWN_NUMBER));
+        }
+        self.lead(id, destination, called)
+    }
+
+    /// Where a number leads that an extension dials.
+    pub(crate) fn dial_leads(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
+        let is_open = |hours: &HoursName| self.is_open(tenant, hours);
+        match self.site(tenant) {
+            Some(site) => route(site, is_open, from, to),
+            None => Destination::Refused(Cause::UNKNOWN_NUMBER),
+        }
+    }
+
+    /// True for a call for a campaign whose hours have closed while the agent's phone rang.
+    fn comes_too_late(&self, call: &CallRow) -> bool {
+        let site = self.site(&call.tenant);
+        let hours = call.task.as_ref().and_then(|task| {
+            let spec = site?.campaign(&task.campaign)?;
+            Some(spec.hours_of(task.number))
+        });
+        hours.is_some_and(|hours| !self.is_open(&call.tenant, hours))
+    }
+}
+
+/// Refuses a recording of another tenant.
+fn check_recording(
+    rows: &dyn Rows,
+    tenant: &TenantId,
+    recording: RecordingId,
+) -> Result<(), Refusal> {
+    let row = rows.get(Table::Recording, &recording.0.to_be_bytes());
+    let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+    // The answer is the same for one that never existed.
+    if row.is_none_or(|row| row.tenant != *tenant) {
+        return Err(Refusal::NotFound(format!("recording {recording}")));
+    }
+    Ok(())
+}
+
+/// Why nobody can dial this for an extension.
+fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option<String> {
+    match destination {
+        Destination::Extension(_)
+        | Destination::Queue { .. }
+        | Destination::Trunk { .. }
+        | Destination::Group(_)
+        | Destination::Script(_)
+        | Destination::Parking(_)
+        | Destination::Room(_)
+        | Destination::Closed(_)
+        | Destination::Code(FeatureCode::PickUp(_), _) => None,
+        Destination::Emergency { .. } | Destination::Code(..) => Some(format!(
+            "{to} is an emergency number or a feature code: it is dialled at a phone"
+        )),
+        Destination::Refused(_) => Some(format!("extension {extension} cannot call {to}")),
+    }
+}

@@ -1,0 +1,166 @@
+//! Settings of extensions for their calls: forwards, and do not disturb.
+//!
+//! Invariant: a forward leads where the extension could dial when it was set. What has become of
+//! the number since is looked at with each call.
+
+use crate::acd::agent::Activity;
+use crate::call::Caller;
+use crate::cluster::rules::nodes::RemovalMode;
+use crate::ids::{CallId, Extension};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::forwarding::{ForwardWhen, ForwardWish, ForwardingRow};
+use crate::site::Site;
+use crate::state::command::Refusal;
+use crate::state::{Of, State};
+
+impl State {
+    /// Changes where an extension forwards its calls.
+    pub(crate) fn set_forwards(
+        &mut self,
+        key: &Of<Extension>,
+        wish: ForwardWish,
+    ) -> Result<(), Refusal> {
+        let mut row = self.forwarding_of(key)?;
+        let numbers = wish
+            .changes
+            .iter()
+            .filter_map(|change| change.to.as_deref());
+        for to in numbers {
+            self.check_forward(key, to)?;
+        }
+        let longest = limits::NO_ANSWER_MS_MAX;
+        if wish
+            .no_answer_ms
+            .is_some_and(|ms| !(1_000..=longest).contains(&ms))
+        {
+            let what = format!("phones ring for 1 to {} s", longest / 1_000);
+            return Err(Refusal::Conflict(what));
+        }
+        row.change(wish);
+        self.store_forwarding(row);
+        Ok(())
+    }
+
+    /// Lets the phones of an extension ring, or not.
+    pub(crate) fn set_do_not_disturb(
+        &mut self,
+        key: &Of<Extension>,
+        on: bool,
+    ) -> Result<(), Refusal> {
+        let mut row = self.forwarding_of(key)?;
+        row.do_not_disturb = on;
+        self.store_forwarding(row);
+        Ok(())
+    }
+
+    /// The settings of an extension so far.
+    fn forwarding_of(&self, key: &Of<Extension>) -> Result<ForwardingRow, Refusal> {
+        let site = self.site(&key.0);
+        if !site.is_some_and(|site| site.extensions.contains_key(&key.1)) {
+            return Err(Refusal::NotFound(format!("extension {}", key.1)));
+        }
+        let known = self.forwarding.get(key).cloned();
+        Ok(known.unwrap_or_else(|| ForwardingRow::new(key.0.clone(), key.1.clone())))
+    }
+
+    /// Refuses a number to which an extension cannot forward.
+    fn check_forward(&self, key: &Of<Extension>, to: &str) -> Result<(), Refusal> {
+        let extension = &key.1;
+        let from = Caller::at_extension(extension.clone());
+        let leads_to = self
+            .site(&key.0)
+            .map(|site| route(site, |_| true, &from, to));
+        let why = match leads_to {
+            _ if to.len() > limits::FORWARD_BYTES => "the number is too long".to_owned(),
+            Some(Destination::Extension(own)) if own == *extension => {
+                format!("extension {extension} cannot forward to itself")
+            }
+            Some(Destination::Emergency { .. } | Destination::Code(..)) => {
+                format!("{to} is an emergency number or a feature code: calls cannot go there")
+            }
+            Some(Destination::Parking(_)) => {
+                format!("{to} is a parking place: only people park calls")
+            }
+            Some(Destination::Room(_)) => {
+                format!("{to} is a conference room: calls are not forwarded there")
+            }
+            None | Some(Destination::Refused(_)) => {
+                format!("extension {extension} cannot call {to}")
+            }
+            Some(
+                Destination::Extension(_)
+                | Destination::Queue { .. }
+                | Destination::Trunk { .. }
+                | Destination::Group(_)
+                | Destination::Script(_)
+                | Destination::Closed(_),
+            ) => return Ok(()),
+        };
+        Err(Refusal::Conflict(why))
+    }
+
+    /// Puts settings in force and tells of them, if they have changed.
+    pub(crate) fn store_forwarding(&mut self, row: ForwardingRow) {
+        let key = (row.tenant.clone(), row.extension.clone());
+        let is_same = match self.forwarding.get(&key) {
+            Some(known) => *known == row,
+            None => row.is_empty(),
+        };
+        if is_same {
+            return;
+        }
+        let to = |when| Value::from(row.to(when).map(str::to_owned));
+        let fields = [
+            ("always", to(ForwardWhen::Always)),
+            ("busy", to(ForwardWhen::Busy)),
+            ("no_answer", to(ForwardWhen::NoAnswer)),
+            ("unreachable", to(ForwardWhen::Unreachable)),
+            ("do_not_disturb", u64::from(row.do_not_disturb).into()),
+        ];
+        self.event("extension.forwarding", &row.extension, fields);
+        if row.is_empty() {
+            self.forwarding.remove(&key);
+        } else {
+            self.forwarding.insert(row);
+        }
+    }
+
+    /// Forgets what extensions have set that are gone with a site, unless they may come back.
+    pub(crate) fn site_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
+        let is_gone =
+            |key: &&Of<Extension>| key.0 == site.tenant && !site.extensions.contains_key(&key.1);
+        let gone: Vec<_> = self.forwarding.keys().filter(is_gone).cloned().collect();
+        for key in gone.iter().filter(|_| leaving == RemovalMode::Forgotten) {
+            self.forwarding.remove(key);
+        }
+    }
+
+    /// True while this call, or a new one, finds an extension busy, whatever its phones would say:
+    /// it does not want to be disturbed, or has a call already and takes one at a time.
+    pub(crate) fn takes_no_call(&self, key: &Of<Extension>, id: Option<CallId>) -> bool {
+        let row = self.forwarding.get(key);
+        let site = self.site(&key.0);
+        let spec = site.and_then(|site| site.extensions.get(&key.1));
+        row.is_some_and(|row| row.do_not_disturb)
+            || spec.is_some_and(|spec| spec.one_call) && self.has_other_call(key, id)
+    }
+
+    /// True while an extension, or an agent who works there, has another call than this one.
+    pub(crate) fn has_other_call(&self, key: &Of<Extension>, id: Option<CallId>) -> bool {
+        let is_other = |call: &CallId| {
+            let row = self.calls.get(call).filter(|_| Some(*call) != id);
+            row.is_some_and(|row| !row.is_over() && row.joined.is_none())
+        };
+        let agents = self.stations.get(key).into_iter().flatten();
+        let mut agents =
+            agents.filter_map(|agent| self.agents.get(&(key.0.clone(), agent.clone())));
+        let mut own = self.occupied.get(key).into_iter().flatten();
+        own.any(is_other)
+            || agents.any(|agent| match &agent.activity {
+                Activity::Offered(call) | Activity::Talking(call) => is_other(call),
+                Activity::Idle | Activity::WrapUp(_) => false,
+            })
+    }
+}

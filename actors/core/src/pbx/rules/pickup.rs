@@ -1,0 +1,166 @@
+//! Calls that somebody else takes up: one that rings at a colleague (`*8`), one at a parking place, and
+//! one that an INVITE with Replaces names (RFC 3891).
+//!
+//! Invariants: a call is taken up once, by the first commit that does so; an extension with a pickup
+//! group shares its calls with that group only; a call is picked up only after it has rung long
+//! enough for a person to do so; a talk is taken up only by a party of it, at another phone.
+
+use crate::call::rules::join::OtherLeg;
+use crate::call::stage::Pickup;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow};
+use crate::ids::{CallId, Extension, LegId};
+use crate::limits;
+use crate::state::{Of, State};
+use crate::time::TimeMs;
+
+impl Cause {
+    /// No call rings or is parked there (Q.850: no call suspended).
+    pub const NOTHING_THERE: Self = Self {
+        status: 480,
+        q850: 85,
+    };
+    /// Another call is parked there (Q.850: call identity in use).
+    pub const PLACE_TAKEN: Self = Self {
+        status: 486,
+        q850: 84,
+    };
+    /// The party that parks has as many others parked as it may (Q.850: resource unavailable).
+    pub const MANY_PARKED: Self = Self {
+        status: 486,
+        q850: 47,
+    };
+}
+
+impl CallRow {
+    /// Since when phones of an extension ring for this call; `None` if they do not.
+    fn rings_at(&self, extension: &Extension) -> Option<TimeMs> {
+        let is_own = |role: &LegRole| matches!(role, LegRole::Extension(own) if own == extension);
+        let rings =
+            |leg: &&LegRow| leg.is_live() && leg.want == Desired::Alert && is_own(&leg.role);
+        let is_free = self.is_ringing() && self.emergency.is_none();
+        let rung = self.legs.iter().filter(rings).map(|leg| leg.started_at);
+        rung.min().filter(|_| is_free)
+    }
+}
+
+impl State {
+    /// True when an extension may pick up the calls of another one.
+    fn may_pick_up(&self, by: &Of<Extension>, of: &Extension) -> bool {
+        let site = self.site(&by.0);
+        let group =
+            |extension| site.and_then(|site| site.extensions.get(extension)?.pickup.as_ref());
+        group(of).is_none_or(|group_of| group(&by.1) == Some(group_of))
+    }
+
+    /// True when a call that rings since then can be picked up.
+    fn has_rung_enough(&self, since: TimeMs) -> bool {
+        self.meta.now.since(since) >= limits::PICKUP_AFTER_MS
+    }
+
+    /// The call that has rung longest at this extension, or in the pickup group of `by`.
+    fn rung_call(&self, by: &Of<Extension>, of: Option<&Extension>) -> Option<CallId> {
+        let site = self.site(&by.0)?;
+        let in_group = |extension: &Extension| {
+            let spec = site.extensions.get(extension);
+            spec.is_some_and(|spec| spec.pickup.is_some())
+        };
+        let is_meant = |extension: &Extension| match of {
+            Some(of) => of == extension,
+            None => in_group(extension),
+        };
+        let stations = self.occupied.iter().filter(|((tenant, extension), _)| {
+            *tenant == by.0 && is_meant(extension) && self.may_pick_up(by, extension)
+        });
+        let rung = stations.flat_map(|((_, extension), calls)| {
+            let calls = calls.iter().filter_map(|id| self.calls.get(id));
+            let others = calls.filter(|call| self.served(call).extension.as_ref() != Some(&by.1));
+            others.filter_map(move |call| Some((call.rings_at(extension)?, call.id)))
+        });
+        let first = rung.min().filter(|(since, _)| self.has_rung_enough(*since));
+        first.map(|(_, call)| call)
+    }
+
+    /// The caller has dialled the pickup code, alone or with an extension behind it. Returns how the
+    /// call ends if nothing rings there.
+    pub(crate) fn pick_up(
+        &mut self,
+        id: CallId,
+        by: &Of<Extension>,
+        of: Option<&Extension>,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.rung_call(by, of);
+        self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
+    }
+
+    /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
+    /// holds nobody who could be.
+    pub(crate) fn fetch_parked(&mut self, id: CallId, place: &str) -> Option<(Disposition, Cause)> {
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        let call = self.parked_call(&tenant, place);
+        if call.is_none() && self.holds_a_party(id) {
+            self.await_parking(id);
+            return None;
+        }
+        self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
+    }
+
+    /// The caller wants the place of a leg of another call. Returns how the call ends if the caller
+    /// may not have it.
+    pub(crate) fn fetch_leg(
+        &mut self,
+        id: CallId,
+        other: OtherLeg,
+    ) -> Option<(Disposition, Cause)> {
+        match self.replaced(id, other) {
+            Ok(replaces) => self.fetch_call(id, Ok(other.call), replaces),
+            Err(cause) => self.fetch_call(id, Err(cause), None),
+        }
+    }
+
+    fn fetch_call(
+        &mut self,
+        id: CallId,
+        call: Result<CallId, Cause>,
+        replaces: Option<LegId>,
+    ) -> Option<(Disposition, Cause)> {
+        match call {
+            Ok(call) => {
+                self.fetch(id, Pickup { call, replaces });
+                None
+            }
+            Err(cause) => Some((Disposition::Rejected, cause)),
+        }
+    }
+
+    /// The leg whose place the caller gets; `None` if that leg only rings.
+    fn replaced(&self, id: CallId, other: OtherLeg) -> Result<Option<LegId>, Cause> {
+        let gone = Cause::NO_DIALOG;
+        let own = self.calls.get(&id).ok_or(gone)?;
+        let call = self.calls.get(&other.call);
+        let call = call.filter(|call| call.tenant == own.tenant).ok_or(gone)?;
+        let leg = call
+            .leg(other.leg)
+            .filter(|leg| leg.is_live())
+            .ok_or(gone)?;
+        let by = own.from.extension.clone();
+        if let LegRole::Extension(rung) = &leg.role
+            && leg.want == Desired::Alert
+        {
+            let by = (own.tenant.clone(), by.ok_or(Cause::FORBIDDEN)?);
+            let is_own = self.served(call).extension.as_ref() == Some(&by.1);
+            let since = call.rings_at(rung).ok_or(Cause::FORBIDDEN)?;
+            if is_own || !self.may_pick_up(&by, rung) {
+                return Err(Cause::FORBIDDEN);
+            }
+            let may = self.has_rung_enough(since);
+            return may.then_some(None).ok_or(Cause::NOTHING_THERE);
+        }
+        let trunk = own.caller().and_then(|caller| Self::trunk_of(own, caller));
+        let is_own = by.is_some() && by == self.party(call, leg).extension
+            || trunk.is_some() && trunk == Self::trunk_of(call, leg);
+        let talks = call.talking().any(|one| one.id == leg.id);
+        let is_free = call.introducing().is_none() && call.emergency.is_none();
+        let may = is_own && talks && is_free && leg.answered_at.is_some();
+        may.then_some(Some(leg.id)).ok_or(Cause::FORBIDDEN)
+    }
+}

@@ -1,0 +1,207 @@
+//! Phones that get their settings from the exchange: added, removed, and given their password.
+//!
+//! That a phone got its password is committed before the phone hears it. So no other device gets
+//! that password later, whichever node it asks.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use crate::cluster::rules::nodes::RemovalMode;
+use crate::ids::{Extension, Mac};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::provisioning::{Fetch, PhoneRow, PhoneSpec};
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::command::{Refusal, Reply};
+use crate::state::engine::store::{phone_secret, secret_key};
+use crate::state::{Of, State};
+
+impl State {
+    /// Adds phones, or changes those that are there if `replace` is set: all of them, or none.
+    pub(crate) fn add_phones(&mut self, phones: Vec<PhoneSpec>, replace: bool) -> Reply {
+        if let Err(refusal) = self.check_phones(&phones, replace) {
+            return Reply::Refused(refusal);
+        }
+        let (mut added, mut changed) = (0, 0);
+        for spec in phones {
+            let mac = spec.mac;
+            match self.phones.get(&mac).map(|known| &known.spec) {
+                None => {
+                    added += 1;
+                    self.phones.insert(PhoneRow {
+                        spec,
+                        added_at: self.meta.now,
+                        added_by: self.batch.author.clone().unwrap_or_default(),
+                        is_due: true,
+                        fetched: None,
+                    });
+                    self.phone_event("phone.added", mac, None);
+                }
+                Some(known) if *known == spec => {}
+                Some(known) => {
+                    changed += 1;
+                    let mut extensions = spec.extensions.iter();
+                    let has_new_line = extensions.any(|one| !known.extensions.contains(one));
+                    if let Some(row) = self.phones.get_mut(&mac) {
+                        // The phone has no password for a line that it did not have before.
+                        row.is_due |= has_new_line;
+                        row.spec = spec;
+                    }
+                    self.phone_event("phone.changed", mac, None);
+                }
+            }
+        }
+        Reply::Phones { added, changed }
+    }
+
+    fn check_phones(&self, phones: &[PhoneSpec], replace: bool) -> Result<(), Refusal> {
+        let conflict = |what: String| Err(Refusal::Conflict(what));
+        let most = limits::PHONES_PER_COMMAND;
+        if phones.len() > most {
+            return conflict(format!("more than {most} phones at once"));
+        }
+        let mut new = BTreeSet::new();
+        let mut named = BTreeSet::new();
+        for spec in phones {
+            let (mac, tenant) = (spec.mac, &spec.tenant);
+            spec.check().map_err(Refusal::Conflict)?;
+            if !named.insert(mac) {
+                return conflict(format!("phone {mac} is there twice"));
+            }
+            let site = self.site(tenant);
+            let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+            if let Some(unknown) = spec.unknown(site) {
+                return Err(Refusal::NotFound(unknown));
+            }
+            match self.phones.get(&mac) {
+                None => {
+                    new.insert(mac);
+                }
+                Some(known) if replace && known.spec.tenant == *tenant => {}
+                Some(_) => return conflict(format!("phone {mac} is there already")),
+            }
+        }
+        if self.phones.len() + new.len() > limits::PHONES {
+            let most = limits::PHONES;
+            return conflict(format!("there can be {most} phones at most; remove some"));
+        }
+        Ok(())
+    }
+
+    /// Removes a phone, and its password with it.
+    pub(crate) fn remove_phone(&mut self, phone: Mac) -> Reply {
+        let Some(row) = self.phones.remove(&phone) else {
+            return no_phone(phone);
+        };
+        let secret = (row.spec.tenant, phone_secret(phone));
+        self.batch.secrets.push((secret, None));
+        self.event("phone.removed", phone, []);
+        Reply::Done
+    }
+
+    /// Lets a phone fetch a password once more. The present one is valid until then.
+    pub(crate) fn renew_phone(&mut self, phone: Mac) -> Reply {
+        let Some(row) = self.phones.get_mut(&phone) else {
+            return no_phone(phone);
+        };
+        row.is_due = true;
+        self.event("phone.renewed", phone, []);
+        Reply::Done
+    }
+
+    /// A phone fetches its settings. It gets the new password if one is due. If the same address
+    /// got it a moment ago, it gets it again: the answer may have been lost.
+    pub(crate) fn fetch_phone(
+        &mut self,
+        rows: &dyn Rows,
+        phone: Mac,
+        from: IpAddr,
+        secret: Vec<u8>,
+    ) -> Reply {
+        let now = self.meta.now;
+        let Some(row) = self.phones.get(&phone) else {
+            return no_phone(phone);
+        };
+        let key = (row.spec.tenant.clone(), phone_secret(phone));
+        if !row.is_due {
+            let again = row.gives_password(from, now);
+            let secret = again.then(|| self.secret(rows, &key)).flatten();
+            return Reply::PhoneSettings { secret };
+        }
+        if secret.is_empty() || secret.len() > limits::PHONE_SECRET_BYTES {
+            return Reply::Refused(Refusal::Conflict("that is no sealed password".into()));
+        }
+        if let Some(row) = self.phones.get_mut(&phone) {
+            row.is_due = false;
+            row.fetched = Some(Fetch { at: now, from });
+        }
+        self.batch.secrets.push((key, Some(secret.clone())));
+        self.phone_event("phone.fetched", phone, Some(from));
+        Reply::PhoneSettings {
+            secret: Some(secret),
+        }
+    }
+
+    /// A sealed secret, as the entry being applied has left it so far.
+    pub(crate) fn secret(&self, rows: &dyn Rows, key: &Of<Extension>) -> Option<Vec<u8>> {
+        let mut written = self.batch.secrets.iter().rev();
+        match written.find(|(other, _)| other == key) {
+            Some((_, secret)) => secret.clone(),
+            None => rows.get(Table::Secret, &secret_key(&key.0, &key.1)),
+        }
+    }
+
+    /// Takes the extensions that are not in the site any more from their phones, and removes phones
+    /// that have none left. If another person gets an extension of the same number later, an old
+    /// phone must not ring for that person.
+    pub(crate) fn site_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
+        if leaving == RemovalMode::Kept {
+            return;
+        }
+        let is_there = |extension: &Extension| site.extensions.contains_key(extension);
+        let loses = |row: &&PhoneRow| {
+            row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there)
+        };
+        let losing = self.phones.values().filter(loses);
+        let losing: Vec<Mac> = losing.map(|row| row.spec.mac).collect();
+        for phone in losing {
+            let left = self.phones.get_mut(&phone).map_or(0, |row| {
+                row.spec.extensions.retain(is_there);
+                row.spec.extensions.len()
+            });
+            if left == 0 {
+                self.remove_phone(phone);
+            } else {
+                self.phone_event("phone.changed", phone, None);
+            }
+        }
+    }
+
+    /// The cluster was founded from a backup. Phones whose passwords were lost with the key of the
+    /// old cluster fetch new ones.
+    pub(crate) fn refounded_phones(&mut self, rows: &dyn Rows) {
+        let is_lost = |row: &&PhoneRow| {
+            let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
+            !row.is_due && self.secret(rows, &key).is_none()
+        };
+        let lost = self.phones.values().filter(is_lost);
+        let lost: Vec<Mac> = lost.map(|row| row.spec.mac).collect();
+        for phone in lost {
+            self.renew_phone(phone);
+        }
+    }
+
+    fn phone_event(&mut self, kind: &str, phone: Mac, from: Option<IpAddr>) {
+        let extension = self.phones.get(&phone);
+        let extension = extension.and_then(|row| row.spec.extensions.first());
+        let extension = extension.map(|extension| ("extension", extension.as_str().into()));
+        let from = from.map(|from| ("address", Value::from(from.to_string())));
+        let fields: Vec<_> = extension.into_iter().chain(from).collect();
+        self.event(kind, phone, fields);
+    }
+}
+
+fn no_phone(phone: Mac) -> Reply {
+    Reply::Refused(Refusal::NotFound(format!("phone {phone}")))
+}

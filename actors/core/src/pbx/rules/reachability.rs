@@ -1,0 +1,263 @@
+//! Phones that stop answering and answer again.
+
+use crate::acd::agent::{AgentRow, AgentState, PhoneState};
+use crate::call::{Cause, LegRole, LegRow};
+use crate::ids::{AgentId, Extension};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::phone::{FailingRow, PhoneName};
+use crate::pbx::registration::Binding;
+use crate::site::Site;
+use crate::state::command::{PhoneSeen, Refusal, Reply};
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// True if the site asks for OPTIONS probes of this extension, whether or not an agent works there.
+    pub fn has_qualify(&self, (tenant, extension): &Of<Extension>) -> bool {
+        self.site(tenant)
+            .and_then(|site| site.extensions.get(extension)?.qualify_s)
+            > Some(0)
+    }
+
+    /// True while this phone is known not to answer.
+    pub fn is_failing(&self, phone: &Of<PhoneName>) -> bool {
+        self.failing.contains_key(phone)
+    }
+
+    /// True while the phone of this extension is known not to answer.
+    pub(crate) fn is_station_failing(&self, station: &Of<Extension>) -> bool {
+        let phone = PhoneName::Extension(station.1.clone());
+        self.is_failing(&(station.0.clone(), phone))
+    }
+
+    /// Why an agent has no phone, in words.
+    pub fn no_phone_reason(&self, agent: &AgentRow) -> String {
+        let own = self.phones_of(agent);
+        let failing = own.iter().find_map(|phone| self.failing.get(phone));
+        match failing {
+            Some(row) => row.why(),
+            None if agent.unreachable_until.is_some() => String::from("phone failed"),
+            None => String::from("not registered"),
+        }
+    }
+
+    /// The phones an agent works with, best first.
+    fn phones_of(&self, agent: &AgentRow) -> Vec<Of<PhoneName>> {
+        let station = agent.extension.clone().map(PhoneName::Extension);
+        let own = PhoneName::Agent(agent.id.clone());
+        let phones = station.into_iter().chain([own]);
+        phones.map(|phone| (agent.tenant.clone(), phone)).collect()
+    }
+
+    /// A phone was seen to answer again, or to answer no more.
+    pub(crate) fn phone_seen(&mut self, seen: PhoneSeen) -> Reply {
+        let key = (seen.tenant, seen.phone);
+        let site = self.site(&key.0);
+        if !site.is_some_and(|site| is_checked(site, &key.1)) {
+            return Reply::Refused(Refusal::NotFound(key.1.to_string()));
+        }
+        let Some(contact) = seen.contact else {
+            self.note_phone(key, seen.failed);
+            return Reply::Done;
+        };
+        if let PhoneName::Extension(extension) = key.1 {
+            let is_asked = |binding: &Binding| binding.contact == contact;
+            self.note_silence(&(key.0, extension), is_asked, seen.failed.is_some());
+        }
+        Reply::Done
+    }
+
+    /// A phone of this extension has started, or somebody uses it: it is there, even if the one before was not.
+    pub(crate) fn phone_heard(&mut self, station: &Of<Extension>) {
+        let phone = PhoneName::Extension(station.1.clone());
+        self.note_phone((station.0.clone(), phone), None);
+        for agent in self.stations.get(station).cloned().unwrap_or_default() {
+            let key = (station.0.clone(), agent);
+            let rests = |agent: &AgentRow| agent.unreachable_until.is_some();
+            if self.agents.get(&key).is_some_and(rests)
+                && let Some(agent) = self.agents.get_mut(&key)
+            {
+                agent.unreachable_until = None;
+            }
+        }
+    }
+
+    fn note_phone(&mut self, key: Of<PhoneName>, failed: Option<u16>) {
+        let (known, now) = (self.failing.contains_key(&key), self.meta.now);
+        match failed {
+            Some(status) if !known => {
+                let row = FailingRow {
+                    tenant: key.0.clone(),
+                    phone: key.1.clone(),
+                    status,
+                    since: now,
+                };
+                let fields = [("reason", Value::from(row.why()))];
+                self.event("phone.failed", &key.1, fields);
+                self.failing.insert(row);
+            }
+            None if known => {
+                self.failing.remove(&key);
+                self.event("phone.answers", &key.1, []);
+            }
+            _ => return,
+        }
+        self.touch_phone(&key);
+    }
+
+    fn touch_phone(&mut self, key: &Of<PhoneName>) {
+        match &key.1 {
+            PhoneName::Extension(extension) => {
+                self.touch_station(&(key.0.clone(), extension.clone()));
+            }
+            PhoneName::Agent(agent) => {
+                self.agents.look_again(&(key.0.clone(), agent.clone()));
+            }
+        }
+    }
+
+    /// Forgets that a phone fails, because it is gone.
+    pub(crate) fn forget_phone(&mut self, key: &Of<PhoneName>) {
+        if self.failing.remove(key).is_some() {
+            self.touch_phone(key);
+        }
+    }
+
+    /// The phone of an agent failed an offer. If the site checks the phone, the agent has no phone
+    /// until it answers again; any other phone is not rung for a while.
+    pub(crate) fn phone_failed(&mut self, key: &Of<AgentId>, cause: Cause) {
+        // A lack of our own ports says nothing about the phone.
+        let says = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
+        match self.checked_phone(key).filter(|_| says) {
+            Some(phone) => self.note_phone(phone, Some(cause.status)),
+            None => self.rest_phone(key),
+        }
+    }
+
+    /// The phone of an agent has died in a talk. If the site checks the phone, it is known by now whether it is
+    /// away or has started again. Any other phone is not rung for a while.
+    pub(crate) fn phone_left_talk(&mut self, key: &Of<AgentId>) {
+        if self.checked_phone(key).is_none() {
+            self.rest_phone(key);
+        }
+    }
+
+    /// The best of an agent's phones that the site checks.
+    fn checked_phone(&self, key: &Of<AgentId>) -> Option<Of<PhoneName>> {
+        let (row, site) = self.agents.get(key).zip(self.site(&key.0))?;
+        let mut own = self.phones_of(row).into_iter();
+        own.find(|phone| is_checked(site, &phone.1))
+    }
+
+    /// Forgets phones that a changed site checks no more.
+    pub(crate) fn site_phones(&mut self, site: &Site) {
+        let gone: Vec<Of<PhoneName>> = self
+            .failing
+            .keys()
+            .filter(|(of, phone)| *of == site.tenant && !is_checked(site, phone))
+            .cloned()
+            .collect();
+        for key in gone {
+            self.forget_phone(&key);
+        }
+    }
+
+    /// The state of an agent's phone.
+    pub fn phone_state(&self, agent: &AgentRow) -> PhoneState {
+        self.phone_state_where(agent, |extension| self.is_reachable(extension))
+    }
+
+    /// The state of an agent's phone by the rows alone, whatever the time is.
+    pub(crate) fn phone_state_by_rows(&self, agent: &AgentRow) -> PhoneState {
+        self.phone_state_where(agent, |extension| {
+            self.registrations.contains_key(extension) || self.is_fixed(extension)
+        })
+    }
+
+    fn phone_state_where(
+        &self,
+        agent: &AgentRow,
+        is_reachable: impl Fn(&Of<Extension>) -> bool,
+    ) -> PhoneState {
+        let spec = self
+            .site(&agent.tenant)
+            .and_then(|site| site.agents.get(&agent.id));
+        let fixed = spec.is_some_and(|spec| spec.contact.is_some() || !spec.devices.is_empty());
+        let key = agent
+            .extension
+            .clone()
+            .map(|number| (agent.tenant.clone(), number));
+        let own_call = match &agent.activity {
+            crate::acd::agent::Activity::Talking(call)
+            | crate::acd::agent::Activity::Offered(call) => Some(*call),
+            _ => None,
+        };
+        if let Some(call) = own_call.and_then(|call| self.calls.get(&call)) {
+            // Of several, each holds for itself alone, and so does a supervisor who listens.
+            let role = LegRole::Agent(agent.id.clone());
+            let holds =
+                |leg: &LegRow| leg.role == role || !(call.are_several() || leg.is_supervisors());
+            let mut held = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
+            return if held.any(holds) {
+                PhoneState::Held
+            } else {
+                PhoneState::Free
+            };
+        }
+        let own = (agent.tenant.clone(), PhoneName::Agent(agent.id.clone()));
+        match key {
+            Some(key) if self.occupied.contains_key(&key) => PhoneState::Busy,
+            Some(key) if is_reachable(&key) && !self.is_station_failing(&key) => PhoneState::Free,
+            _ if fixed && !self.is_failing(&own) => PhoneState::Free,
+            _ => PhoneState::Unreachable,
+        }
+    }
+
+    /// The state of an agent to show.
+    pub fn agent_state(&self, agent: &AgentRow) -> AgentState {
+        agent.state(self.phone_state(agent))
+    }
+
+    /// The agent's phone failed: it is not rung for a while.
+    fn rest_phone(&mut self, key: &Of<AgentId>) {
+        let until = self.meta.now.plus(limits::UNREACHABLE_MS);
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        agent.unreachable_until = Some(until);
+        self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+    }
+
+    /// Notes whether contacts of an extension have answered what was sent to them last.
+    pub(crate) fn note_silence(
+        &mut self,
+        key: &Of<Extension>,
+        is_meant: impl Fn(&Binding) -> bool,
+        is_silent: bool,
+    ) {
+        let changes = |binding: &Binding| is_meant(binding) && binding.is_silent != is_silent;
+        let row = self.registrations.get(key);
+        if !row.is_some_and(|row| row.bindings.iter().any(changes)) {
+            return;
+        }
+        let row = self.registrations.get_mut(key);
+        let bindings = row.into_iter().flat_map(|row| &mut row.bindings);
+        for binding in bindings.filter(|binding| changes(binding)) {
+            binding.is_silent = is_silent;
+        }
+    }
+}
+
+/// True when the site wants this phone checked.
+fn is_checked(site: &Site, phone: &PhoneName) -> bool {
+    match phone {
+        PhoneName::Extension(extension) => site
+            .extensions
+            .get(extension)
+            .is_some_and(|spec| spec.qualify_s != Some(0)),
+        PhoneName::Agent(agent) => site
+            .agents
+            .get(agent)
+            .is_some_and(|spec| spec.qualify_s > 0 && spec.contact.is_some()),
+    }
+}

@@ -1,0 +1,208 @@
+//! Registrations: REGISTER as the log sees it, and the end of bindings
+//! (RFC 3261 §10.3).
+
+use std::net::IpAddr;
+
+use crate::acd::rules::offer::is_failure;
+use crate::call::{Cause, Desired, LegRole, LegRow};
+use crate::ids::{CallId, Extension, TenantId};
+use crate::operations::event::Value;
+use crate::pbx::phone::PhoneName;
+use crate::pbx::registration::{Binding, Register, RegisterRefusal, Registered, RegistrationRow};
+use crate::site::Site;
+use crate::state::command::{Refusal, Reply};
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// A phone registers, refreshes, asks or leaves.
+    pub(crate) fn register(&mut self, wish: &Register) -> Reply {
+        let key = (wish.tenant.clone(), wish.extension.clone());
+        let site = self.site(&wish.tenant);
+        let known = site.is_some_and(|site| {
+            site.extensions
+                .get(&wish.extension)
+                .is_some_and(|spec| spec.contact.is_none())
+        });
+        if !known {
+            return Reply::Refused(Refusal::NotFound(format!("extension {}", wish.extension)));
+        }
+        // The node has looked at this before, but the site may have changed since.
+        if site.is_some_and(|site| !site.admits(&wish.extension, wish.flow.transport)) {
+            let why = format!("{} has to register over TLS", wish.extension);
+            return Reply::Refused(Refusal::Conflict(why));
+        }
+        let now = self.meta.now;
+        let empty = RegistrationRow {
+            tenant: wish.tenant.clone(),
+            extension: wish.extension.clone(),
+            bindings: Vec::new(),
+            is_crowded: false,
+        };
+        let stored = self.registrations.get(&key);
+        let old = stored.unwrap_or(&empty);
+        let before = old.bindings.len();
+        // A phone keeps its Call-ID until it starts anew (RFC 3261 §10.2).
+        let is_known = old.bindings.iter().any(|one| one.call_id == wish.call_id);
+        let Registered { row, displaced } = match old.after(wish, now) {
+            Ok(done) => done,
+            Err(RegisterRefusal::OutOfOrder) => return Reply::Refused(Refusal::OutOfOrder),
+            Err(RegisterRefusal::TooMany) => return Reply::Refused(Refusal::TooManyContacts),
+        };
+        let is_changed = stored != Some(&row);
+        if let Some(contact) = displaced {
+            let fields = [("contact", Value::from(contact))];
+            self.event("phone.displaced", &wish.extension, fields);
+        }
+        let bindings = row.bindings.clone();
+        if (before == 0) != bindings.is_empty() {
+            let kind = if bindings.is_empty() {
+                "phone.left"
+            } else {
+                "phone.registered"
+            };
+            self.event(kind, &wish.extension, []);
+        }
+        if is_changed {
+            self.store_registration(key.clone(), row);
+        }
+        let is_there = |one: &Binding| one.call_id == wish.call_id;
+        if !is_known && bindings.iter().any(is_there) {
+            self.phone_heard(&key);
+        }
+        Reply::Registered { now, bindings }
+    }
+
+    /// A site is in force: phones that registered in the clear leave the extensions that do not
+    /// allow it any more.
+    pub(crate) fn site_transports(&mut self, tenant: &TenantId, site: &Site) {
+        let admits = |row: &RegistrationRow, binding: &Binding| {
+            site.admits(&row.extension, binding.flow.transport)
+        };
+        let rows = self.registrations.values();
+        let rows = rows.filter(|row| row.tenant == *tenant);
+        let rows = rows.filter(|row| row.bindings.iter().any(|one| !admits(row, one)));
+        let rows: Vec<RegistrationRow> = rows.cloned().collect();
+        for row in rows {
+            let stay = row.bindings.iter().filter(|one| admits(&row, one));
+            let bindings: Vec<Binding> = stay.cloned().collect();
+            if bindings.is_empty() {
+                self.event("phone.left", &row.extension, []);
+            }
+            let key = (tenant.clone(), row.extension.clone());
+            self.store_registration(key, RegistrationRow { bindings, ..row });
+        }
+    }
+
+    /// The leg to a phone of an extension has ended before an answer. Notes whether the phone has
+    /// responded to the call at all.
+    pub(crate) fn note_response(&mut self, key: &Of<Extension>, leg: &LegRow) {
+        let (Some(target), Some(cause)) = (&leg.target, leg.cause) else {
+            return;
+        };
+        // A phone that we told to stop says nothing, and neither does a call that we could not send.
+        let is_silent = cause == Cause::SILENCE;
+        if leg.want == Desired::Alert && (is_silent || !is_failure(cause)) {
+            self.note_silence(key, |binding| binding.is_at(target), is_silent);
+        }
+    }
+
+    /// A far end has answered its call. Notes that if it is a phone of an extension.
+    pub(crate) fn note_answer(&mut self, id: CallId, leg: &LegRow) {
+        let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
+        if let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target)
+            && let Some(tenant) = tenant
+        {
+            let key = (tenant, extension.clone());
+            self.note_silence(&key, |binding| binding.is_at(target), false);
+        }
+    }
+
+    /// True if every phone registered for an extension has left its last call without any response, and
+    /// was not heard since: it may be switched off. It is called all the same, but nobody waits for it
+    /// alone.
+    pub(crate) fn is_silent(&self, key: &Of<Extension>) -> bool {
+        let now = self.meta.now;
+        let row = self.registrations.get(key);
+        let bindings = row.into_iter().flat_map(|row| &row.bindings);
+        let mut live = bindings.filter(|binding| binding.expires_at > now);
+        live.next().is_some_and(|first| first.is_silent) && live.all(|binding| binding.is_silent)
+    }
+
+    /// The same for the phone at the far end of a leg.
+    pub fn was_silent(&self, tenant: &TenantId, leg: &LegRow) -> bool {
+        let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target) else {
+            return false;
+        };
+        let row = self.registrations.get(&(tenant.clone(), extension.clone()));
+        let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
+        bindings.any(|binding| binding.is_silent && binding.is_at(target))
+    }
+
+    /// True when both extensions have a phone registered from one host.
+    pub(crate) fn register_from_one_host(
+        &self,
+        one: &Of<Extension>,
+        other: &Of<Extension>,
+    ) -> bool {
+        let now = self.meta.now;
+        let hosts = |key: &Of<Extension>| -> Vec<IpAddr> {
+            let row = self.registrations.get(key);
+            let bindings = row.into_iter().flat_map(|row| &row.bindings);
+            let live = bindings.filter(|binding| binding.expires_at > now);
+            live.map(|binding| binding.flow.remote.ip()).collect()
+        };
+        let others = hosts(other);
+        hosts(one).iter().any(|host| others.contains(host))
+    }
+
+    /// A binding may have ended.
+    pub(crate) fn registration_due(&mut self, key: &Of<Extension>) {
+        let Some(mut row) = self.registrations.get(key).cloned() else {
+            return;
+        };
+        let now = self.meta.now;
+        let before = row.bindings.len();
+        row.bindings.retain(|binding| binding.expires_at > now);
+        if row.bindings.len() == before {
+            // Refreshed meanwhile.
+            if let Some(due) = row.next_expiry() {
+                self.at(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+            }
+            return;
+        }
+        if row.bindings.is_empty() {
+            self.event("phone.expired", &key.1, []);
+        }
+        self.store_registration(key.clone(), row);
+    }
+
+    fn store_registration(&mut self, key: Of<Extension>, row: RegistrationRow) {
+        // A single deadline is set for the earliest expiry or before it, and sets the next one when
+        // it fires. Phones behind a NAT refresh a registration of an hour every half minute, and
+        // would otherwise add a deadline each time.
+        let stands = self.registrations.get(&key);
+        let stands = stands.and_then(RegistrationRow::next_expiry);
+        let stands = stands.filter(|stands| *stands > self.meta.now);
+        if let Some(due) = row.next_expiry()
+            && stands.is_none_or(|stands| due < stands)
+        {
+            self.at(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+        }
+        // The old binding may have expired before its deadline fired: the row existed, but no phone
+        // could be reached.
+        let before = (
+            self.registrations.contains_key(&key),
+            self.is_reachable(&key),
+        );
+        let is_reachable = !row.bindings.is_empty();
+        if is_reachable {
+            self.registrations.insert(row);
+        } else {
+            self.registrations.remove(&key);
+            self.forget_phone(&(key.0.clone(), PhoneName::Extension(key.1.clone())));
+        }
+        if before != (is_reachable, is_reachable) {
+            self.touch_station(&key);
+        }
+    }
+}

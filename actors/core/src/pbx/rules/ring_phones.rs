@@ -1,0 +1,108 @@
+//! Phones ring for a call: a leg for each of them, and the time after which the call goes on elsewhere.
+
+use crate::call::rules::legs::host_part;
+use crate::call::{Cause, Disposition, Forwarded, LegRole, LegTarget};
+use crate::ids::{CallId, Extension};
+use crate::limits;
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// Notes that the site sends a caller to this number outside, unless the caller dialled it.
+    pub(crate) fn lead_outside(&mut self, id: CallId, to: String) {
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.outside = Some(to).filter(|to| *to != call.to);
+        }
+    }
+
+    /// A caller who dials the caller's own extension wants another phone of it, so the phone that
+    /// calls is taken out of the targets. True for such a call.
+    pub(crate) fn leave_out_caller(
+        &self,
+        id: CallId,
+        dialled: &Extension,
+        targets: &mut Vec<LegTarget>,
+    ) -> bool {
+        let call = self.calls.get(&id);
+        let Some(call) = call.filter(|call| call.from.extension.as_ref() == Some(dialled)) else {
+            return false;
+        };
+        let own = call.caller().and_then(|leg| leg.remote.as_deref());
+        let own = own.map(host_part);
+        let is_only = targets.len() == 1;
+        targets.retain(|target| !is_only && Some(host_part(&target.uri)) != own);
+        true
+    }
+
+    /// Adds a leg for each target; says how the call ends when there is none.
+    pub(crate) fn add_legs(
+        &mut self,
+        id: CallId,
+        role: &LegRole,
+        targets: Vec<LegTarget>,
+        forwarded: Option<&Forwarded>,
+    ) -> Option<(Disposition, Cause)> {
+        if targets.is_empty() {
+            return Some((Disposition::Failed, Cause::NOT_REGISTERED));
+        }
+        for target in targets {
+            let leg = self.add_leg(id, role.clone(), target);
+            if let Some(forwarded) = forwarded {
+                self.mark_forwarded(id, leg, forwarded.clone());
+            }
+        }
+        self.expect_answer(id, role);
+        None
+    }
+
+    /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
+    pub(crate) fn goes_on_after(&self, id: CallId, key: &Of<Extension>) -> Option<u64> {
+        if self.may_be_help(id, key) {
+            return None;
+        }
+        let row = self.forwarding.get(key);
+        let forwards = row.is_some_and(|row| row.no_answer.is_some());
+        let after_ms = row.map_or(limits::NO_ANSWER_MS, |row| row.no_answer_ms);
+        (forwards || self.has_mailbox(key)).then_some(after_ms)
+    }
+
+    /// Phones of this party begin to ring: sets the time at which its extension forwards the call
+    /// if nobody answers.
+    pub(crate) fn expect_answer(&mut self, id: CallId, role: &LegRole) {
+        let LegRole::Extension(extension) = role else {
+            return;
+        };
+        let call = self.calls.get(&id);
+        let tenant = call.map(|call| call.tenant.clone());
+        let key = tenant.map(|tenant| (tenant, extension.clone()));
+        if let Some(after_ms) = key.and_then(|key| self.goes_on_after(id, &key)) {
+            let until = self.meta.now.plus(after_ms);
+            self.at(until, Deadline::Call(id));
+            // The call does not end before the extension forwards it.
+            if let Some(call) = self.calls.get_mut(&id) {
+                call.ring_until(until);
+            }
+        }
+    }
+
+    /// Rings all targets at once. Returns how the call ends if there are none.
+    pub(crate) fn ring(
+        &mut self,
+        id: CallId,
+        role: &LegRole,
+        targets: Vec<LegTarget>,
+    ) -> Option<(Disposition, Cause)> {
+        let refused = self.add_legs(id, role, targets, None);
+        if refused.is_none() {
+            self.rings(id);
+        }
+        refused
+    }
+
+    /// Sets the deadline at which the ringing ends.
+    pub(crate) fn rings(&mut self, id: CallId) {
+        self.at(
+            self.meta.now.plus(limits::EXTENSION_RING_MS),
+            Deadline::Call(id),
+        );
+    }
+}

@@ -1,0 +1,303 @@
+//! Transfers are carried out: the party that is passed on goes to the third one, to a queue or to a parking
+//! place, and comes back if nobody answers. A caller whose agent's phone has died returns to the queue, and so may a
+//! caller who is forgotten on hold (`hold`).
+//!
+//! [`transfer`](super::transfer) has what the row of the call says of this.
+
+use crate::call::stage::Stage;
+use crate::call::{CallRow, Caller, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, Why};
+use crate::ids::{AgentId, CallId, LegId, QueueName};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::transfer::{Progress, Transfer};
+use crate::state::{Deadline, State};
+
+impl State {
+    /// A deadline has passed while two parties talk: the caller may have been on hold for too long.
+    pub(crate) fn hold_due(&mut self, id: CallId) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let Some((until, held)) = self.held_until(call).zip(call.holding()) else {
+            return;
+        };
+        if until > now {
+            // The hold began anew after the deadline was set.
+            return self.at(until, Deadline::Call(id));
+        }
+        if self.is_in_other_call(call, held.leg) {
+            return self.at(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
+        }
+        let (leg, agent) = (held.leg, held.agent.clone());
+        if let Some(queue) = call.queue_behind(leg).cloned() {
+            self.go_back_to_queue(id, (leg, &agent), queue);
+            self.spare_transferrer(id);
+        }
+    }
+
+    /// A party has been parked long enough: the phones of the party that parked it ring.
+    pub(crate) fn comes_back_from_parking(&mut self, id: CallId, place: &str) {
+        self.event("call.returned", id, [("place", Value::from(place))]);
+        self.ring_back(id, Cause::NO_ANSWER);
+    }
+
+    /// True when the far end of a leg may pass on the party it talks with: an extension or agent
+    /// of the house. Others are refused without an entry in the log.
+    pub fn may_transfer(&self, call: &CallRow, leg: LegId) -> bool {
+        let mut talking = call.talking();
+        let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
+        let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
+            LegRole::Caller => call.from.extension.is_some(),
+            LegRole::Extension(_) | LegRole::Agent(_) => true,
+            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        });
+        let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
+        let is_free = call.introducing().is_none() && call.emergency.is_none();
+        // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.
+        let is_at_home = |one: &LegRow| self.own_room(call, one).is_some();
+        talks && is_ours && has_room && is_free && !call.talking().any(is_at_home)
+    }
+
+    /// Rings where the last transfer leads.
+    pub(crate) fn pass_on(&mut self, id: CallId, leg: LegId, by: &Caller) -> Result<(), Cause> {
+        let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
+        let to = call.transfers.last().map(|last| last.to.clone());
+        let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
+        let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
+        let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, &to);
+        let is_there = |leg: &LegRow| match &leads_to {
+            Destination::Extension(number) => {
+                self.party(call, leg).extension.as_ref() == Some(number)
+            }
+            Destination::Trunk { number, .. } => {
+                matches!(&leg.role, LegRole::Trunk(_, own) if own == number)
+            }
+            Destination::Queue { .. }
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Emergency { .. }
+            | Destination::Code(..)
+            | Destination::Closed(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Refused(_) => false,
+        };
+        // To a party of this very talk.
+        let is_loop = call.talking().any(is_there);
+        self.begin_passing(id, leg);
+        let first = self.calls.get(&id).and_then(CallRow::caller);
+        let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
+        let refused = match leads_to {
+            _ if is_loop => return Err(Cause::from_status(482)),
+            Destination::Extension(extension) => self.reach(id, &extension, None),
+            Destination::Trunk { to, .. } => {
+                let by = by.extension.clone().ok_or(Cause::FORBIDDEN)?;
+                let forwarded = Forwarded::on(&by, &to, Why::Transfer, None);
+                self.ring_trunk(id, None, Some(forwarded))
+            }
+            // An agent cannot wait for an agent.
+            Destination::Queue { .. } if is_agent => return Err(Cause::FORBIDDEN),
+            Destination::Queue { .. } if self.queues_too_often(id) => return Err(Cause::QUEUED),
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => {
+                self.transfer_taken(id);
+                self.arrive_in_queue(id, queue, greeting, music);
+                self.spare_transferrer(id);
+                None
+            }
+            Destination::Group(group) => self.ring_group(id, group, None),
+            Destination::Script(_) if is_agent => return Err(Cause::FORBIDDEN),
+            Destination::Script(script) => self.guide(id, script),
+            Destination::Parking(place) => {
+                self.park_at(id, &place)?;
+                None
+            }
+            Destination::Room(room) => {
+                if let Some(cause) = self.closed_to_guest(id, &room, by.extension.as_ref()) {
+                    return Err(cause);
+                }
+                self.transfer_taken(id);
+                self.come_to_room(id, room, by.extension.as_ref())
+            }
+            Destination::Closed(_) => return Err(Cause::CLOSED),
+            Destination::Emergency { .. } | Destination::Code(..) => {
+                return Err(Cause::FORBIDDEN);
+            }
+            Destination::Refused(cause) => return Err(cause),
+        };
+        refused.map_or(Ok(()), |(_, cause)| Err(cause))
+    }
+
+    /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
+    pub(crate) fn begin_passing(&mut self, id: CallId, leg: LegId) {
+        let now = self.meta.now;
+        let until = now.plus(limits::TRANSFER_RING_MS);
+        self.add_nobody(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let other = call.peers(leg).next().map(|other| other.id);
+        if let Some(other) = other {
+            call.put_first(other);
+        }
+        call.stage = Stage::ringing(until);
+        call.forward = None;
+        call.note_hold(now);
+        self.progress(id, Progress::Rings);
+        self.at(until, Deadline::Call(id));
+    }
+
+    /// The far end of a leg has hung up. True when it had passed on the party it talked with, or
+    /// had tried to a moment ago: phones ring for that party, which is not left alone.
+    pub(crate) fn transferrer_left(&mut self, id: CallId, leg: LegId) -> bool {
+        let Some(call) = self.calls.get(&id) else {
+            return false;
+        };
+        let Some(last) = call.transfers.last().filter(|last| last.leg == leg) else {
+            return false;
+        };
+        let stays = call.peers(leg).next().map(|other| other.id);
+        let is_fresh = self.meta.now.since(last.since) < limits::TRANSFER_LEFT_MS;
+        match last.progress {
+            Progress::Rings => {
+                self.end_talk(id);
+                true
+            }
+            // Many phones hang up as soon as their request is accepted.
+            Progress::Over(cause)
+                if stays.is_some() && is_fresh && cause != Cause::NORMAL && last.talk.is_none() =>
+            {
+                // A request that was refused at once has not changed the order of the parties.
+                if let Some((call, stays)) = self.calls.get_mut(&id).zip(stays) {
+                    call.put_first(stays);
+                }
+                self.end_talk(id);
+                self.ring_back(id, cause)
+            }
+            Progress::Over(_) | Progress::Returns(_) => false,
+        }
+    }
+
+    /// The phone of an agent has died in a talk with a caller from a queue: the caller goes back
+    /// there, before all who came later. False when the leg ended in another way.
+    pub(crate) fn returns_from_dead_phone(&mut self, id: CallId, leg: &LegRow) -> bool {
+        let Some(call) = self.calls.get(&id) else {
+            return false;
+        };
+        let queue = leg.cause.and_then(|cause| call.returns_to(leg.id, cause));
+        let (LegRole::Agent(agent), Some(queue)) = (&leg.role, queue.cloned()) else {
+            return false;
+        };
+        let key = (call.tenant.clone(), agent.clone());
+        self.go_back_to_queue(id, (leg.id, agent), queue);
+        // The agent is free for this caller as soon as for any other: nobody who came later goes first.
+        self.phone_left_talk(&key);
+        true
+    }
+
+    /// The caller whom the agent at this leg has served goes back to the queue, before all who came
+    /// later.
+    fn go_back_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.transfers.push(Transfer {
+            leg,
+            request: 0,
+            by: agent.to_string(),
+            to: format!("queue:{queue}"),
+            at: now,
+            progress: Progress::Rings,
+            since: now,
+            talk: None,
+            consult: None,
+            asks_first: false,
+        });
+        self.event(
+            "call.requeued",
+            id,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        self.let_transferrer_go(id);
+        self.enter_other_queue(id, queue);
+    }
+
+    /// Rings the phones of the party that passed the other one on, and has hung up. The other one
+    /// must be the first party of the call: phones ring for that one only.
+    fn ring_back(&mut self, id: CallId, cause: Cause) -> bool {
+        let now = self.meta.now;
+        let until = now.plus(limits::TRANSFER_RING_MS);
+        self.progress(id, Progress::Returns(cause));
+        let Some(call) = self.calls.get_mut(&id) else {
+            return false;
+        };
+        call.stage = Stage::ringing(until);
+        call.forward = None;
+        call.note_hold(now);
+        self.at(until, Deadline::Call(id));
+        let call = self.calls.get(&id);
+        let extension = call.and_then(|call| {
+            let leg = call.leg(call.transfers.last()?.leg)?;
+            Some((call.tenant.clone(), self.party(call, leg).extension?))
+        });
+        let refused = extension.is_none_or(|key| {
+            let targets = self.extension_targets(&key);
+            self.ring(id, &LegRole::Extension(key.1), targets).is_some()
+        });
+        !refused || self.comes_back(id, cause)
+    }
+
+    /// No phone rings any more for a party that was passed on: where it goes now. False when there
+    /// is nowhere left.
+    pub(crate) fn comes_back(&mut self, id: CallId, cause: Cause) -> bool {
+        let now = self.meta.now;
+        let progress = self.progress_of(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return false;
+        };
+        let last = call.transfers.last();
+        let Some((leg, talk)) = last.map(|last| (last.leg, last.talk.clone())) else {
+            return false;
+        };
+        let rung = |leg: &&mut LegRow| {
+            leg.is_live() && leg.want == Desired::Alert && !leg.is_supervisors()
+        };
+        for leg in call.legs.iter_mut().skip(1).filter(rung) {
+            leg.want = Desired::End(Cause::NO_ANSWER);
+        }
+        match progress {
+            None | Some(Progress::Over(_)) => false,
+            Some(Progress::Rings) if call.leg(leg).is_some_and(LegRow::is_live) => {
+                call.stage = Stage::bridged(leg);
+                call.note_hold(now);
+                self.progress(id, Progress::Over(cause));
+                true
+            }
+            Some(Progress::Rings) => self.ring_back(id, cause),
+            Some(Progress::Returns(cause)) => {
+                let call = self.calls.get(&id);
+                let was_parked = call.is_some_and(|call| self.returns_from(call).is_some());
+                self.progress(id, Progress::Over(cause));
+                let queue = talk.and_then(|talk| talk.queue);
+                let goes_on = queue.is_some();
+                if let Some(queue) = queue {
+                    self.enter_other_queue(id, queue);
+                }
+                goes_on || was_parked && self.park_again(id)
+            }
+        }
+    }
+
+    /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
+    pub(crate) fn unreached(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        if !self.comes_back(id, ending.1) {
+            self.clear_call(id, ending);
+        }
+    }
+}

@@ -1,0 +1,491 @@
+//! Several parties talk: each hears all the others. They are in a conference room, or a party of a talk
+//! has added others to it.
+//!
+//! Invariants: a party that holds is silent for the others and hears nothing, and nobody hears music
+//! for it; the first party of the call is one of those who talk. When one leaves, the others talk on.
+//! Two that are left talk as any two do, except in a room. There the last one hears music.
+
+use std::collections::BTreeSet;
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::rules::legs::is_called_in;
+use crate::call::stage::{Conference, Stage};
+use crate::call::stages::Step;
+use crate::call::{
+    CallRow, Caller, Cause, Confirmation, Desired, Disposition, Forwarded, LegRole, LegRow, Why,
+};
+use crate::call_state::CallState;
+use crate::ids::{CallId, Extension, LegId};
+use crate::limits;
+use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::transfer::{Progress, Transfer};
+use crate::state::{Deadline, State};
+
+impl Cause {
+    /// The party that was asked about a transfer talks with both others now (Q.850: normal,
+    /// unspecified).
+    pub const JOINED: Self = Self {
+        status: 200,
+        q850: 31,
+    };
+}
+
+impl Step for Conference {
+    fn state(&self, call: &CallRow) -> CallState {
+        match (call.are_several(), call.is_held()) {
+            (true, _) => CallState::Conference,
+            (false, true) => CallState::Held,
+            (false, false) => CallState::Bridged,
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        if leg.held || !self.parties.contains(&leg.id) {
+            return Audio::Silence;
+        }
+        let seen = observed.legs.get(&leg.id);
+        if seen.is_some_and(|seen| seen.noticed < self.notices) {
+            let tone = if self.last_has_gone {
+                Confirmation::Refused
+            } else {
+                Confirmation::Done
+            };
+            return Audio::Notice(tone, self.notices);
+        }
+        let others = self.others(call, leg.id);
+        match others.first() {
+            None => call.hold_music.map_or(Audio::Silence, Audio::Music),
+            // Two are connected as in any call, which costs less.
+            Some(other) if self.parties.len() == 2 => Audio::Bridge(*other),
+            Some(_) => Audio::Mix(others),
+        }
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
+        let is_live = |leg: &LegId| call.leg(*leg).is_some_and(LegRow::is_live);
+        let is_first_here = call
+            .caller()
+            .is_some_and(|first| self.parties.contains(&first.id));
+        let fewest = if self.room.is_some() { 1 } else { 2 };
+        let are_here = self.parties.iter().all(is_live) && self.parties.len() >= fewest;
+        (!(are_here && is_first_here)).then_some("parties")
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => state.is_added(call, leg),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                state.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        if self.parties.contains(&leg.id) {
+            return state.leaves_conference(call, leg);
+        }
+        // An attempt to reach somebody outside has failed: the next one follows.
+        let is_outside = matches!(leg.role, LegRole::Trunk(..)) && leg.want == Desired::Alert;
+        if is_outside && leg.cause.is_some_and(State::is_worth_another) {
+            let _ = state.dial_out(call, leg.forwarded.clone());
+        }
+        state.close_ranks(call);
+    }
+
+    /// Phones have rung long enough for a party that was to be added.
+    fn due(&self, state: &mut State, call: CallId) {
+        let now = state.meta.now;
+        let Some(row) = state.calls.get_mut(&call) else {
+            return;
+        };
+        let is_late = |leg: &&mut LegRow| {
+            is_called_in(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now
+        };
+        for leg in row.legs.iter_mut().filter(is_late) {
+            leg.want = Desired::End(Cause::NO_ANSWER);
+        }
+    }
+
+    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_silent(call, leg);
+    }
+}
+
+impl Conference {
+    /// The parties that this one hears.
+    fn others(&self, call: &CallRow, leg: LegId) -> BTreeSet<LegId> {
+        let others = self.parties.iter().filter(|one| **one != leg);
+        let is_heard = |one: &&LegId| {
+            let row = call.leg(**one);
+            row.is_some_and(|row| row.is_live() && !row.held)
+        };
+        others.filter(is_heard).copied().collect()
+    }
+}
+
+impl CallRow {
+    /// The parties of a talk of several.
+    pub fn conference(&self) -> Option<&Conference> {
+        match &self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
+    /// True for a talk of more than two, and in a conference room.
+    pub fn are_several(&self) -> bool {
+        let conference = self.conference();
+        conference.is_some_and(|one| one.room.is_some() || one.parties.len() > 2)
+    }
+
+    /// The name of the conference room in which the parties of this call are.
+    pub fn room(&self) -> Option<&str> {
+        self.conference()?.room.as_deref()
+    }
+
+    /// The parties that have come to the conference room or gone, as far as the others hear a tone for
+    /// it.
+    pub fn notices(&self) -> u32 {
+        self.conference().map_or(0, |one| one.notices)
+    }
+
+    /// Lets others join the two who talk. `None` if nobody talks, if no other party has room, and while
+    /// an agent still hears the announcement about the caller.
+    fn open_up(&mut self) -> Option<&mut Conference> {
+        let are_up = self.talking().all(|leg| leg.answered_at.is_some());
+        let is_free = self.introducing().is_none() && self.emergency.is_none();
+        let parties: Vec<LegId> = self.talking().map(|leg| leg.id).collect();
+        let has_room = (1..limits::CONFERENCE_PARTIES).contains(&parties.len());
+        if !(are_up && is_free && has_room) {
+            return None;
+        }
+        if self.conference().is_none() {
+            self.stage = Stage::Conference(Conference {
+                parties,
+                ..Conference::default()
+            });
+        }
+        match &mut self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
+    /// A party of the talk goes on at another phone.
+    pub(crate) fn talks_at(&mut self, old: LegId, new: LegId) {
+        if self.is_first(old) {
+            self.put_first(new);
+        } else if self.conference().is_none() {
+            self.stage = Stage::bridged(new);
+        }
+        if let Stage::Conference(conference) = &mut self.stage {
+            let own = conference.parties.iter_mut().filter(|one| **one == old);
+            own.for_each(|one| *one = new);
+        }
+    }
+
+    fn is_first(&self, leg: LegId) -> bool {
+        self.caller().is_some_and(|first| first.id == leg)
+    }
+}
+
+impl State {
+    /// The party that asks another one about a transfer, the one that is asked and the one on hold
+    /// talk with each other. False unless the party that is asked has answered.
+    pub(crate) fn join_asked(&mut self, id: CallId) -> bool {
+        let now = self.meta.now;
+        let parties = self.calls.get(&id).and_then(|call| {
+            let asks = call.asking()?;
+            let asked = call.counterpart(asks)?.id;
+            Some([call.caller()?.id, asks, asked])
+        });
+        let Some(parties) = parties else {
+            return false;
+        };
+        self.progress(id, Progress::Over(Cause::JOINED));
+        // The party that asked has nobody on hold any more, and may hang up at any moment.
+        if let Some(last) = self.last_transfer(id) {
+            last.since = last.since.before(limits::TRANSFER_LEFT_MS);
+        }
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::Conference(Conference {
+                parties: parties.to_vec(),
+                ..Conference::default()
+            });
+            call.note_hold(now);
+        }
+        self.look_at_agent(id);
+        let [.., asked] = parties;
+        self.tell_party(id, "call.party_added", asked);
+        true
+    }
+
+    /// Calls somebody who is to talk with the parties of this call.
+    pub(crate) fn add_party(&mut self, id: CallId, by: &Caller, to: &str) -> Result<(), Cause> {
+        let now = self.meta.now;
+        let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
+        let tenant = call.tenant.clone();
+        let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
+        let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, to);
+        let call = self.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.forget_vain_legs();
+        }
+        let conference = call.open_up().ok_or(Cause::CONGESTION)?;
+        conference.rings_since = now;
+        call.note_hold(now);
+        let refused = match leads_to {
+            Destination::Extension(extension) => self.ring_to_add(id, extension),
+            Destination::Trunk { to, .. } => match &by.extension {
+                Some(by) => {
+                    let forwarded = Forwarded::on(by, &to, Why::Transfer, None);
+                    let refused = self.ring_trunk(id, None, Some(forwarded));
+                    refused.map(|(_, cause)| cause)
+                }
+                None => Some(Cause::FORBIDDEN),
+            },
+            Destination::Refused(cause) => Some(cause),
+            Destination::Queue { .. }
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Closed(_)
+            | Destination::Emergency { .. }
+            | Destination::Code(..) => Some(Cause::FORBIDDEN),
+        };
+        self.at(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
+        self.close_ranks(id);
+        refused.map_or(Ok(()), Err)
+    }
+
+    /// Rings the phones of an extension that is to be added. It forwards no such calls.
+    fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
+        let call = self.calls.get(&id)?;
+        let is_there = |leg: &LegRow| self.party(call, leg).extension.as_ref() == Some(&extension);
+        if call.talking().any(is_there) {
+            return Some(Cause::from_status(482));
+        }
+        let key = (call.tenant.clone(), extension);
+        if self.takes_no_call(&key, Some(id)) {
+            return Some(Cause::BUSY);
+        }
+        let targets = self.extension_targets(&key);
+        let refused = self.add_legs(id, &LegRole::Extension(key.1), targets, None);
+        refused.map(|(_, cause)| cause)
+    }
+
+    /// Rings the parties anew that were to be added when the call moved to another node. They have the
+    /// whole time again.
+    pub(crate) fn add_anew<'r>(&mut self, id: CallId, rung: impl Iterator<Item = &'r LegRole>) {
+        let call = self.calls.get(&id);
+        if call.is_none_or(|call| call.conference().is_none()) {
+            return;
+        }
+        for role in rung {
+            if let LegRole::Extension(extension) = role {
+                self.ring_to_add(id, extension.clone());
+            }
+        }
+        let until = self.meta.now.plus(limits::TRANSFER_RING_MS);
+        self.at(until, Deadline::Call(id));
+        self.close_ranks(id);
+    }
+
+    /// Somebody has answered who is to be added. The other phones of this party stop ringing.
+    fn is_added(&mut self, id: CallId, leg: &LegRow) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        if conference.parties.len() >= limits::CONFERENCE_PARTIES {
+            return self.mark_ending(id, leg.id, Cause::CONGESTION);
+        }
+        conference.parties.push(leg.id);
+        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
+            if one.id == leg.id {
+                one.want = Desired::Answer;
+            } else if one.want == Desired::Alert && one.role == leg.role {
+                one.want = Desired::End(Cause::ELSEWHERE);
+            }
+        }
+        call.answered_at.get_or_insert(now);
+        self.tell_party(id, "call.party_added", leg.id);
+    }
+
+    /// A supervisor at this extension, who listens on this leg, becomes a party of the talk. False if
+    /// there is no talk, or no room.
+    pub(crate) fn bring_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return false;
+        };
+        let Some(conference) = call.open_up() else {
+            return false;
+        };
+        conference.parties.push(leg);
+        if let Some(leg) = call.leg_mut(leg) {
+            leg.role = LegRole::Extension(at.clone());
+        }
+        call.note_hold(now);
+        self.look_at_agent(id);
+        self.tell_party(id, "call.party_added", leg);
+        true
+    }
+
+    /// A supervisor who has joined the talk only listens from now on. False unless two others talk.
+    pub(crate) fn only_listens(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return false;
+        };
+        let was_first = call.is_first(leg);
+        let Stage::Conference(conference) = &mut call.stage else {
+            return false;
+        };
+        if conference.parties.len() < 3 || !conference.parties.contains(&leg) {
+            return false;
+        }
+        conference.parties.retain(|one| *one != leg);
+        let first = conference.parties.first().copied();
+        if let Some(first) = first.filter(|_| was_first) {
+            call.put_first(first);
+        }
+        if let Some(leg) = call.leg_mut(leg) {
+            leg.role = LegRole::Supervisor(at.clone());
+        }
+        self.tell_party(id, "call.party_left", leg);
+        self.close_ranks(id);
+        true
+    }
+
+    /// A party of a talk of several has hung up.
+    fn leaves_conference(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        if conference.room.is_some() {
+            return self.leaves_room(id, leg);
+        }
+        if conference.parties.len() == 2 {
+            return self.leaves_the_other(id, leg);
+        }
+        conference.parties.retain(|one| *one != leg.id);
+        let stay = conference.parties.clone();
+        let was_first = call.is_callers(leg);
+        if was_first {
+            // An agent serves another party, so an agent does not come first.
+            let is_agents = |one: &&LegId| {
+                let row = call.leg(**one);
+                row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+            };
+            let mut others = stay.iter().filter(|one| !is_agents(one));
+            if let Some(first) = others.next().or(stay.first()).copied() {
+                call.put_first(first);
+            }
+        }
+        let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
+        let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
+        if serves || is_served {
+            self.count_talk_so_far(id, leg);
+        }
+        self.tell_party(id, "call.party_left", leg.id);
+        self.close_ranks(id);
+    }
+
+    /// One of two has hung up while phones rang for a third: the talk ends as any other.
+    fn leaves_the_other(&mut self, id: CallId, leg: &LegRow) {
+        self.add_nobody(id);
+        self.close_ranks(id);
+        let call = self.calls.get(&id);
+        if call.is_some_and(|call| matches!(call.stage, Stage::Bridged(_))) {
+            self.leaves_talk(id, leg);
+        }
+    }
+
+    /// The party that has left, or the one that it served, talks no more. Those who stay begin
+    /// another talk, and the one so far is counted.
+    fn count_talk_so_far(&mut self, id: CallId, left: &LegRow) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let by = self.party(call, left).number;
+        let to = call
+            .talking()
+            .last()
+            .map(|last| self.party(call, last).number);
+        let tenant = call.tenant.clone();
+        let is_own =
+            |last: &Transfer| last.progress == Progress::Over(Cause::JOINED) && last.talk.is_none();
+        let is_noted = call.transfers.last().is_some_and(is_own);
+        if let Some(call) = self.calls.get_mut(&id).filter(|_| !is_noted) {
+            call.transfers.push(Transfer {
+                leg: left.id,
+                request: 0,
+                by,
+                to: to.unwrap_or_default(),
+                at: now,
+                progress: Progress::Over(Cause::JOINED),
+                since: now.before(limits::TRANSFER_LEFT_MS),
+                talk: None,
+                consult: None,
+                asks_first: true,
+            });
+        }
+        self.end_talk(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.answered_at.get_or_insert(now);
+        let talk = call.transfers.last().and_then(|last| last.talk.clone());
+        if let (LegRole::Agent(_), Some(talk)) = (&left.role, talk) {
+            self.count_transfer(id, &tenant, &talk);
+        }
+    }
+
+    /// If two parties are left and no phone rings for a third, they talk as any two do.
+    pub(crate) fn close_ranks(&mut self, id: CallId) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &call.stage else {
+            return;
+        };
+        let [one, other] = conference.parties[..] else {
+            return;
+        };
+        if conference.room.is_some() || call.legs.iter().any(is_called_in) {
+            return;
+        }
+        let far = if call.is_first(one) { other } else { one };
+        call.stage = Stage::bridged(far);
+        call.note_hold(now);
+        self.serve_passed_on(id, far);
+        self.look_at_agent(id);
+        self.limit_hold(id);
+    }
+
+    /// A hold may count now that did not, or the other way round.
+    fn look_at_agent(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let agent = call.and_then(|call| Some((call.tenant.clone(), call.agent.clone()?)));
+        if let Some(agent) = agent {
+            self.agents.look_again(&agent);
+        }
+    }
+}

@@ -1,0 +1,380 @@
+//! Conference rooms: somebody has dialled the number of one, and types its PIN if it has one. The
+//! first one inside waits with music; the calls of all others go on in the call of the first one, at
+//! its node ([`join`](crate::call::rules::join)). In an extension's own room, a guest who is left alone is
+//! let go.
+//!
+//! Invariants: nobody hears those inside before the right PIN; the keys themselves are never
+//! committed, only whether they were right; a call is over when the last party has left the room.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Conference, ConferencePin, Stage};
+use crate::call::stages::{Step, unanswered};
+use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call_state::CallState;
+use crate::ids::{CallId, Extension, LegId, TenantId};
+use crate::ivr::speech::Announcement;
+use crate::limits;
+use crate::operations::event::Value;
+use crate::site::{RoomSpec, own_room};
+use crate::state::{Deadline, State};
+
+/// How the call of somebody ends who has not typed the PIN.
+const TURNED_AWAY: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
+/// How the call of somebody ends for whom there is no room.
+const FULL: (Disposition, Cause) = (Disposition::Busy, Cause::BUSY);
+
+impl Step for ConferencePin {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Announcing
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        match call.greeting {
+            _ if !call.is_callers(leg) => Audio::Silence,
+            _ if self.is_told => Audio::Say(self.language, Announcement::PinWrong(self.wrong)),
+            Some(greeting) if !observed.greeted => Audio::Prompt(greeting),
+            // The greeting has asked for the PIN, which can be typed now.
+            Some(_) => Audio::Tone(Confirmation::Done),
+            None => Audio::Say(self.language, Announcement::PinAsked),
+        }
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_up(&self, state: &mut State, call: CallId) {
+        state.enter_if_open(call);
+    }
+
+    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered(cause))
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.tell(call, (self.language, Announcement::PinRefused), TURNED_AWAY);
+        }
+    }
+}
+
+impl Cause {
+    /// Nobody is in the own room to which a party was to be passed on (Q.850: destination out of order).
+    pub const EMPTY_ROOM: Self = Self {
+        status: 480,
+        q850: 27,
+    };
+}
+
+impl CallRow {
+    /// The conference room in which the parties of this call are, and how others get in, in words.
+    pub(crate) fn way_in(&self) -> Option<String> {
+        let room = self.room()?;
+        Some(match own_room(room) {
+            Some((number, owner)) => {
+                format!("{owner}'s own conference room: {owner} passes others on to {number}")
+            }
+            None => format!("the conference room {room}: dial that"),
+        })
+    }
+}
+
+impl Conference {
+    /// Somebody has come to the room or gone.
+    fn note(&mut self, has_gone: bool) {
+        self.notices = self.notices.saturating_add(1);
+        self.last_has_gone = has_gone;
+    }
+}
+
+impl State {
+    fn room_spec(&self, tenant: &TenantId, room: &str) -> Option<&RoomSpec> {
+        self.site(tenant)?.room(room)
+    }
+
+    /// The PIN that the far end of a leg has to type now.
+    pub(crate) fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<&str> {
+        let Stage::ConferencePin(entering) = &call.stage else {
+            return None;
+        };
+        let is_there = call.caller().is_some_and(|first| first.id == leg);
+        let may_type = is_there && entering.wrong < limits::PINS_TRIED;
+        let room = self.room_spec(&call.tenant, &entering.room);
+        room.filter(|_| may_type)?.pin.as_deref()
+    }
+
+    /// The number of the own conference room in which the far end of a leg is, or at its door. `None` for
+    /// its guests. The phone passes others on to this number.
+    pub fn own_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
+        let room = match &call.stage {
+            Stage::ConferencePin(entering) if call.is_callers(leg) => Some(&entering.room),
+            Stage::Conference(talk) if talk.parties.contains(&leg.id) => talk.room.as_ref(),
+            _ => None,
+        };
+        let (number, owner) = own_room(room?)?;
+        let extension = self.party(call, leg).extension?;
+        (extension.as_str() == owner).then(|| number.to_owned())
+    }
+
+    /// Says why the first party of a call cannot be passed on to the room with this number by the party at
+    /// `by`. Only a phone lets others into its own room, since a command can name anybody as `by`. Somebody
+    /// must be there: a guest who is alone would wait for nobody. Into a full room nobody is passed on, whose
+    /// call would end there.
+    pub(crate) fn closed_to_guest(
+        &self,
+        id: CallId,
+        number: &str,
+        by: Option<&Extension>,
+    ) -> Option<Cause> {
+        let call = self.calls.get(&id)?;
+        let spec = self.room_spec(&call.tenant, number)?;
+        let by_phone = call.transfers.last().is_some_and(|last| last.request != 0);
+        if !self.may_enter_rooms(id) || spec.personal && !by_phone {
+            return Some(Cause::FORBIDDEN);
+        }
+        let room = spec.entered(number.to_owned(), by);
+        let inside = self.call_in_room(&call.tenant, &room);
+        if spec.personal && inside.is_none_or(|inside| inside.talking().next().is_none()) {
+            return Some(Cause::EMPTY_ROOM);
+        }
+        let is_full = inside.is_some_and(|inside| self.is_full_for(call, inside, spec.people));
+        is_full.then_some(Cause::BUSY)
+    }
+
+    /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
+    /// places, and never all.
+    fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
+        let comes = call.caller().map(|first| self.party(call, first));
+        let own = comes.and_then(|party| self.own_extension(&call.tenant, &party));
+        let is_own = |leg: &&LegRow| own.is_some() && self.party(inside, leg).extension == own;
+        let places = inside.talking().filter(is_own).count();
+        let own_most = limits::ROOM_PLACES_PER_EXTENSION.min(most.saturating_sub(1));
+        inside.talking().count() >= most || places >= own_most
+    }
+
+    /// True if the first party of a call can go on in the call of a room, whatever that is.
+    fn may_enter_rooms(&self, id: CallId) -> bool {
+        let call = self.calls.get(&id);
+        let first = call.and_then(|call| Some(call.role_elsewhere(call.caller()?)));
+        matches!(first, Some(LegRole::Extension(_) | LegRole::Trunk(..)))
+    }
+
+    /// The first party of a call comes to the conference room with this number, which it has dialled
+    /// itself, or to which the party at `by` has passed it on. Returns how the call ends if it cannot.
+    pub(crate) fn come_to_room(
+        &mut self,
+        id: CallId,
+        number: String,
+        by: Option<&Extension>,
+    ) -> Option<(Disposition, Cause)> {
+        let until = self.meta.now.plus(limits::PIN_TYPED_MS);
+        let tenant = self.calls.get(&id)?.tenant.clone();
+        let Some(spec) = self.room_spec(&tenant, &number) else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let (greeting, language) = (spec.greeting, spec.language);
+        let room = spec.entered(number, by);
+        let call = self.calls.get_mut(&id)?;
+        call.greeting = greeting;
+        call.stage = Stage::ConferencePin(ConferencePin {
+            room,
+            wrong: 0,
+            is_told: false,
+            until,
+            language,
+        });
+        let first = call.legs.first_mut()?;
+        first.want = Desired::Answer;
+        let is_up = first.seen == Observed::Answered;
+        self.at(until, Deadline::Call(id));
+        if is_up {
+            self.enter_if_open(id);
+        }
+        None
+    }
+
+    /// Somebody at the door of a room is up, and enters unless the room has a PIN.
+    fn enter_if_open(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let asks = call.is_some_and(|call| {
+            let first = call.caller().map(|first| first.id);
+            first.is_some_and(|first| self.pin_for(call, first).is_some())
+        });
+        if !asks {
+            self.enter_room(id);
+        }
+    }
+
+    /// Somebody has typed the PIN of a room, or another one.
+    pub(crate) fn pin_typed(&mut self, id: CallId, leg: LegId, is_right: bool) {
+        let until = self.meta.now.plus(limits::PIN_TYPED_MS);
+        let call = self.calls.get(&id);
+        if call.is_none_or(|call| self.pin_for(call, leg).is_none()) {
+            return;
+        }
+        if is_right {
+            return self.enter_room(id);
+        }
+        self.event("call.pin_refused", id, []);
+        let call = self.calls.get_mut(&id);
+        let Some(Stage::ConferencePin(entering)) = call.map(|call| &mut call.stage) else {
+            return;
+        };
+        entering.wrong += 1;
+        entering.is_told = true;
+        entering.until = until;
+        let (language, is_last) = (entering.language, entering.wrong >= limits::PINS_TRIED);
+        if is_last {
+            self.tell(id, (language, Announcement::PinRefused), TURNED_AWAY);
+        } else {
+            self.at(until, Deadline::Call(id));
+        }
+    }
+
+    /// The call in which others are in this room.
+    fn call_in_room(&self, tenant: &TenantId, room: &str) -> Option<&CallRow> {
+        let is_there = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
+        self.calls.values().find(is_there)
+    }
+
+    /// The first party of a call gets into its room.
+    fn enter_room(&mut self, id: CallId) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let (Stage::ConferencePin(entering), Some(first)) = (&call.stage, call.caller()) else {
+            return;
+        };
+        let (tenant, room, leg) = (call.tenant.clone(), entering.room.clone(), first.id);
+        let language = entering.language;
+        let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
+        let inside = self.call_in_room(&tenant, &room);
+        let inside = inside.map(|other| (other.id, self.is_full_for(call, other, most)));
+        match inside {
+            None => self.open_room(id, leg, room),
+            Some((_, true)) => self.tell(id, (language, Announcement::RoomFull), FULL),
+            Some((other, _)) if self.may_enter_rooms(id) => self.join_room((id, leg), other),
+            Some(_) => self.refuse_by_tone(id),
+        }
+    }
+
+    /// Nobody is in the room yet: its call is the one of the first party that comes. From now on nothing
+    /// of that call is recorded.
+    fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
+        self.record_no_more(id);
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::Conference(Conference {
+                parties: vec![leg],
+                room: Some(room),
+                ..Conference::default()
+            });
+        }
+        self.tell_party(id, "call.party_added", leg);
+    }
+
+    /// The first party of a call goes on in the call of a room, and its own call is over.
+    fn join_room(&mut self, (id, leg): (CallId, LegId), other: CallId) {
+        let now = self.meta.now;
+        let role = self.calls.get(&id).and_then(|call| {
+            let leg = call.leg(leg)?;
+            Some(call.role_elsewhere(leg))
+        });
+        let Some(role) = role else {
+            return;
+        };
+        let room = self.calls.get_mut(&other);
+        if let Some(room) = room.filter(|room| room.legs.len() >= limits::LEGS_PER_ROOM) {
+            room.legs.retain(LegRow::is_live);
+        }
+        if self.move_leg((id, leg), other, role).is_none() {
+            return;
+        }
+        let has_tones = self.has_tones(other);
+        if let Some(call) = self.calls.get_mut(&other) {
+            call.answered_at.get_or_insert(now);
+            let alone_since = call.talk_ended_at.take().unwrap_or(now);
+            call.alone_ms = call.alone_ms.saturating_add(now.since(alone_since));
+            if let Stage::Conference(conference) = &mut call.stage {
+                conference.parties.push(leg);
+                if has_tones {
+                    conference.note(false);
+                }
+            }
+        }
+        self.tell_party(other, "call.party_added", leg);
+        self.note_joined(id, Some(other));
+        let ending = (Disposition::Answered, Cause::NORMAL);
+        let is_empty = self
+            .calls
+            .get(&id)
+            .is_some_and(|call| !call.legs.iter().any(LegRow::is_live));
+        if is_empty {
+            self.close_call(id, ending);
+        } else {
+            // The phone that has passed the party on is still to be let go.
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// True if those in the room of this call hear a tone when somebody comes or goes.
+    fn has_tones(&self, id: CallId) -> bool {
+        let call = self.calls.get(&id);
+        let spec = call.and_then(|call| self.room_spec(&call.tenant, call.room()?));
+        spec.is_some_and(|room| room.tones)
+    }
+
+    /// A party has left a conference room. The last one that stays hears music.
+    pub(crate) fn leaves_room(&mut self, id: CallId, leg: &LegRow) {
+        let now = self.meta.now;
+        let has_tones = self.has_tones(id);
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let was_first = call.is_callers(leg);
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        conference.parties.retain(|one| *one != leg.id);
+        if has_tones {
+            conference.note(true);
+        }
+        let (first, people) = (
+            conference.parties.first().copied(),
+            conference.parties.len(),
+        );
+        let Some(first) = first else {
+            return self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
+        };
+        if was_first {
+            call.put_first(first);
+        }
+        if people == 1 {
+            call.talk_ended_at = call.answered_at.map(|answered| now.max(answered));
+        }
+        self.tell_party(id, "call.party_left", leg.id);
+        if people == 1 && self.is_guest(id, first) {
+            self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
+        }
+    }
+
+    /// True for a party in the own room of another extension. Alone there, it would wait for nobody.
+    fn is_guest(&self, id: CallId, leg: LegId) -> bool {
+        let call = self.calls.get(&id);
+        let call = call.filter(|call| call.room().and_then(own_room).is_some());
+        call.is_some_and(|call| {
+            let leg = call.leg(leg);
+            leg.is_none_or(|leg| self.own_room(call, leg).is_none())
+        })
+    }
+
+    /// Says in an event who has come to a talk of several, or gone.
+    pub(crate) fn tell_party(&mut self, id: CallId, kind: &str, leg: LegId) {
+        let parties = self.calls.get(&id).map_or(0, |call| call.talking().count());
+        let parties = u64::try_from(parties).unwrap_or(u64::MAX);
+        let fields = [
+            ("leg", Value::from(leg.to_string())),
+            ("parties", parties.into()),
+        ];
+        self.event(kind, id, fields);
+    }
+}

@@ -1,0 +1,9 @@
+//! PBX features: the stages of a call.
+
+pub(crate) mod conference;
+pub(crate) mod conference_pin;
+pub(crate) mod consulting;
+pub(crate) mod feature_code;
+pub(crate) mod originating;
+pub(crate) mod parked;
+pub(crate) mod pickup;

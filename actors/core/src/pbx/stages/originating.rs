@@ -1,0 +1,112 @@
+//! An extension is called so that it can begin a call: a program dials for it. When one of its
+//! phones has answered, it is the caller, and the other side is called.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Originating, Stage, TtsPreview};
+use crate::call::stages::Step;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{CallId, LegId};
+use crate::state::State;
+use crate::state::command::Dial;
+use crate::time::TimeMs;
+
+impl Stage {
+    /// The phones of the extension that is to call ring, until then at most.
+    pub(crate) fn prompting(until: TimeMs, wish: &Dial) -> Self {
+        Self::Originating(Originating {
+            until,
+            auto_answer: wish.auto_answer,
+            called: wish.called,
+            plays: wish.plays,
+            says: wish.says.clone(),
+        })
+    }
+}
+
+/// How the call ends if nobody takes it: it was the caller's.
+const UNTAKEN: (Disposition, Cause) = (Disposition::Abandoned, Cause::NO_ANSWER);
+
+impl Step for Originating {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) => state.prompted(call, leg.id, self),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
+                state.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, _leg: &LegRow) {
+        let row = state.calls.get(&call);
+        let rings = |leg: &LegRow| leg.is_live() && leg.want == Desired::Alert;
+        if row.is_some_and(|row| !row.legs.iter().any(rings)) {
+            state.untaken(call);
+        }
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.untaken(call);
+        }
+    }
+}
+
+impl State {
+    /// Nobody has picked up at the extension.
+    fn untaken(&mut self, id: CallId) {
+        self.task_untaken(id);
+        self.clear_call(id, UNTAKEN);
+    }
+
+    /// The extension has answered: it is the caller now. The number is called, a recording played, or a text
+    /// spoken.
+    fn prompted(&mut self, id: CallId, leg: LegId, wish: &Originating) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(place) = call.legs.iter().position(|one| one.id == leg) else {
+            return;
+        };
+        let mut own = call.legs.remove(place);
+        (own.role, own.want) = (LegRole::Caller, Desired::Answer);
+        for other in call.legs.iter_mut().filter(|other| other.is_live()) {
+            other.want = Desired::End(Cause::ELSEWHERE);
+        }
+        call.legs.insert(0, own);
+        if let Some(recording) = wish.plays {
+            call.stage = Stage::replaying(recording, now);
+            return self.recording_heard(recording);
+        }
+        if let Some(text) = &wish.says {
+            call.stage = Stage::TtsPreview(TtsPreview { text: text.clone() });
+            return;
+        }
+        self.rings_on(id);
+        self.task_taken(id);
+        if let Some(ending) = self.dial_on(id, wish.called) {
+            self.clear_call(id, ending);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The caller has dialled to take up another call: one that rings at a colleague, one that is parked,
+//! or one that the caller has at another phone.
+//!
+//! The caller is answered first, so that the leg can go on in the other call. If that call is gone by
+//! then, the caller hears the tone of a refused feature code.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Pickup, Stage};
+use crate::call::stages::{Step, unanswered};
+use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call_state::CallState;
+use crate::ids::{CallId, LegId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::transfer::Progress;
+use crate::state::State;
+
+impl Step for Pickup {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Ringing
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_up(&self, state: &mut State, call: CallId) {
+        if !state.take_up(call, self) {
+            state.refuse_by_tone(call);
+        }
+    }
+
+    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered(cause))
+    }
+
+    fn due(&self, _state: &mut State, _call: CallId) {}
+}
+
+impl State {
+    /// Answers the caller, who then takes up another call.
+    pub(crate) fn fetch(&mut self, id: CallId, what: Pickup) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Pickup(what.clone());
+        let Some(caller) = call.legs.first_mut() else {
+            return;
+        };
+        caller.want = Desired::Answer;
+        // Somebody for whom a program dials has answered already.
+        if caller.seen == Observed::Answered && !self.take_up(id, &what) {
+            self.refuse_by_tone(id);
+        }
+    }
+
+    /// There is nothing left to take up.
+    pub(crate) fn refuse_by_tone(&mut self, id: CallId) {
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::Confirming(Confirmation::Refused);
+        }
+    }
+
+    /// The caller of `id` has been answered and takes up the other call. False if that call is gone, or
+    /// somebody else has it.
+    fn take_up(&mut self, id: CallId, what: &Pickup) -> bool {
+        let Some(caller) = self.calls.get(&id).and_then(CallRow::caller) else {
+            return false;
+        };
+        let caller = caller.id;
+        let taken = match what.replaces {
+            Some(leg) => self.replace_leg((id, caller), what.call, leg),
+            None => self.answer_instead((id, caller), what.call),
+        };
+        if taken {
+            if let Some(call) = self.calls.get_mut(&id) {
+                call.joined = Some(what.call);
+            }
+            self.close_call(id, (Disposition::Answered, Cause::NORMAL));
+        }
+        taken
+    }
+
+    /// The caller answers a call that rings elsewhere or is parked.
+    fn answer_instead(&mut self, (id, caller): (CallId, LegId), other: CallId) -> bool {
+        let from = self.calls.get(&id).map(|call| call.from.clone());
+        let Some(extension) = from.and_then(|from| from.extension) else {
+            return false;
+        };
+        let call = self.calls.get(&other);
+        let call = call.filter(|call| call.is_ringing() || call.parked_at().is_some());
+        let Some(call) = call else {
+            return false;
+        };
+        if self.returns_from(call).is_some() {
+            self.progress(other, Progress::Over(Cause::NORMAL));
+        }
+        let by = Value::from(extension.as_str());
+        self.event("call.picked_up", other, [("by", by)]);
+        let role = LegRole::Extension(extension);
+        let Some(leg) = self.move_leg((id, caller), other, role) else {
+            return false;
+        };
+        // As if a phone of the dialled party had answered.
+        self.reached(other, leg.id);
+        true
+    }
+
+    /// The caller takes the place of a leg of the same party. The talk goes on, and the old phone is
+    /// let go.
+    fn replace_leg(&mut self, (id, caller): (CallId, LegId), other: CallId, old: LegId) -> bool {
+        let now = self.meta.now;
+        let call = self.calls.get(&other);
+        let call = call.filter(|call| call.talking().any(|leg| leg.id == old && leg.is_live()));
+        let call = call.filter(|call| call.legs.len() < limits::LEGS_PER_CALL);
+        let Some((call, leg)) = call.and_then(|call| Some((call, call.leg(old)?))) else {
+            return false;
+        };
+        let (role, before) = (leg.role.clone(), call.role_elsewhere(leg));
+        if self.move_leg((id, caller), other, role).is_none() {
+            return false;
+        }
+        let Some(call) = self.calls.get_mut(&other) else {
+            return false;
+        };
+        if let Some(leg) = call.leg_mut(old) {
+            (leg.role, leg.want) = (before, Desired::End(Cause::NORMAL));
+        }
+        call.talks_at(old, caller);
+        call.note_hold(now);
+        let fields = [("leg", Value::from(caller.to_string()))];
+        self.event("call.replaced", other, fields);
+        true
+    }
+}

@@ -1,0 +1,307 @@
+//! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls
+//! are recorded.
+//!
+//! Invariants: a call has one recording, also after a takeover or a transfer; no call is recorded for
+//! which the site says "never", or one of whose parties has refused, in this call or in one from which it
+//! came; an emergency call and a conference room are never recorded.
+
+use crate::call::{CallRow, LegRole};
+use crate::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
+use crate::ivr::speech::Key;
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::recording::{RecordingNotice, RecordingRow, Review};
+use crate::site::RecordRule;
+use crate::state::State;
+use crate::state::command::{RecordingChange, Refusal, Reply};
+use crate::state::engine::store::Writer;
+
+impl CallRow {
+    /// True for a call that may have a recording, as far as the call itself is concerned.
+    fn is_open_to_recording(&self) -> bool {
+        let is_closed = self.recording.is_refused || self.recording.is_over;
+        !(is_closed || self.is_over() || self.is_private())
+    }
+
+    /// The queue whose talk is recorded now, if the recording does not name it yet.
+    fn queue_to_note(&self) -> Option<QueueName> {
+        let runs = self.is_recordable() && self.recording.running().is_some();
+        let queue = self.visit.as_ref().map(|visit| &visit.queue);
+        let queue = queue.filter(|queue| runs && !self.recording.queues.contains(*queue));
+        queue.cloned()
+    }
+}
+
+impl RecordingRow {
+    /// Writes the row. What people have left on the recording stays.
+    pub(crate) fn write(&self, writer: &mut Writer<'_>) {
+        let key = self.id.0.to_be_bytes();
+        if let Some(row) = self.over(writer.read(Table::Recording, &key)) {
+            writer.put(Table::Recording, &key, &row);
+        }
+    }
+}
+
+impl State {
+    /// Brings the recording of a call that has changed up to date with those who take part in it.
+    pub(crate) fn note_recording(&mut self, id: CallId) {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| call.is_open_to_recording());
+        let Some(call) = call else { return };
+        let talks = call.is_recordable();
+        if !talks && !call.has_place() {
+            return;
+        }
+        let rule = self.recording_policy(call);
+        let is_barred = rule == Some(RecordRule::Never) && call.recording.id.is_some();
+        let is_changed = call.recording.is_barred != is_barred;
+        let begins = call.recording.id.is_none() && talks;
+        if rule == Some(RecordRule::Always) {
+            self.announce_recording(id);
+            if begins {
+                self.begin_recording(id);
+            }
+        }
+        if is_changed && let Some(call) = self.calls.get_mut_quietly(&id) {
+            call.recording.is_barred = is_barred;
+        }
+        let queue = self.calls.get(&id).and_then(CallRow::queue_to_note);
+        if let Some(queue) = queue {
+            self.note_recorded_queue(id, queue);
+        }
+    }
+
+    /// A talk of this queue is heard in the recording from now on. That decides who may hear it, also while
+    /// the call goes on.
+    fn note_recorded_queue(&mut self, id: CallId, queue: QueueName) {
+        if let Some(call) = self.calls.get_mut_quietly(&id) {
+            call.recording.queues.insert(queue);
+            self.batch.recordings.extend(RecordingRow::of(call, None));
+        }
+    }
+
+    /// Ends the recording of a call for good: others come to it who are told nothing.
+    pub(crate) fn record_no_more(&mut self, id: CallId) {
+        let now = self.meta.now;
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.recording.is_over = true;
+            let ended = RecordingRow::of(call, Some(now));
+            self.batch.recordings.extend(ended);
+        }
+    }
+
+    /// From now on the parties are to hear that the call is recorded, if the site says so.
+    fn announce_recording(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let call = call.filter(|call| call.recording.notice.is_none());
+        let site = call.and_then(|call| self.site(&call.tenant));
+        let Some(sound) = site.and_then(|site| site.recordings.notice) else {
+            return;
+        };
+        let since = self.meta.now;
+        if let Some(call) = self.calls.get_mut_quietly(&id) {
+            call.recording.notice = Some(RecordingNotice { sound, since });
+        }
+    }
+
+    fn begin_recording(&mut self, id: CallId) {
+        let (recording, now) = (RecordingId(self.mint()), self.meta.now);
+        let Some(call) = self.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        call.recording.id = Some(recording);
+        call.recording.began_at = now;
+        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        call.recording.queues.extend(queue);
+        self.batch.recordings.extend(RecordingRow::of(call, None));
+        let fields = [("recording", Value::from(recording.to_string()))];
+        self.event("call.recorded", id, fields);
+    }
+
+    /// Begins, pauses or resumes the recording of a call, by command.
+    pub(crate) fn record_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        on: bool,
+    ) -> Result<(), Refusal> {
+        let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let has_begun = call.recording.id.is_some();
+        let can_begin = call.is_recordable() || has_begun;
+        let rule = self.recording_policy(call);
+        let may_record = matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand));
+        let why = if call.recording.is_refused {
+            format!("a party of {id} is not to be recorded")
+        } else if !call.is_open_to_recording() || !can_begin {
+            format!("there is no talk in {id} to record now")
+        } else if on && !may_record {
+            format!("the site lets nobody record {id}; see its keys `record`")
+        } else if !on && !has_begun {
+            format!("{id} is not being recorded")
+        } else {
+            self.switch_recording(id, on);
+            return Ok(());
+        };
+        Err(Refusal::Conflict(why))
+    }
+
+    fn switch_recording(&mut self, id: CallId, on: bool) {
+        let recording = self.calls.get(&id).map(|call| &call.recording);
+        let Some(recording) = recording else { return };
+        let begins = recording.id.is_none();
+        let changes = recording.is_paused == on;
+        if begins {
+            self.announce_recording(id);
+            return self.begin_recording(id);
+        }
+        if !changes {
+            return;
+        }
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.recording.is_paused = !on;
+        }
+        let kind = if on {
+            "call.recording_resumed"
+        } else {
+            "call.recording_paused"
+        };
+        self.event(kind, id, []);
+    }
+
+    /// True if the phone of a leg can begin and pause the recording with a code: one of the house that
+    /// talks in a call that may be recorded.
+    pub fn may_record(&self, call: &CallRow, leg: LegId) -> bool {
+        let leg = call.talking().find(|one| one.id == leg);
+        let is_ours = leg.is_some_and(|leg| {
+            matches!(leg.role, LegRole::Agent(_)) || self.party(call, leg).extension.is_some()
+        });
+        let is_open = is_ours && call.is_open_to_recording() && call.is_recordable();
+        let rule = if is_open {
+            self.recording_policy(call)
+        } else {
+            None
+        };
+        matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand))
+    }
+
+    /// Somebody has dialled the code that begins the recording, or pauses it while it runs.
+    pub(crate) fn record_by_phone(&mut self, id: CallId, leg: LegId) {
+        let call = self.calls.get(&id);
+        let call = call.filter(|call| self.may_record(call, leg));
+        let runs = call.map(|call| call.recording.running().is_some());
+        if let Some(runs) = runs {
+            self.switch_recording(id, !runs);
+        }
+    }
+
+    /// True if this key of the caller refuses the recording: only somebody from outside can do that, and
+    /// only until a while after the announcement, and not where keys are answers.
+    pub(crate) fn may_refuse(&self, call: &CallRow, key: Key) -> bool {
+        let now = self.meta.now;
+        let refuses = self
+            .site(&call.tenant)
+            .and_then(|site| site.recordings.refuse_key);
+        let notice = call.recording.notice.filter(|_| refuses == Some(key));
+        let is_outside = call.from.extension.is_none() && call.is_open_to_recording();
+        let may = is_outside && !call.asks_for_keys();
+        let Some(notice) = notice.filter(|_| may) else {
+            return false;
+        };
+        let talks_since = call.answered_at.filter(|_| !call.has_place());
+        let since = talks_since.unwrap_or(now).max(notice.since);
+        now.since(since) <= limits::RECORDING_REFUSED_MS
+    }
+
+    /// The caller has pressed a key. If it refuses the recording, what there is of it is deleted.
+    pub(crate) fn refuses_recording(&mut self, id: CallId, key: Key) -> bool {
+        let call = self.calls.get(&id);
+        let refuses = call.is_some_and(|call| self.may_refuse(call, key));
+        let Some(call) = self.calls.get_mut(&id).filter(|_| refuses) else {
+            return false;
+        };
+        call.recording.is_refused = true;
+        let begun = call.recording.id.take();
+        self.batch.unrecorded.extend(begun);
+        self.event("call.recording_refused", id, []);
+        true
+    }
+
+    /// The screens of the agents who talk in a recording show the mark that was left on it.
+    fn show_review(&mut self, row: &RecordingRow) {
+        for agent in &row.agents {
+            let agent = (row.tenant.clone(), agent.clone());
+            let Some(agent) = self.agents.get_mut_quietly(&agent) else {
+                continue;
+            };
+            let reviewed = &mut agent.workplace.reviewed;
+            reviewed.retain(|one| *one != row.id);
+            if reviewed.len() >= limits::REVIEWS_PER_AGENT {
+                reviewed.remove(0);
+            }
+            reviewed.push(row.id);
+        }
+    }
+
+    /// Somebody leaves a mark on a recording, holds it, or removes it.
+    pub(crate) fn change_recording(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: RecordingId,
+        change: RecordingChange,
+    ) -> Reply {
+        let key = id.0.to_be_bytes();
+        let (now, by) = (self.meta.now, self.batch.author.clone().unwrap_or_default());
+        // Of somebody who was erased it stays only for as long as somebody has to keep it.
+        let is_due = change == RecordingChange::Hold(false) && self.is_of_erased(&*rows, id);
+        self.batch.erases |= is_due;
+        let mut writer = self.writer(rows);
+        let row = writer.read::<RecordingRow>(Table::Recording, &key);
+        let Some(mut row) = row.filter(|row| row.tenant == *tenant) else {
+            return Reply::Refused(Refusal::NotFound(format!("recording {id}")));
+        };
+        match change {
+            RecordingChange::Review { mark, text } => {
+                let is_valid = (1..=5).contains(&mark) && text.len() <= limits::REVIEW_TEXT_BYTES;
+                if !is_valid {
+                    let what = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
+                    return Reply::Refused(Refusal::Conflict(what.to_owned()));
+                }
+                row.review = Some(Review {
+                    mark,
+                    text,
+                    by,
+                    at: now,
+                });
+                writer.put(Table::Recording, &key, &row);
+                self.show_review(&row);
+                return Reply::Done;
+            }
+            RecordingChange::Hold(_) if is_due => {
+                writer.delete(Table::Recording, &key);
+                self.free_words(row.spoken_ms());
+                return Reply::Done;
+            }
+            RecordingChange::Hold(on) => row.is_held = on,
+            RecordingChange::Remove if row.is_held => {
+                let what = format!("{id} is held; let it go first");
+                return Reply::Refused(Refusal::Conflict(what));
+            }
+            RecordingChange::Remove if row.ended_at.is_none() => {
+                let what = format!("the call of {id} still goes on");
+                return Reply::Refused(Refusal::Conflict(what));
+            }
+            RecordingChange::Remove => {
+                writer.delete(Table::Recording, &key);
+                self.free_words(row.spoken_ms());
+                return Reply::Done;
+            }
+        }
+        writer.put(Table::Recording, &key, &row);
+        Reply::Done
+    }
+}

@@ -1,0 +1,5 @@
+//! Call recording: the rules that `apply` runs.
+
+pub(crate) mod control;
+pub(crate) mod policy;
+pub(crate) mod replicas;

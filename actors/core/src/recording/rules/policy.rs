@@ -1,0 +1,97 @@
+//! The recording policy: one function of a call's parties, queue, numbers, campaign and client.
+//!
+//! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
+//! of its own.
+
+use crate::call::{CallRow, Cause, LegRow};
+use crate::ids::CallId;
+use crate::pbx::transfer::Progress;
+use crate::site::{RecordRule, Site};
+use crate::state::State;
+
+impl State {
+    /// The rule for a call as it is now. `never` beats `always`, which beats `on-demand`.
+    pub(crate) fn recording_policy(&self, call: &CallRow) -> Option<RecordRule> {
+        let site = self.site(&call.tenant)?;
+        let agents = call
+            .talking()
+            .filter_map(|leg| self.agent_of_leg(call, leg));
+        let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
+        let rule = agents.chain(self.rule_without_agents(call)).max()?;
+        // Checked last, because it scans all agents of the site.
+        let is_barred = || call.talking().any(|leg| self.is_unrecorded_home(call, leg));
+        let is_never = rule == RecordRule::Never || is_barred();
+        Some(if is_never { RecordRule::Never } else { rule })
+    }
+
+    /// A party moves from one call into another, and its recording rule, opt-out and pause move with it.
+    pub(crate) fn inherit_recording(&mut self, from: CallId, to: CallId) {
+        let Some(source) = self.calls.get(&from) else {
+            return;
+        };
+        let (before, rule) = (source.recording.clone(), self.rule_without_agents(source));
+        let inherits = self.has_level(2);
+        let Some(recording) = self.calls.get_mut(&to).map(|call| &mut call.recording) else {
+            return;
+        };
+        recording.is_refused |=
+            before.is_refused || before.is_over || rule == Some(RecordRule::Never);
+        if inherits {
+            let started = before.id.map(|_| RecordRule::Always);
+            recording.inherited = recording.inherited.max(rule).max(started);
+            recording.is_paused |= before.is_paused && recording.id.is_none();
+        }
+    }
+
+    fn rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
+        let site = self.site(&call.tenant)?;
+        let talks = call.transfers.iter().filter_map(|one| one.talk.as_ref());
+        let earlier = talks.rev().filter_map(|talk| talk.queue.as_ref());
+        let queues = call.visit.iter().map(|visit| &visit.queue).chain(earlier);
+        let mut queues = queues.map(|queue| site.queues.get(queue)?.record);
+        let numbers = number_rule(site, call);
+        if !self.has_level(2) {
+            return numbers.max(queues.next().flatten());
+        }
+        // A queue without a rule keeps that of the queue before it.
+        let own = numbers
+            .max(queues.flatten().next())
+            .max(campaign_rule(site, call));
+        let of_client = || {
+            let client = call.client.clone().or_else(|| self.called_out_for(call))?;
+            site.clients.get(&client)?.record
+        };
+        own.or_else(of_client).max(call.recording.inherited)
+    }
+
+    /// True if nobody is signed in at the far end of a leg, and the site gives this phone to an agent who is
+    /// never recorded. The agent may be there all the same.
+    fn is_unrecorded_home(&self, call: &CallRow, leg: &LegRow) -> bool {
+        let home = self.party(call, leg).extension;
+        if home.is_none() || self.agent_of_leg(call, leg).is_some() {
+            return false;
+        }
+        let site = self.site(&call.tenant);
+        let mut agents = site.into_iter().flat_map(|site| site.agents.values());
+        agents.any(|agent| agent.record == Some(RecordRule::Never) && agent.extension == home)
+    }
+}
+
+/// The strictest rule of the dialled number and of the numbers to which the call was transferred.
+fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
+    let completed = [Cause::NORMAL, Cause::JOINED].map(Progress::Over);
+    let transfers = call
+        .transfers
+        .iter()
+        .filter(|one| completed.contains(&one.progress));
+    let dialled = transfers.map(|one| &one.to).chain([&call.to]);
+    dialled.filter_map(|to| site.numbers.get(to)?.record).max()
+}
+
+/// The rule of the call's campaign, which defaults to that of the campaign's queue.
+fn campaign_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
+    let campaign = site.campaign(&call.task.as_ref()?.campaign)?;
+    campaign
+        .record
+        .or_else(|| site.queues.get(campaign.queue.as_ref()?)?.record)
+}

@@ -1,0 +1,7 @@
+//! Security: access tokens, bans, guest callers and toll-fraud limits.
+
+pub mod access;
+pub mod ban;
+pub mod rules;
+pub mod spending;
+pub mod usage;

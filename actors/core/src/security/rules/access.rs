@@ -1,0 +1,165 @@
+//! Access tokens, and commands that carry their author.
+//!
+//! A command counts only if the author's token is valid at the commit. So a revoked token changes
+//! nothing any more, even at a node that has not heard of that yet.
+
+use crate::cluster::rules::nodes::RemovalMode;
+use crate::ids::{AgentId, TokenId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::security::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
+use crate::site::Site;
+use crate::state::command::{Refusal, Reply};
+use crate::state::{Deadline, Of, State};
+
+impl State {
+    /// True if the agent has a valid token, which a desktop needs.
+    pub fn agent_has_token(&self, (tenant, agent): &Of<AgentId>) -> bool {
+        self.tokens.values().any(|token| {
+            token.spec.agent.as_ref() == Some(agent)
+                && token.spec.tenant == *tenant
+                && token.is_valid(self.meta.now)
+        })
+    }
+
+    /// The name under which an author's commands are noted; `None` if the token is not valid.
+    pub fn author_name(&self, author: Author) -> Option<String> {
+        match author {
+            Author::Admin { renewals } => {
+                (renewals == self.meta.admin_renewals).then(|| ADMIN.to_owned())
+            }
+            Author::Token(id) => {
+                let row = self.tokens.get(&id);
+                row.filter(|row| row.is_valid(self.meta.now))
+                    .map(TokenRow::label)
+            }
+        }
+    }
+
+    pub(crate) fn role_of(&self, author: Author) -> Option<Role> {
+        match author {
+            Author::Admin { .. } => Some(Role::Admin),
+            Author::Token(id) => self.tokens.get(&id).map(|row| row.spec.role),
+        }
+    }
+
+    /// False for the steps between the first and the last of a change that takes many commands.
+    pub(crate) fn is_noted(&self, reply: &Reply) -> bool {
+        match reply {
+            Reply::More => false,
+            Reply::Done if self.batch.is_continued => false,
+            Reply::Import(import) => import.ended_at.is_some() || import.began_at == self.meta.now,
+            _ => true,
+        }
+    }
+
+    /// Makes an access token.
+    pub(crate) fn create_token(&mut self, spec: TokenSpec, lasts_ms: Option<u64>) -> Reply {
+        if let Err(refusal) = self.check_token(&spec) {
+            return Reply::Refused(refusal);
+        }
+        let now = self.meta.now;
+        let token = TokenId(self.mint());
+        let ends_at = lasts_ms.map(|lasts| now.plus(lasts.min(limits::TOKEN_MS_MAX)));
+        if let Some(end) = ends_at {
+            self.at(end, Deadline::Token(token));
+        }
+        let fields = [
+            ("name", Value::from(spec.name.as_str())),
+            ("role", spec.role.as_str().into()),
+        ];
+        self.tokens.insert(TokenRow {
+            id: token,
+            spec,
+            created_at: now,
+            created_by: self.batch.author.clone().unwrap_or_default(),
+            ends_at,
+        });
+        self.event("token.created", token, fields);
+        Reply::Token { token, ends_at }
+    }
+
+    fn check_token(&self, spec: &TokenSpec) -> Result<(), Refusal> {
+        spec.check().map_err(Refusal::Conflict)?;
+        if self.tokens.len() >= limits::TOKENS {
+            let what = format!("there are {} tokens already; revoke some", limits::TOKENS);
+            return Err(Refusal::Conflict(what));
+        }
+        let mut others = self.tokens.values();
+        if !spec.name.is_empty() && others.any(|other| other.spec.name == spec.name) {
+            let what = format!("another token is named \"{}\"", spec.name);
+            return Err(Refusal::Conflict(what));
+        }
+        if spec.role == Role::Admin {
+            return Ok(());
+        }
+        let tenant = &spec.tenant;
+        let site = self.site(tenant);
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        if let Some(agent) = &spec.agent
+            && !site.agents.contains_key(agent)
+        {
+            return Err(Refusal::NotFound(format!("agent {agent}")));
+        }
+        if let Some(client) = &spec.client
+            && !site.clients.contains_key(client)
+        {
+            return Err(Refusal::NotFound(format!("client {client}")));
+        }
+        let mut queues = spec.queues.iter();
+        match queues.find(|queue| !site.queues.contains_key(queue)) {
+            Some(queue) => Err(Refusal::NotFound(format!("queue {queue}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Revokes an access token.
+    pub(crate) fn revoke_token(&mut self, token: TokenId) -> Reply {
+        let Some(row) = self.tokens.remove(&token) else {
+            return Reply::Refused(Refusal::NotFound(format!("token {token}")));
+        };
+        self.event("token.revoked", token, [("name", row.spec.name.into())]);
+        self.end_listening_with(Some(token));
+        Reply::Done
+    }
+
+    /// An access token has ended.
+    pub(crate) fn token_due(&mut self, token: TokenId) {
+        let now = self.meta.now;
+        if self.tokens.get(&token).is_none_or(|row| row.is_valid(now)) {
+            return;
+        }
+        if let Some(row) = self.tokens.remove(&token) {
+            self.event("token.ended", token, [("name", row.spec.name.into())]);
+            self.end_listening_with(Some(token));
+        }
+    }
+
+    /// Replaces the admin token by another one.
+    pub(crate) fn renew_admin(&mut self) -> Reply {
+        self.meta.admin_renewals += 1;
+        let renewals = self.meta.admin_renewals;
+        self.event("token.admin_renewed", "", []);
+        self.end_listening_with(None);
+        Reply::AdminRenewed { renewals }
+    }
+
+    /// Revokes the tokens of agents and client companies that have left the site. If another one gets the
+    /// name later, an old token must not work for that one.
+    pub(crate) fn site_tokens(&mut self, site: &Site, leaving: RemovalMode) {
+        if leaving == RemovalMode::Kept {
+            return;
+        }
+        let left = |row: &TokenRow| {
+            let (agent, client) = (row.spec.agent.as_ref(), row.spec.client.as_ref());
+            let has_left = agent.is_some_and(|agent| !site.agents.contains_key(agent))
+                || client.is_some_and(|client| !site.clients.contains_key(client));
+            row.spec.tenant == site.tenant && has_left
+        };
+        let tokens = self.tokens.values().filter(|row| left(row));
+        let tokens: Vec<TokenId> = tokens.map(|row| row.id).collect();
+        for token in tokens {
+            self.revoke_token(token);
+        }
+    }
+}

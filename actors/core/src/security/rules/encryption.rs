@@ -1,0 +1,101 @@
+//! Whether somebody on the way may hear a leg: the wish of the site, and what has become of it.
+
+use crate::call::{CallRow, Caller, Cause, LegRow};
+use crate::ids::{CallId, LegId};
+use crate::pbx::dial_plan::emergency_service;
+use crate::site::{Secure, Site};
+use crate::srtp::MediaKind;
+use crate::state::State;
+
+impl Cause {
+    /// The site wants encrypted sound, and the far end offers none, or none that is safe (Q.850: bearer
+    /// capability not authorized).
+    pub const UNENCRYPTED: Self = Self {
+        status: 488,
+        q850: 57,
+    };
+    /// A phone has refused sound in the clear, and there is no other for it: the site wants none, or the phone is
+    /// called over a path that others can read (Q.850: bearer capability not presently available).
+    pub const CLEAR_REFUSED: Self = Self {
+        status: 488,
+        q850: 58,
+    };
+}
+
+/// How much the sound of a party has to be encrypted. Emergency calls go through in any way: a phone that was
+/// set up wrongly must not keep anybody from getting help.
+pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> Secure {
+    match site.secure_of(party) {
+        Secure::Required if is_emergency => Secure::Wanted,
+        secure => secure,
+    }
+}
+
+impl State {
+    /// The same for the far end of a leg.
+    pub fn security_of(&self, call: &CallRow, leg: &LegRow) -> Secure {
+        let Some(site) = self.site(&call.tenant) else {
+            return Secure::Off;
+        };
+        media_security(site, &self.party(call, leg), self.is_for_help(call))
+    }
+
+    /// True for a call to the number of an emergency service. The house may answer it itself.
+    pub fn is_for_help(&self, call: &CallRow) -> bool {
+        let site = self.site(&call.tenant);
+        let is_service = site.is_some_and(|site| emergency_service(site, &call.to).is_some());
+        call.emergency.is_some() || is_service
+    }
+
+    /// Notes how the sound of a leg travels.
+    pub(crate) fn note_media(&mut self, id: CallId, leg: LegId, media: MediaKind) {
+        let leg = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
+        if let Some(leg) = leg.filter(|leg| leg.is_live()) {
+            leg.media = media;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::site::{ExtensionSpec, TrunkSpec};
+
+    #[test]
+    fn each_party_has_the_wish_of_its_line() {
+        let mut site = Site::default();
+        let spec = ExtensionSpec {
+            secure: Secure::Required,
+            ..ExtensionSpec::default()
+        };
+        site.extensions.insert("1001".into(), spec);
+        site.extensions
+            .insert("1002".into(), ExtensionSpec::default());
+        let spec = TrunkSpec {
+            secure: Secure::Wanted,
+            ..TrunkSpec::default()
+        };
+        site.trunks.insert("telco".into(), spec);
+        let at = |extension: &str| Caller::at_extension(extension.into());
+        let over = |trunk: &str| Caller {
+            trunk: Some(trunk.into()),
+            ..at("1001")
+        };
+        let stranger = Caller {
+            extension: None,
+            ..at("1001")
+        };
+        for (party, usual, in_need) in [
+            (at("1001"), Secure::Required, Secure::Wanted),
+            (at("1002"), Secure::Off, Secure::Off),
+            (at("1003"), Secure::Off, Secure::Off),
+            (over("telco"), Secure::Wanted, Secure::Wanted),
+            // The device of an agent without an extension.
+            (over(""), Secure::Off, Secure::Off),
+            (stranger, Secure::Off, Secure::Off),
+        ] {
+            let found = [false, true].map(|need| media_security(&site, &party, need));
+            assert_eq!(found, [usual, in_need], "{party:?}");
+        }
+    }
+}

@@ -1,0 +1,571 @@
+//! Limits of calls outside: how many, how long, at what price, to which numbers and when.
+//!
+//! They hold for the extension that causes a call, for the client company it is made for, and for the trunk
+//! it goes over. Every call over a trunk passes here, however it came about: dialled, forwarded, passed on,
+//! added to a talk, or called back. Only emergency calls do not.
+//!
+//! Invariants: no limit is exceeded by one, since a call is counted and its first minute reserved in the
+//! commit that sends it; each further minute is reserved before it begins, by a deadline of the bill; a bill
+//! ends with its leg, whatever became of the call.
+
+use crate::call::reconcile::Audio;
+use crate::call::{CallRow, Caller, Cause, Desired, Forwarded, LegRole, LegRow};
+use crate::ids::{CallId, ClientName, Extension, LegId, TenantId, TrunkName};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::security::spending::{BillRow, Limit, LimitHit, Payer, SpendingRow, Spent};
+use crate::site::{LimitSpec, Site};
+use crate::state::{Deadline, Of, State};
+use crate::time::TimeMs;
+
+/// A call that is to go out over a trunk, as limits see it.
+#[derive(Clone, Debug)]
+pub(crate) struct Outgoing {
+    tenant: TenantId,
+    call: CallId,
+    /// The number, as the site writes rules and prices.
+    to: String,
+    /// The price of a minute; `None` if no rate says it.
+    price: Option<u64>,
+    /// Those who pay besides the trunk.
+    payers: Vec<Payer>,
+    /// A customer is called back: the rules of the house say who can be, not those of the agent's extension.
+    is_callback: bool,
+    /// A call to an emergency service.
+    is_free: bool,
+    /// The attempt in whose place this one comes. Its bill holds for both.
+    replaces: Option<BillRow>,
+}
+
+impl Outgoing {
+    fn new(site: &Site, call: CallId, number: &str, payers: Vec<Payer>) -> Self {
+        let to = site.whole_number(number);
+        Self {
+            tenant: site.tenant.clone(),
+            call,
+            price: site.tariff.price(&to),
+            to,
+            payers,
+            is_callback: false,
+            is_free: false,
+            replaces: None,
+        }
+    }
+}
+
+/// When the next minute of a talk is looked at, if the present one ends then.
+fn renewal(until: TimeMs) -> TimeMs {
+    let at = until.before(limits::MINUTE_AHEAD_MS);
+    TimeMs(at.0 / limits::MINUTE_GRID_MS * limits::MINUTE_GRID_MS)
+}
+
+impl CallRow {
+    /// True while those who would hear `own` hear a tone instead: their talk gets no further minute.
+    pub(crate) fn tells_last_minute(&self, own: &Audio) -> bool {
+        let talks = matches!(own, Audio::Bridge(_) | Audio::Mix(_));
+        let last = self.last_minute.and_then(|last| self.leg(last));
+        talks && last.is_some_and(LegRow::is_live)
+    }
+}
+
+impl State {
+    /// The limits that the site sets for somebody who pays for calls; `None` if the site has no such name.
+    pub fn limits_of(&self, (tenant, payer): &Of<Payer>) -> Option<&LimitSpec> {
+        let site = self.site(tenant)?;
+        match payer {
+            Payer::Extension(name) => site.extensions.get(name).map(|spec| &spec.limits),
+            Payer::Client(name) => site.clients.get(name).map(|spec| &spec.limits),
+            Payer::Trunk(name) => site.trunks.get(name).map(|spec| &spec.limits),
+        }
+    }
+
+    /// The limit that would refuse a call to this number outside now, and whose it is. The number is the one
+    /// that is dialled beyond the trunks.
+    pub fn foresee_limit(
+        &self,
+        tenant: &TenantId,
+        from: &Caller,
+        number: &str,
+    ) -> Option<(Payer, Limit)> {
+        self.foresee_limit_for(tenant, (from.extension.as_ref(), None), number)
+    }
+
+    /// The same for a call of an extension that is made for a client company.
+    pub(crate) fn foresee_limit_for(
+        &self,
+        tenant: &TenantId,
+        (extension, client): (Option<&Extension>, Option<&ClientName>),
+        number: &str,
+    ) -> Option<(Payer, Limit)> {
+        let site = self.site(tenant)?;
+        let payers = payers(site, extension, client);
+        self.limit_of_payers(&Outgoing::new(site, CallId::default(), number, payers))
+    }
+
+    /// The limit for which this trunk takes no further call to this number now, from any extension.
+    pub fn trunk_limit(&self, trunk: &Of<TrunkName>, number: &str) -> Option<Limit> {
+        let site = self.site(&trunk.0)?;
+        let outgoing = Outgoing::new(site, CallId::default(), number, Vec::new());
+        self.refused_by_trunk(&outgoing, &trunk.1)
+    }
+
+    /// True if customers with this number can be called back.
+    pub(crate) fn may_call_back(site: &Site, number: &str) -> bool {
+        let number = site.whole_number(number);
+        LimitSpec::default().may_reach(&site.tariff.numbers, &number, true)
+    }
+
+    /// A call that is to go out to this number beyond the trunks, with those who pay for it.
+    pub(crate) fn outgoing(
+        &self,
+        site: &Site,
+        call: &CallRow,
+        (number, forwarded): (&str, Option<&Forwarded>),
+    ) -> Outgoing {
+        let is_callback = call.callback.is_some() && forwarded.is_none();
+        let extension = match forwarded {
+            Some(forwarded) => Some(forwarded.by.clone()),
+            None if is_callback => self.calls_customer_back(call),
+            None => call.from.extension.clone(),
+        };
+        let has_failed = |leg: &&LegRow| {
+            let goes_there = matches!(&leg.role, LegRole::Trunk(_, to) if to == number);
+            let is_over = !leg.is_live() || matches!(leg.want, Desired::End(_));
+            goes_there && is_over && leg.answered_at.is_none()
+        };
+        let mut before = call.legs.iter().rev().filter(has_failed);
+        let payers = payers(site, extension.as_ref(), call.client.as_ref());
+        Outgoing {
+            is_callback,
+            is_free: call.emergency.is_some(),
+            replaces: before.find_map(|leg| self.bills.get(&leg.id)).cloned(),
+            ..Outgoing::new(site, call.id, number, payers)
+        }
+    }
+
+    /// The extension of the agent for whom the customer of a callback is dialled.
+    fn calls_customer_back(&self, call: &CallRow) -> Option<Extension> {
+        let row = self.callbacks.get(&call.callback?)?;
+        let agent = (call.tenant.clone(), row.state.agent()?.clone());
+        self.agents.get(&agent)?.extension.clone()
+    }
+
+    /// Lets a call out, whichever trunk takes it.
+    ///
+    /// # Errors
+    /// The limit that refuses it. This is noted.
+    pub(crate) fn admit_outgoing(&mut self, outgoing: &Outgoing) -> Result<(), Limit> {
+        let Some((payer, limit)) = self.limit_of_payers(outgoing) else {
+            return Ok(());
+        };
+        self.note_refused_by(payer, outgoing, limit);
+        Err(limit)
+    }
+
+    /// The limit for which a trunk does not take a call.
+    pub(crate) fn refused_by_trunk(&self, outgoing: &Outgoing, trunk: &TrunkName) -> Option<Limit> {
+        self.limit_reached(&Payer::Trunk(trunk.clone()), outgoing)
+    }
+
+    fn limit_of_payers(&self, outgoing: &Outgoing) -> Option<(Payer, Limit)> {
+        let payers = outgoing.payers.iter();
+        let mut limits = payers.map(|payer| (payer, self.limit_reached(payer, outgoing)));
+        limits.find_map(|(payer, limit)| Some((payer.clone(), limit?)))
+    }
+
+    fn limit_reached(&self, payer: &Payer, outgoing: &Outgoing) -> Option<Limit> {
+        let before = outgoing.replaces.as_ref();
+        if outgoing.is_free || before.is_some_and(|bill| bill.payers.contains(payer)) {
+            return None;
+        }
+        let key = (outgoing.tenant.clone(), payer.clone());
+        let spec = self.limits_of(&key)?;
+        let row = self.spending.get(&key);
+        let calls = row.map_or(0, |row| row.calls);
+        let begun = row.map_or(0, |row| row.begun_lately(self.meta.now));
+        if let Some(closed) = self.way_closed(&key, spec, outgoing) {
+            Some(closed)
+        } else if spec.calls.is_some_and(|most| calls >= most) {
+            Some(Limit::Calls)
+        } else if spec.calls_per_hour.is_some_and(|most| begun >= most) {
+            Some(Limit::CallsPerHour)
+        } else {
+            self.minute_refused(&key, outgoing.price)
+        }
+    }
+
+    /// Says whether the number or the time is closed for somebody who pays.
+    fn way_closed(
+        &self,
+        (tenant, payer): &Of<Payer>,
+        spec: &LimitSpec,
+        outgoing: &Outgoing,
+    ) -> Option<Limit> {
+        let is_extension = matches!(payer, Payer::Extension(_));
+        if is_extension && outgoing.is_callback {
+            // The number was looked at when the customer asked for the callback.
+            return None;
+        }
+        let house = &self.site(tenant)?.tariff.numbers;
+        if !spec.may_reach(house, &outgoing.to, is_extension) {
+            return Some(Limit::Numbers);
+        }
+        let hours = spec.hours.as_ref();
+        let is_closed = hours.is_some_and(|hours| !self.is_open(tenant, hours));
+        is_closed.then_some(Limit::Hours)
+    }
+
+    /// The limit that refuses a further minute at this price.
+    fn minute_refused(&self, key: &Of<Payer>, price: Option<u64>) -> Option<Limit> {
+        let (site, spec) = (self.site(&key.0)?, self.limits_of(key)?);
+        if spec.has_costs() && price.is_none() {
+            return Some(Limit::Price);
+        }
+        let now = site.tariff.periods(self.meta.now);
+        let row = self.spending.get(key);
+        let day = row.map_or(Spent::default(), |row| row.day.within(now.day));
+        let month = row.map_or(Spent::default(), |row| row.month.within(now.month));
+        let price = price.unwrap_or(0);
+        let all = [
+            (Limit::MinutesPerDay, spec.minutes_per_day, day.minutes, 1),
+            (
+                Limit::MinutesPerMonth,
+                spec.minutes_per_month,
+                month.minutes,
+                1,
+            ),
+            (Limit::CostPerDay, spec.cost_per_day, day.cost, price),
+            (Limit::CostPerMonth, spec.cost_per_month, month.cost, price),
+        ];
+        let mut refused = all.into_iter().filter(|(_, most, spent, more)| {
+            most.is_some_and(|most| spent.saturating_add(*more) > most)
+        });
+        refused.next().map(|(limit, ..)| limit)
+    }
+
+    /// Notes that a limit of somebody has refused a call.
+    pub(crate) fn note_refused_by(&mut self, payer: Payer, outgoing: &Outgoing, limit: Limit) {
+        let hit = LimitHit {
+            at: self.meta.now,
+            call: outgoing.call,
+            to: outgoing.to.clone(),
+            limit,
+            has_ended: false,
+        };
+        self.note_hit((outgoing.tenant.clone(), payer), hit);
+    }
+
+    /// Keeps a call that a limit has refused or ended, and tells programs.
+    fn note_hit(&mut self, key: Of<Payer>, hit: LimitHit) {
+        let outcome = if hit.has_ended { "ended" } else { "refused" };
+        let fields = [
+            ("limit", Value::from(hit.limit.as_str())),
+            ("call", hit.call.to_string().into()),
+            ("to", hit.to.as_str().into()),
+            ("outcome", outcome.into()),
+        ];
+        self.event("limit.reached", &key.1, fields);
+        self.spending_row(&key).note(hit);
+    }
+
+    fn spending_row(&mut self, key: &Of<Payer>) -> &mut SpendingRow {
+        let new = || SpendingRow::new(key.0.clone(), key.1.clone());
+        self.spending.get_or_insert_with(key, new)
+    }
+
+    /// Those for whom a call over this trunk has to be counted.
+    fn counted(&self, outgoing: &Outgoing, trunk: &TrunkName) -> Vec<Of<Payer>> {
+        let payers = outgoing.payers.iter().cloned();
+        let payers = payers.chain([Payer::Trunk(trunk.clone())]);
+        let keys = payers.map(|payer| (outgoing.tenant.clone(), payer));
+        let keys = keys.filter(|key| self.limits_of(key).is_some_and(LimitSpec::counts));
+        keys.collect()
+    }
+
+    /// A leg has begun over a trunk: it counts for all who pay and have limits.
+    pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: Outgoing, trunk: &TrunkName) {
+        if let Some(before) = &outgoing.replaces {
+            self.withdraw_bill(before.leg);
+        }
+        let now = self.meta.now;
+        let keys = self.counted(&outgoing, trunk);
+        let site = self.site(&outgoing.tenant);
+        let Some(site) = site.filter(|_| !outgoing.is_free && !keys.is_empty()) else {
+            return;
+        };
+        let at = site.tariff.periods(now);
+        let price = outgoing.price.unwrap_or(0);
+        for key in &keys {
+            let row = self.spending_row(key);
+            row.begin(now);
+            row.spend(at, 1, price);
+        }
+        self.bills.insert(BillRow {
+            leg,
+            call: outgoing.call,
+            tenant: outgoing.tenant,
+            payers: keys.into_iter().map(|(_, payer)| payer).collect(),
+            to: outgoing.to,
+            price,
+            begun_at: now,
+            since: None,
+            minutes: 1,
+            reserved_at: now,
+            is_last: false,
+        });
+    }
+
+    /// The far end of a leg has answered: from now on its minutes run.
+    pub(crate) fn bill_runs(&mut self, leg: LegId) {
+        let now = self.meta.now;
+        if let Some(bill) = self.bills.get_mut(&leg) {
+            bill.since = Some(now);
+            self.watch_minutes(leg);
+        }
+    }
+
+    /// Makes sure that the further minutes of a talk are reserved if somebody who pays has limited minutes.
+    fn watch_minutes(&mut self, leg: LegId) {
+        let bill = self.bills.get(&leg).filter(|bill| !bill.is_last);
+        let Some((bill, until)) = bill.and_then(|bill| Some((bill, bill.paid_until()?))) else {
+            return;
+        };
+        if self.has_minutes(bill) {
+            self.at(renewal(until), Deadline::Minute(leg));
+        }
+    }
+
+    /// True if somebody who pays has limited minutes.
+    fn has_minutes(&self, bill: &BillRow) -> bool {
+        let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::has_minutes);
+        bill.keys().any(has_minutes)
+    }
+
+    /// A leg has ended: minutes that were reserved and not begun are given back.
+    pub(crate) fn close_bill(&mut self, leg: LegId, ended_at: TimeMs) {
+        let Some(bill) = self.bills.remove(&leg) else {
+            return;
+        };
+        let site = self.site(&bill.tenant);
+        let periods = |at| site.map(|site| site.tariff.periods(at)).unwrap_or_default();
+        let (reserved, now) = (periods(bill.reserved_at), periods(self.meta.now));
+        let begun = bill.minutes_by(ended_at);
+        for key in bill.keys() {
+            let row = self.spending_row(&key);
+            row.calls = row.calls.saturating_sub(1);
+            row.give_back(reserved, bill.minutes.saturating_sub(begun), bill.price);
+            // Where only calls are limited, nobody has reserved further minutes.
+            row.spend(now, begun.saturating_sub(bill.minutes), bill.price);
+        }
+    }
+
+    /// An attempt was lost with its node. The far end may have answered it, and then charges for it. So it
+    /// counts as a call with one minute, and the next attempt has to fit the limits as a further call.
+    pub(crate) fn close_lost_bill(&mut self, leg: LegId) {
+        let now = self.meta.now;
+        if let Some(bill) = self.bills.get_mut(&leg) {
+            bill.since = Some(now);
+        }
+        self.close_bill(leg, now);
+    }
+
+    /// The call of this leg is tried anew over another way, and counts there.
+    fn withdraw_bill(&mut self, leg: LegId) {
+        let Some(bill) = self.bills.get(&leg).cloned() else {
+            return;
+        };
+        for key in bill.keys() {
+            self.spending_row(&key).has_not_begun(bill.begun_at);
+        }
+        self.close_bill(leg, self.meta.now);
+    }
+
+    /// The call that has the leg of a bill now.
+    fn call_billed(&self, bill: &BillRow) -> Option<CallId> {
+        let id = self.joined_by(bill.leg).unwrap_or(bill.call);
+        self.calls.get(&id).map(|call| call.id)
+    }
+
+    /// A talk needs a further minute, or its last one is about to end.
+    pub(crate) fn minute_due(&mut self, leg: LegId) {
+        let now = self.meta.now;
+        let Some(bill) = self.bills.get(&leg).cloned() else {
+            return;
+        };
+        let Some(until) = bill.paid_until() else {
+            return;
+        };
+        if bill.is_last {
+            return self.last_minute_due(&bill, until);
+        }
+        if renewal(until) > now {
+            return self.at(renewal(until), Deadline::Minute(leg));
+        }
+        let price = bill.price;
+        let refused = bill.keys().find_map(|key| {
+            let limit = self.minute_refused(&key, Some(price))?;
+            Some((key, limit))
+        });
+        if let Some((key, limit)) = refused {
+            return self.begin_last_minute(&bill, key, limit);
+        }
+        let site = self.site(&bill.tenant);
+        let at = site.map(|site| site.tariff.periods(now));
+        // Several if nobody could look in time, such as without a majority.
+        let soon = now.plus(limits::MINUTE_AHEAD_MS);
+        let more = bill.minutes_by(soon).saturating_sub(bill.minutes).max(1);
+        for key in bill.keys() {
+            let row = self.spending_row(&key);
+            row.spend(at.unwrap_or_default(), more, price);
+        }
+        if let Some(bill) = self.bills.get_mut(&leg) {
+            bill.minutes = bill.minutes.saturating_add(more);
+            bill.reserved_at = now;
+        }
+        self.watch_minutes(leg);
+    }
+
+    /// The talk gets no further minute: its parties are told by a tone.
+    fn begin_last_minute(&mut self, bill: &BillRow, key: Of<Payer>, limit: Limit) {
+        let now = self.meta.now;
+        if let Some(bill) = self.bills.get_mut(&bill.leg) {
+            bill.is_last = true;
+        }
+        let call = self.call_billed(bill);
+        let hit = LimitHit {
+            at: now,
+            call: call.unwrap_or(bill.call),
+            to: bill.to.clone(),
+            limit,
+            has_ended: true,
+        };
+        self.note_hit(key, hit);
+        if let Some(id) = call
+            && let Some(row) = self.calls.get_mut(&id)
+        {
+            row.last_minute = Some(bill.leg);
+        }
+        self.at(
+            now.plus(limits::LAST_MINUTE_TONE_MS),
+            Deadline::Minute(bill.leg),
+        );
+    }
+
+    /// The tone is over, or the last minute itself.
+    fn last_minute_due(&mut self, bill: &BillRow, until: TimeMs) {
+        let ends_at = until.before(limits::LAST_MINUTE_CUT_MS);
+        let Some(call) = self.call_billed(bill) else {
+            return;
+        };
+        self.end_last_minute(call, bill.leg);
+        if ends_at > self.meta.now {
+            return self.at(ends_at, Deadline::Minute(bill.leg));
+        }
+        let fields = [("leg", Value::from(bill.leg.to_string()))];
+        self.event("call.limited", call, fields);
+        self.mark_ending(call, bill.leg, Cause::SPENT);
+    }
+
+    /// The parties of a call hear each other again.
+    fn end_last_minute(&mut self, id: CallId, leg: LegId) {
+        let call = self.calls.get(&id);
+        if call.is_some_and(|call| call.last_minute == Some(leg))
+            && let Some(call) = self.calls.get_mut(&id)
+        {
+            call.last_minute = None;
+        }
+    }
+
+    /// A site was put in force. Its limits hold for calls under way too, from now on.
+    pub(crate) fn site_spending(&mut self, site: &Site) {
+        let rows = self.spending.iter();
+        let gone = rows.filter(|(key, row)| {
+            key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none()
+        });
+        let gone: Vec<Of<Payer>> = gone.map(|(key, _)| key.clone()).collect();
+        for key in gone {
+            self.spending.remove(&key);
+        }
+        let calls = self.calls.values().filter(|call| {
+            call.tenant == site.tenant && !call.is_over() && call.emergency.is_none()
+        });
+        let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
+        // A leg without a target has called us.
+        let legs = legs.filter(|(_, leg)| {
+            leg.is_live() && leg.target.is_some() && !matches!(leg.want, Desired::End(_))
+        });
+        let outward = legs.filter_map(|(call, leg)| {
+            let LegRole::Trunk(trunk, number) = &leg.role else {
+                return None;
+            };
+            let extension = Self::payer(call, leg).map(|(_, extension)| extension);
+            let payers = payers(site, extension.as_ref(), call.client.as_ref());
+            let outgoing = Outgoing::new(site, call.id, number, payers);
+            Some((leg.id, leg.answered_at.is_some(), outgoing, trunk.clone()))
+        });
+        let outward: Vec<_> = outward.collect();
+        for (leg, is_up, outgoing, trunk) in outward {
+            if let Some(bill) = self.bills.get(&leg) {
+                let mut keys = self.counted(&outgoing, &trunk).into_iter();
+                let is_whole = keys.all(|(_, payer)| bill.payers.contains(&payer));
+                let until = bill.paid_until().filter(|_| self.has_minutes(bill));
+                if is_whole && until.is_none_or(|until| until > self.meta.now) {
+                    self.watch_minutes(leg);
+                    continue;
+                }
+                // It was counted for others only, or nobody has reserved its minutes so far.
+                self.withdraw_bill(leg);
+                self.end_last_minute(outgoing.call, leg);
+            }
+            self.open_bill(leg, outgoing, &trunk);
+            if is_up {
+                self.bill_runs(leg);
+            }
+        }
+    }
+
+    /// Says what is broken about bills: each belongs to a live leg, and all together are the calls that are
+    /// counted.
+    pub(crate) fn check_bills(&self, broken: &mut Vec<String>) {
+        let mut calls = std::collections::BTreeMap::<Of<Payer>, u32>::new();
+        for bill in self.bills.values() {
+            let call = self.call_billed(bill).and_then(|id| self.calls.get(&id));
+            let leg = call.and_then(|call| call.leg(bill.leg));
+            if !leg.is_some_and(LegRow::is_live) {
+                broken.push(format!("{} is paid for and not live", bill.leg));
+            }
+            for key in bill.keys() {
+                *calls.entry(key).or_default() += 1;
+            }
+        }
+        for (key, row) in &self.spending {
+            if row.calls != calls.get(key).copied().unwrap_or_default() {
+                broken.push(format!("the calls of {} differ from its bills", key.1));
+            }
+        }
+    }
+
+    /// The extension that pays for this leg over a trunk, if one does.
+    pub(crate) fn payer(call: &CallRow, leg: &LegRow) -> Option<Of<Extension>> {
+        let ours = matches!(leg.role, LegRole::Trunk(..)) && leg.is_live();
+        let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
+        let is_callback = call.callback.is_some() && forwarder.is_none();
+        if !ours || call.emergency.is_some() || is_callback {
+            return None;
+        }
+        // The caller has not dialled a party that came from another call.
+        let caller = call.from.extension.as_ref().filter(|_| leg.epochs == 0);
+        let payer = forwarder.or(caller)?;
+        Some((call.tenant.clone(), payer.clone()))
+    }
+}
+
+/// Those who pay for a call besides the trunk. It belongs to the client company of the call, or else to that
+/// for which the extension works.
+fn payers(site: &Site, extension: Option<&Extension>, client: Option<&ClientName>) -> Vec<Payer> {
+    let spec = extension.and_then(|extension| site.extensions.get(extension));
+    let client = client.or(spec.and_then(|spec| spec.client.as_ref()));
+    let extension = extension.cloned().map(Payer::Extension);
+    let client = client.cloned().map(Payer::Client);
+    extension.into_iter().chain(client).collect()
+}

@@ -1,0 +1,440 @@
+//! Menus and flows of a site: what callers hear, what they may press, and where that leads. A mailbox is a
+//! place of this kind too, from which no way leads on.
+//!
+//! A caller who presses nothing must not be led in circles: [`endless_way`] finds such sites.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{SecretCheck, Site, Target};
+use crate::ids::{BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName};
+use crate::ivr::speech::Key;
+use crate::ivr::text::{SpokenText, TextSpec};
+use crate::limits;
+
+/// A menu, a flow, or a mailbox.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Script {
+    /// A menu: one prompt, and keys that lead on.
+    Menu(MenuName),
+    /// A flow: steps, one after the other.
+    Flow(FlowName),
+    /// A mailbox, in which a caller leaves a message.
+    Mailbox(MailboxName),
+}
+
+impl Script {
+    /// The mailbox, if it is one.
+    pub fn mailbox(&self) -> Option<&MailboxName> {
+        match self {
+            Self::Mailbox(name) => Some(name),
+            Self::Menu(_) | Self::Flow(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Menu(name) => write!(out, "menu:{name}"),
+            Self::Flow(name) => write!(out, "flow:{name}"),
+            Self::Mailbox(name) => write!(out, "mailbox:{name}"),
+        }
+    }
+}
+
+/// A sound that is played to a caller in a menu or flow, or a text that is spoken.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Prompt {
+    /// The sound. A text with values has none of its own, but a hash that no other prompt has.
+    pub sound: BlobId,
+    /// The name of its file, or the text, as the site writes it.
+    pub file: String,
+    /// The text, if it is one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub text: Option<TextSpec>,
+}
+
+impl Default for Prompt {
+    fn default() -> Self {
+        Self {
+            sound: BlobId([0; 32]),
+            file: String::new(),
+            text: None,
+        }
+    }
+}
+
+impl fmt::Display for Prompt {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.text {
+            Some(_) => write!(out, "\"{}\"", self.file),
+            None => out.write_str(&self.file),
+        }
+    }
+}
+
+impl Prompt {
+    /// The text as a caller with these values hears it; `None` if the sound alone is played.
+    pub fn spoken(&self, values: &BTreeMap<String, String>) -> Option<SpokenText> {
+        let text = self.text.as_ref()?;
+        let has_values = text.values().next().is_some();
+        has_values.then(|| text.with(values))
+    }
+}
+
+fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
+    let (one, other) = match step {
+        FlowStep::Play(prompt) => (Some(prompt), None),
+        FlowStep::Ask(ask) => (Some(&ask.prompt), None),
+        FlowStep::Record(step) => (Some(&step.prompt), step.again.as_ref()),
+        FlowStep::When { .. }
+        | FlowStep::During { .. }
+        | FlowStep::Set { .. }
+        | FlowStep::Go(_)
+        | FlowStep::LookUp(_) => (None, None),
+    };
+    one.into_iter().chain(other)
+}
+
+/// Where a caller goes on from a menu or flow.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Onward {
+    /// To this destination.
+    To(Target),
+    /// The same menu again.
+    Repeat,
+    /// Back to the menu or flow from which the caller came.
+    Back,
+    /// Nowhere: the call ends.
+    #[default]
+    HangUp,
+}
+
+impl fmt::Display for Onward {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::To(target) => write!(out, "{target}"),
+            Self::Repeat => out.write_str("repeat"),
+            Self::Back => out.write_str("back"),
+            Self::HangUp => out.write_str("hang_up"),
+        }
+    }
+}
+
+/// A menu.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MenuSpec {
+    /// Names the choices.
+    pub prompt: Prompt,
+    /// Where each key leads.
+    pub keys: BTreeMap<Key, Onward>,
+    /// How long the exchange waits for a key behind the prompt, ms.
+    pub wait_ms: u64,
+    /// How often the prompt is played to a caller who presses no key of the menu.
+    pub tries: u32,
+    /// Where such a caller goes then.
+    pub otherwise: Onward,
+}
+
+impl Default for MenuSpec {
+    fn default() -> Self {
+        Self {
+            prompt: Prompt::default(),
+            keys: BTreeMap::new(),
+            wait_ms: limits::ANSWER_WAIT_MS,
+            tries: limits::ANSWER_TRIES,
+            otherwise: Onward::default(),
+        }
+    }
+}
+
+/// A flow.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FlowSpec {
+    /// Its steps, in order. The last one leads on.
+    pub steps: Vec<FlowStep>,
+}
+
+/// A step of a flow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FlowStep {
+    /// Plays a sound.
+    Play(Prompt),
+    /// Asks for digits.
+    Ask(AskSpec),
+    /// Leads on if a value is this one; otherwise the next step follows.
+    When {
+        /// Name of the value.
+        name: String,
+        /// The value that it is compared with.
+        is: String,
+        /// Where it leads.
+        go: Onward,
+    },
+    /// Leads on while these hours are open; otherwise the next step follows.
+    During {
+        /// The hours.
+        hours: HoursName,
+        /// Where it leads.
+        go: Onward,
+    },
+    /// Sets a value.
+    Set {
+        /// Name of the value.
+        name: String,
+        /// The value.
+        to: String,
+    },
+    /// Leads on.
+    Go(Onward),
+    /// Looks something up elsewhere. The next step follows with the values that were found.
+    LookUp(LookUpStep),
+    /// Records something that the caller says. The next step follows once that is safe.
+    Record(RecordStep),
+}
+
+/// A question that callers answer with digits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AskSpec {
+    /// The question.
+    pub prompt: Prompt,
+    /// The digits that answer it.
+    pub digits: AskedDigits,
+    /// How long the exchange waits for the first digit behind the question, ms.
+    pub wait_ms: u64,
+    /// How often the question is put to a caller who does not answer it.
+    pub tries: u32,
+    /// Where such a caller goes then.
+    pub otherwise: Onward,
+}
+
+/// The digits that answer a question.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AskedDigits {
+    /// Any, within these bounds.
+    Any {
+        /// How many there must be.
+        least: usize,
+        /// How many there may be.
+        most: usize,
+        /// Name of the value that they become.
+        into: String,
+    },
+    /// These alone. What a caller types is secret: only whether it was right is written anywhere.
+    Code(String),
+    /// Secret ones that the site does not know itself, such as the PIN of each customer.
+    Checked(SecretCheck),
+}
+
+/// Something that a flow looks up while the caller waits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LookUpStep {
+    /// Where, by its name in the site.
+    pub look_up: LookUpName,
+    /// The key that is looked up, in which `{order}` stands for the value `order`.
+    pub key: String,
+    /// How long the caller waits for the answer at most, ms.
+    pub timeout_ms: u64,
+    /// Where callers go without an answer.
+    pub otherwise: Onward,
+    /// Where callers go whose key is unknown there; `None` = as without an answer.
+    pub unknown: Option<Onward>,
+}
+
+impl LookUpStep {
+    /// Where callers go whose key is unknown.
+    pub fn if_unknown(&self) -> &Onward {
+        self.unknown.as_ref().unwrap_or(&self.otherwise)
+    }
+}
+
+/// Something that callers say, and that is recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordStep {
+    /// The question. A tone follows it, behind which the caller speaks.
+    pub prompt: Prompt,
+    /// Name of the value that becomes the id of the recording.
+    pub into: String,
+    /// The mailbox or queue that gets the recording, besides the call.
+    pub owner: Option<RecordingOwner>,
+    /// Asks the caller behind the recording whether to hear it (1) or to speak anew (2); `None` = does not
+    /// ask.
+    pub again: Option<Prompt>,
+    /// How long the caller may speak, ms.
+    pub longest_ms: u64,
+    /// The silence that ends the recording, and how long the exchange waits for a key behind `again`, ms.
+    pub wait_ms: u64,
+    /// How often the question is put to a caller who says nothing.
+    pub tries: u32,
+    /// Where such a caller goes then, and everybody while there is no room for recordings.
+    pub otherwise: Onward,
+}
+
+/// The mailbox or queue to which something belongs that a caller has said in a flow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecordingOwner {
+    /// It becomes a message in this mailbox.
+    Mailbox(MailboxName),
+    /// The supervisors of this queue hear it among its recordings.
+    Queue(QueueName),
+}
+
+impl fmt::Display for RecordingOwner {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Mailbox(name) => write!(out, "mailbox:{name}"),
+            Self::Queue(name) => write!(out, "queue:{name}"),
+        }
+    }
+}
+
+impl FlowStep {
+    /// Where it may lead instead of to the next step.
+    fn ways(&self) -> impl Iterator<Item = &Onward> {
+        let (way, other) = match self {
+            Self::Ask(ask) => (Some(&ask.otherwise), None),
+            Self::When { go, .. } | Self::During { go, .. } | Self::Go(go) => (Some(go), None),
+            Self::LookUp(step) => (Some(&step.otherwise), step.unknown.as_ref()),
+            Self::Record(step) => (Some(&step.otherwise), None),
+            Self::Play(_) | Self::Set { .. } => (None, None),
+        };
+        way.into_iter().chain(other)
+    }
+}
+
+impl Site {
+    /// The prompts of all menus and flows, each with its menu or flow.
+    pub fn prompts(&self) -> impl Iterator<Item = (Script, &Prompt)> {
+        let menus = self.menus.iter();
+        let menus = menus.map(|(name, menu)| (Script::Menu(name.clone()), &menu.prompt));
+        let flows = self.flows.iter().flat_map(|(name, flow)| {
+            let prompts = flow.steps.iter().flat_map(prompts_of);
+            prompts.map(move |prompt| (Script::Flow(name.clone()), prompt))
+        });
+        menus.chain(flows)
+    }
+
+    /// All menus and flows.
+    pub fn scripts(&self) -> impl Iterator<Item = Script> {
+        let menus = self.menus.keys().cloned().map(Script::Menu);
+        menus.chain(self.flows.keys().cloned().map(Script::Flow))
+    }
+
+    /// Every place to which a menu or flow may lead.
+    pub fn ways_from(&self, script: &Script) -> Vec<&Onward> {
+        match script {
+            Script::Menu(name) => {
+                let menu = self.menus.get(name).into_iter();
+                let ways = menu.flat_map(|menu| menu.keys.values().chain([&menu.otherwise]));
+                ways.collect()
+            }
+            Script::Flow(name) => {
+                let steps = self.flows.get(name).into_iter();
+                let steps = steps.flat_map(|flow| &flow.steps);
+                steps.flat_map(|step| step.ways()).collect()
+            }
+            Script::Mailbox(_) => Vec::new(),
+        }
+    }
+
+    /// Where a menu or flow may lead a caller who presses nothing.
+    fn ways_without_key(&self, script: &Script) -> Vec<&Onward> {
+        match script {
+            Script::Menu(name) => {
+                let menu = self.menus.get(name).into_iter();
+                menu.map(|menu| &menu.otherwise).collect()
+            }
+            Script::Flow(name) => {
+                let mut ways = Vec::new();
+                let steps = self.flows.get(name).into_iter();
+                for step in steps.flat_map(|flow| &flow.steps) {
+                    ways.extend(step.ways());
+                    if matches!(
+                        step,
+                        FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Go(_)
+                    ) {
+                        // The next step follows on an answer, or never.
+                        break;
+                    }
+                }
+                ways
+            }
+            Script::Mailbox(_) => Vec::new(),
+        }
+    }
+
+    /// The destinations to which callers come from this one although they press nothing.
+    fn next_without_key(&self, from: &Target) -> Vec<Target> {
+        let script = match from {
+            Target::Script(script) => script,
+            Target::Queue(queue) => {
+                let treatment = self.queues.get(queue).map(|queue| &queue.treatment);
+                let ways = treatment.into_iter().flat_map(|treatment| {
+                    let waited = treatment.max_wait.as_ref().map(|(_, target)| target);
+                    let full = treatment.max_length.as_ref().map(|(_, target)| target);
+                    [waited, full, treatment.unstaffed.as_ref()]
+                });
+                return ways.flatten().cloned().collect();
+            }
+            Target::Group(group) => {
+                let group = self.ring_groups.get(group);
+                let otherwise = group.and_then(|group| group.otherwise.clone());
+                return otherwise.into_iter().collect();
+            }
+            Target::Extension(_) | Target::Outside(_) => return Vec::new(),
+        };
+        let (mut next, mut leads_back) = (Vec::new(), false);
+        for way in self.ways_without_key(script) {
+            match way {
+                Onward::To(target) => next.push(target.clone()),
+                Onward::Back => leads_back = true,
+                Onward::Repeat | Onward::HangUp => {}
+            }
+        }
+        if leads_back {
+            // The caller may have come from any that leads here.
+            let here = Onward::To(from.clone());
+            let leads_here = |other: &Script| self.ways_from(other).contains(&&here);
+            next.extend(self.scripts().filter(leads_here).map(Target::Script));
+        }
+        next
+    }
+}
+
+/// Finds a way on which a caller who presses nothing comes back to the same menu or flow, perhaps
+/// through queues and ring groups. Returns the destinations on it, with the first one again at its end.
+/// Ways through queues or ring groups alone are found by
+/// [`overflow_loop`](crate::acd::rules::treatment::overflow_loop) and
+/// [`endless_groups`](super::endless_groups).
+pub fn endless_way(site: &Site) -> Option<Vec<Target>> {
+    let mut done = BTreeSet::new();
+    for start in site.scripts().map(Target::Script) {
+        // Depth first: the places on the present way, each with those still to be tried behind it.
+        let behind = site.next_without_key(&start);
+        let mut way = vec![(start, behind)];
+        while let Some((here, behind)) = way.last_mut() {
+            let Some(next) = behind.pop() else {
+                done.insert(here.to_string());
+                way.pop();
+                continue;
+            };
+            if done.contains(&next.to_string()) {
+                continue;
+            }
+            let Some(first) = way.iter().position(|(place, _)| *place == next) else {
+                let behind = site.next_without_key(&next);
+                way.push((next, behind));
+                continue;
+            };
+            let round = way.iter().skip(first).map(|(place, _)| place.clone());
+            let round: Vec<Target> = round.chain([next]).collect();
+            if round.iter().any(|place| matches!(place, Target::Script(_))) {
+                return Some(round);
+            }
+        }
+    }
+    None
+}

@@ -1,0 +1,222 @@
+//! Facts of a call as they were counted. They are noted on the call and stay in its record, so that
+//! every figure leads back to its calls: the facts in the records of an interval add up to its
+//! figures.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::tally::{Fact, Subject};
+use crate::ids::{AgentId, QueueName};
+use crate::time::TimeMs;
+
+/// A fact of a call, and the figures in which it was counted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counted {
+    /// When it happened.
+    pub at: TimeMs,
+    /// It counts in the figures of this queue.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue: Option<QueueName>,
+    /// It counts in the figures of this agent.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The fact.
+    pub fact: Fact,
+}
+
+impl Counted {
+    /// True if it is in the figures of this subject.
+    pub fn is_of(&self, subject: &Subject) -> bool {
+        match subject {
+            Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
+            Subject::Agent(agent) => self.agent.as_ref() == Some(agent),
+            // These follow from the call, not from the fact.
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => false,
+        }
+    }
+}
+
+/// One agent's outcome of a call, as statistics count it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountedOutcome {
+    /// The outcome that holds.
+    pub name: String,
+    /// It counts in the figures of this agent: the one who has chosen it, or else who has talked last.
+    pub agent: AgentId,
+    /// It counts in the figures of this queue, the one for which the agent answered.
+    pub queue: Option<QueueName>,
+}
+
+impl CountedOutcome {
+    /// The subjects in whose figures it is.
+    pub fn subjects(&self) -> impl Iterator<Item = Subject> {
+        let queue = self.queue.iter().cloned().map(Subject::Queue);
+        std::iter::once(Subject::Agent(self.agent.clone())).chain(queue)
+    }
+}
+
+/// Calls of a queue or an agent that ended in the same quarter of an hour, by the outcome that holds. The other figures
+/// of the quarter have a row of their own: it is written with each fact, and would be long with these names in it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutcomeTally {
+    /// The number of calls with each outcome; outcomes without any are left out.
+    pub calls: BTreeMap<String, u64>,
+}
+
+impl OutcomeTally {
+    /// Counts so many more calls with this outcome, or fewer if `change` is below 0. A call that ended before outcomes
+    /// were counted may get another one: then there is nothing to take back.
+    pub fn change(&mut self, name: &str, change: i64) {
+        let calls = self.calls.get(name).copied().unwrap_or(0);
+        match calls.saturating_add_signed(change) {
+            0 => self.calls.remove(name),
+            calls => self.calls.insert(name.to_owned(), calls),
+        };
+    }
+}
+
+/// A figure that can be asked for its calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Countable {
+    /// Came into the queue.
+    Offered,
+    /// Answered by an agent.
+    Answered,
+    /// Answered within the target of the queue.
+    AnsweredInTarget,
+    /// Answered later.
+    AnsweredLate,
+    /// Gave up before an answer.
+    Abandoned,
+    /// Gave up so soon that it does not count against the service level.
+    ShortAbandoned,
+    /// Went on elsewhere by a rule.
+    Overflowed,
+    /// Left with a callback.
+    CallbackTaken,
+    /// Lost with its node.
+    NodeLost,
+    /// Rang at an agent who did not answer.
+    Missed,
+    /// Passed on by an agent.
+    Transfers,
+    /// Judged by its caller after the talk.
+    Surveys,
+    /// Came again after an answer.
+    CalledAgain,
+    /// Came while the number was closed.
+    Closed,
+    /// Talked with an agent, and has an outcome. That is not a fact, since it may still change: see
+    /// [`CountedOutcome`].
+    Outcomes,
+    /// Placed by an agent.
+    Outbound,
+    /// Served by the IVR alone.
+    SelfService,
+}
+
+impl Countable {
+    /// All of them, in the order in which figures are shown.
+    pub const ALL: [Self; 17] = [
+        Self::Offered,
+        Self::Answered,
+        Self::AnsweredInTarget,
+        Self::AnsweredLate,
+        Self::Abandoned,
+        Self::ShortAbandoned,
+        Self::Overflowed,
+        Self::CallbackTaken,
+        Self::NodeLost,
+        Self::Missed,
+        Self::Transfers,
+        Self::Surveys,
+        Self::CalledAgain,
+        Self::Closed,
+        Self::Outcomes,
+        Self::Outbound,
+        Self::SelfService,
+    ];
+
+    /// Its name: that of the figure in the interface, if there is one.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Offered => "offered",
+            Self::Answered => "answered",
+            Self::AnsweredInTarget => "answered_in_target",
+            Self::AnsweredLate => "answered_late",
+            Self::Abandoned => "abandoned",
+            Self::ShortAbandoned => "short_abandoned",
+            Self::Overflowed => "overflowed",
+            Self::CallbackTaken => "callback_taken",
+            Self::NodeLost => "node_lost",
+            Self::Missed => "missed",
+            Self::Transfers => "transfers",
+            Self::Surveys => "surveys",
+            Self::CalledAgain => "called_again",
+            Self::Closed => "closed",
+            Self::Outcomes => "outcomes",
+            Self::Outbound => "outbound",
+            Self::SelfService => "self_service",
+        }
+    }
+
+    /// The figure with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|one| one.as_str() == name)
+    }
+
+    /// True if the figure counts this fact.
+    pub fn counts(self, fact: Fact) -> bool {
+        match (self, fact) {
+            (Self::Offered, Fact::Entered)
+            | (Self::Answered, Fact::Answered { .. })
+            | (Self::Abandoned, Fact::Abandoned { .. })
+            | (Self::Overflowed, Fact::Overflowed)
+            | (Self::CallbackTaken, Fact::CallbackTaken)
+            | (Self::NodeLost, Fact::NodeLost)
+            | (Self::Missed, Fact::Missed)
+            | (Self::Transfers, Fact::Transferred)
+            | (Self::Surveys, Fact::Surveyed { .. })
+            | (Self::CalledAgain, Fact::CalledAgain)
+            | (Self::Outbound, Fact::Outbound { .. })
+            | (Self::SelfService, Fact::Ivr { contained: true })
+            | (Self::Closed, Fact::Closed) => true,
+            (Self::AnsweredInTarget, Fact::Answered { in_target, .. }) => in_target,
+            (Self::AnsweredLate, Fact::Answered { in_target, .. }) => !in_target,
+            (Self::ShortAbandoned, Fact::Abandoned { short, .. }) => short,
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_figure_is_found_by_its_name_and_knows_its_facts() {
+        for one in Countable::ALL {
+            assert_eq!(Countable::named(one.as_str()), Some(one));
+        }
+        let late = Fact::Answered {
+            wait_ms: 30_000,
+            in_target: false,
+        };
+        let counting = Countable::ALL.into_iter().filter(|one| one.counts(late));
+        let names: Vec<&str> = counting.map(Countable::as_str).collect();
+        assert_eq!(names, ["answered", "answered_late"]);
+        assert_eq!(Countable::named("talk_ms"), None);
+    }
+
+    #[test]
+    fn outcome_that_is_taken_back_leaves_nothing() {
+        let mut tally = OutcomeTally::default();
+        for (name, change) in [("order", 1), ("order", -1), ("question", 1)] {
+            tally.change(name, change);
+        }
+        // The call ended before outcomes were counted.
+        tally.change("complaint", -1);
+        assert_eq!(tally.calls, [("question".to_owned(), 1)].into());
+    }
+}

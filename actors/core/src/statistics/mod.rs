@@ -1,0 +1,6 @@
+//! Statistics: the counters behind reports, and billing statements.
+
+pub mod counted;
+pub mod rules;
+pub mod statement;
+pub mod tally;

@@ -1,0 +1,106 @@
+//! Attribution of a finished call: its agent, and the outbound and IVR statistics that no queue counts.
+
+use crate::call::cdr::CdrRow;
+use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow};
+use crate::ids::AgentId;
+use crate::pbx::dial_plan::FeatureCode;
+use crate::site::Script;
+use crate::state::State;
+use crate::statistics::counted::Counted;
+use crate::statistics::tally::{Fact, Subject};
+
+impl CallRow {
+    /// True if the caller dialled a number beyond a trunk. Forwarded and emergency calls do not count.
+    pub(crate) fn was_dialled_out(&self) -> bool {
+        let is_dialled = |leg: &LegRow| {
+            let is_outside = matches!(leg.role, LegRole::Trunk(..));
+            is_outside && leg.target.is_some() && leg.forwarded.is_none()
+        };
+        self.emergency.is_none() && self.legs.iter().any(is_dialled)
+    }
+}
+
+impl State {
+    /// Completes a new CDR, and counts it as an outbound or IVR call.
+    pub(crate) fn attribute(&mut self, call: &CallRow, cdr: &mut CdrRow) {
+        cdr.has_outcome_per_agent = true;
+        cdr.is_withheld = call.from.hidden;
+        if cdr.agent.is_none() && cdr.queue.is_none() {
+            cdr.agent = self.direct_agent(call);
+        }
+        let at = self.meta.now;
+        let counted = |agent, fact| Counted {
+            at,
+            queue: None,
+            agent,
+            fact,
+        };
+        let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
+        let is_outbound = is_outbound && !cdr.was_untaken();
+        if let Some(agent) = call.placed_by.clone().filter(|_| is_outbound) {
+            let fact = Fact::Outbound {
+                connected: cdr.first_answered_at().is_some(),
+                talk_ms: cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
+            };
+            self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
+            cdr.counted.push(counted(Some(agent), fact));
+        }
+        if let Some(entry) = ivr_entry(cdr) {
+            let contained = is_self_service(cdr);
+            let fact = Fact::Ivr { contained };
+            self.count(
+                (call.tenant.clone(), Subject::Ivr(entry.to_string())),
+                at,
+                fact,
+            );
+            cdr.counted.push(counted(None, fact));
+            if contained {
+                (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
+            }
+        }
+        for counted in &cdr.counted {
+            self.count_for_client(cdr, counted);
+        }
+    }
+
+    /// The agent of a call that passed no queue: the one who placed it, else the one who answered it.
+    fn direct_agent(&self, call: &CallRow) -> Option<AgentId> {
+        let site = self.site(&call.tenant)?;
+        if call.task.is_none() && FeatureCode::of(site, &call.to).is_some() {
+            return None;
+        }
+        let mut answered = call.legs.iter().filter(|leg| {
+            matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.late
+        });
+        let placed_by = call.placed_by.clone();
+        placed_by.or_else(|| answered.find_map(|leg| self.agent_of_leg(call, leg)))
+    }
+}
+
+/// The menu or flow in which a call started. A survey or an overflow destination is no entry point.
+fn ivr_entry(cdr: &CdrRow) -> Option<&Script> {
+    let first = cdr.menus.first()?;
+    let entered = cdr.counted.iter().find(|one| one.fact == Fact::Entered);
+    let mut others = entered
+        .map(|one| one.at)
+        .into_iter()
+        .chain(cdr.first_answered_at());
+    let is_first = others.all(|at| first.to.is_some_and(|left| left <= at));
+    (is_first && first.script.mailbox().is_none()).then_some(&first.script)
+}
+
+/// True if the caller made a choice in the IVR, and never left it for a queue, a phone or voicemail.
+fn is_self_service(cdr: &CdrRow) -> bool {
+    let ended_normally = matches!(
+        (cdr.disposition, cdr.cause),
+        (Disposition::Answered, _) | (Disposition::Abandoned, Cause::CANCELLED)
+    );
+    ended_normally
+        && cdr.legs.len() == 1
+        && cdr.queues().next().is_none()
+        && cdr
+            .menus
+            .iter()
+            .all(|visit| visit.script.mailbox().is_none())
+        && cdr.menus.iter().any(|visit| !visit.keys.is_empty())
+}

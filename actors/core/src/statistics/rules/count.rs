@@ -1,0 +1,459 @@
+//! Counting: each fact once, in the live tally of its subject and in that of the quarter
+//! of an hour in which it happened. Outcomes of calls, which may still change, are counted in quarters only.
+//!
+//! Invariant: the sum of all quarters of a subject is its live tally.
+
+use std::collections::BTreeMap;
+
+use crate::acd::agent::{AgentRow, AgentState, MISSED};
+use crate::acd::estimator::WaitEstimator;
+use crate::call::cdr::CdrRow;
+use crate::call::{CallRow, Disposition};
+use crate::ids::{AgentId, CallId, QueueName, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::pbx::transfer::Talk;
+use crate::ports::{RowsRead, Table};
+use crate::state::engine::store::Writer;
+use crate::state::engine::table::Stored;
+use crate::state::{Of, State};
+use crate::statistics::counted::{Counted, CountedOutcome, OutcomeTally};
+use crate::statistics::tally::{Fact, FigureRow, Subject, Tally, interval_key, quarter_of};
+use crate::time::TimeMs;
+
+/// A subject, and the beginning of a quarter of an hour.
+type Quarter = (Of<Subject>, TimeMs);
+
+/// Counts of the entry being applied, by subject and quarter of an hour. They are added to the rows
+/// of these quarters, which are not held in memory.
+#[derive(Debug, Default)]
+pub(crate) struct Intervals {
+    tallies: BTreeMap<Quarter, Tally>,
+    /// How many more calls have an outcome, or fewer.
+    outcomes: BTreeMap<Quarter, BTreeMap<String, i64>>,
+}
+
+impl Stored for Intervals {
+    fn load(&mut self, _rows: &dyn RowsRead) {}
+
+    fn write_changes(&mut self, writer: &mut Writer<'_>) {
+        for ((subject, quarter), counted) in std::mem::take(&mut self.tallies) {
+            let key = interval_key(&subject.0, &subject.1, quarter);
+            let mut tally: Tally = writer.read(Table::Interval, &key).unwrap_or_default();
+            tally.add(&counted);
+            writer.put(Table::Interval, &key, &tally);
+        }
+        for ((subject, quarter), changes) in std::mem::take(&mut self.outcomes) {
+            let table = Table::IntervalOutcome;
+            let key = interval_key(&subject.0, &subject.1, quarter);
+            let mut tally: OutcomeTally = writer.read(table, &key).unwrap_or_default();
+            for (name, change) in changes {
+                tally.change(&name, change);
+            }
+            if tally.calls.is_empty() {
+                writer.delete(table, &key);
+            } else {
+                writer.put(table, &key, &tally);
+            }
+        }
+    }
+}
+
+impl State {
+    /// Counts a fact of `subject` that happened at `at`.
+    pub(crate) fn count(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
+        self.figure_row(&subject).tally.note(fact);
+        let quarter = self.intervals.tallies.entry((subject, quarter_of(at)));
+        quarter.or_default().note(fact);
+    }
+
+    /// The live figures of a subject, to be changed.
+    fn figure_row(&mut self, subject: &Of<Subject>) -> &mut FigureRow {
+        let new = || FigureRow::new(subject.0.clone(), subject.1.clone());
+        self.figures.get_or_insert_with(subject, new)
+    }
+
+    /// How fast a queue moves, to be changed.
+    fn estimator_row(&mut self, queue: &Of<Subject>) -> &mut WaitEstimator {
+        self.figure_row(queue).pace.get_or_insert_default()
+    }
+
+    /// Counts a fact of a queue that happens now.
+    pub(crate) fn count_queue(&mut self, tenant: &TenantId, queue: &QueueName, fact: Fact) {
+        let subject = (tenant.clone(), Subject::Queue(queue.clone()));
+        self.estimator_row(&subject).note(fact);
+        self.count(subject, self.meta.now, fact);
+    }
+
+    /// Counts a fact of an agent that happens now.
+    pub(crate) fn count_agent(&mut self, agent: &Of<AgentId>, fact: Fact) {
+        let subject = (agent.0.clone(), Subject::Agent(agent.1.clone()));
+        self.count(subject, self.meta.now, fact);
+    }
+
+    /// Counts the outcomes of a call that is over, in the quarter in which the call ended. `before` are those
+    /// that were counted for it so far.
+    pub(crate) fn count_outcome(&mut self, cdr: &CdrRow, before: &[CountedOutcome]) {
+        let now = cdr.counted_outcomes();
+        if now == before {
+            return;
+        }
+        let before = before.iter().map(|one| (one, -1));
+        for (outcome, change) in before.chain(now.iter().map(|one| (one, 1))) {
+            for subject in outcome.subjects() {
+                let subject = (cdr.tenant.clone(), subject);
+                if !self.figures.contains_key(&subject) {
+                    // Lists find the subjects by these rows.
+                    self.figure_row(&subject);
+                }
+                let quarter = (subject, quarter_of(cdr.ended_at));
+                let changes = self.intervals.outcomes.entry(quarter).or_default();
+                *changes.entry(outcome.name.clone()).or_default() += change;
+            }
+        }
+    }
+
+    /// Counts how a caller left the queue after `wait_ms`. Returns the fact, to be counted also for
+    /// the agent who answered, if one did.
+    pub(crate) fn count_departure(
+        &mut self,
+        key: &Of<QueueName>,
+        wait_ms: u64,
+        how: Disposition,
+    ) -> Fact {
+        let spec = self.site(&key.0).and_then(|site| site.queues.get(&key.1));
+        let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
+        let short_ms = spec.map_or(limits::SHORT_ABANDON_MS, |spec| spec.short_abandon_ms);
+        let in_target = wait_ms <= target_ms;
+        let fact = match how {
+            Disposition::Answered => Fact::Answered { wait_ms, in_target },
+            Disposition::Overflowed => Fact::Overflowed,
+            Disposition::CallbackTaken => Fact::CallbackTaken,
+            Disposition::NodeLost => Fact::NodeLost,
+            Disposition::Abandoned
+            | Disposition::Busy
+            | Disposition::NoAnswer
+            | Disposition::Rejected
+            | Disposition::SelfService
+            | Disposition::Failed => Fact::Abandoned {
+                in_target,
+                short: wait_ms < short_ms,
+            },
+        };
+        if matches!(fact, Fact::Abandoned { .. } | Fact::Overflowed) {
+            let subject = (key.0.clone(), Subject::Queue(key.1.clone()));
+            self.estimator_row(&subject).give_up(wait_ms);
+        }
+        self.count_queue(&key.0, &key.1, fact);
+        fact
+    }
+
+    /// Counts the talk of a call of a queue that is over, or that of an agent who took its caller over from a
+    /// colleague. Returns the fact, to be noted on the call.
+    #[must_use]
+    pub(crate) fn count_talk(&mut self, call: &CallRow, talk_ms: u64) -> Option<Counted> {
+        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        if call.answered_at.is_none() || queue.is_none() && call.agent.is_none() {
+            return None;
+        }
+        let hold_ms = call.held_ms.min(talk_ms);
+        let fact = Fact::Talked {
+            talk_ms: talk_ms - hold_ms,
+            hold_ms,
+        };
+        if let Some(queue) = &queue {
+            self.count_queue(&call.tenant, queue, fact);
+        }
+        if let Some(agent) = &call.agent {
+            self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
+        }
+        Some(Counted {
+            at: self.meta.now,
+            queue,
+            agent: call.agent.clone(),
+            fact,
+        })
+    }
+
+    /// Counts that the agent of this talk has passed its caller on, and notes it on this call. Does
+    /// nothing for a talk without an agent.
+    pub(crate) fn count_transfer(&mut self, id: CallId, tenant: &TenantId, talk: &Talk) {
+        let Some(agent) = &talk.agent else {
+            return;
+        };
+        self.count_agent(&(tenant.clone(), agent.clone()), Fact::Transferred);
+        if let Some(queue) = &talk.queue {
+            self.count_queue(tenant, queue, Fact::Transferred);
+        }
+        self.note_counted(id, talk.queue.as_ref(), Some(agent), Fact::Transferred);
+    }
+
+    /// Counts an agent's time up to now, as spent in the state shown so far. To be called
+    /// before that state, or the queue served, changes.
+    pub(crate) fn count_time(&mut self, key: &Of<AgentId>) {
+        let now = self.meta.now;
+        if let Some(agent) = self.agents.get_mut(key) {
+            let from = std::mem::replace(&mut agent.counted_to, now);
+            self.count_span(key, from, now);
+        }
+    }
+
+    /// Does not count wrap-up for a time in which the exchange stood still. `before` is the time of the last entry.
+    ///
+    /// While nothing happens the log has no entries either, so only a deadline that no tick has followed shows a
+    /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
+    pub(crate) fn leave_standstill_out(&mut self, before: TimeMs) {
+        let now = self.meta.now;
+        let stopped = self.deadlines.first().map(|(due, _)| before.max(*due));
+        let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
+            return;
+        };
+        let agents = self.agents.iter();
+        let wrapping = agents.filter(|(_, agent)| agent.shown == AgentState::WrapUp);
+        let wrapping: Vec<Of<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
+        for key in wrapping {
+            if let Some(agent) = self.agents.get_mut_quietly(&key) {
+                let from = agent.counted_to;
+                agent.leave_out(stopped, now);
+                self.count_span(&key, from, stopped);
+            }
+        }
+    }
+
+    /// Counts the time from `from` to `to` as spent in the state that an agent is shown in.
+    fn count_span(&mut self, key: &Of<AgentId>, from: TimeMs, to: TimeMs) {
+        let Some(agent) = self.agents.get(key) else {
+            return;
+        };
+        let (shown, productive) = (agent.shown, agent.productive);
+        let queue = agent.serving.clone();
+        let pause = agent.counted_pause.clone();
+        let ms = to.since(from);
+        if ms == 0 || shown == AgentState::SignedOut {
+            return;
+        }
+        let whole = match shown {
+            AgentState::Offered => Some(Fact::Rang(ms)),
+            // Only campaign calls have wrap-up without a queue.
+            AgentState::WrapUp if queue.is_none() && self.has_level(2) => {
+                Some(Fact::OutboundWrapped(ms))
+            }
+            AgentState::WrapUp => Some(Fact::Wrapped(ms)),
+            _ => None,
+        };
+        if let Some(fact) = whole {
+            self.note_wrap_up(key, queue.as_ref(), fact);
+            self.count_agent(key, fact);
+            if let Some(queue) = queue {
+                self.count_queue(&key.0, &queue, fact);
+            }
+        }
+        let subject = (key.0.clone(), Subject::Agent(key.1.clone()));
+        for (at, ms) in spans(from, to) {
+            self.count(subject.clone(), at, staffed(shown, productive, ms));
+            if let Some(reason) = &pause {
+                self.figure_row(&subject).tally.note_pause(reason, ms);
+                let quarter = self.intervals.tallies.entry((subject.clone(), at));
+                quarter.or_default().note_pause(reason, ms);
+            }
+        }
+    }
+
+    /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
+    /// their number is limited.
+    pub(crate) fn pause_category(&self, agent: &Of<AgentId>, reason: &str) -> Option<String> {
+        let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
+        let row = self
+            .figures
+            .get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
+        let known = row.map(|row| &row.tally.pauses);
+        let fits = known.is_none_or(|known| {
+            known.contains_key(reason) || known.len() < limits::PAUSE_REASONS_COUNTED
+        });
+        let name = match reason {
+            _ if site.pause(reason).is_some() => reason,
+            _ if reason.starts_with(MISSED) => MISSED.trim_end(),
+            _ if fits => reason,
+            _ => "other",
+        };
+        Some(name.to_owned())
+    }
+
+    /// Counts a fact for the client of a call, unless a queue has counted it.
+    pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &Counted) {
+        let is_outside_queues = matches!(
+            counted.fact,
+            Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. }
+        );
+        if let Some(client) = cdr.client.clone().filter(|_| is_outside_queues) {
+            self.count(
+                (cdr.tenant.clone(), Subject::Client(client)),
+                counted.at,
+                counted.fact,
+            );
+        }
+    }
+
+    /// Queues where callers who entered differ from those who left and those who wait, in words.
+    /// Cheap: looks at counts only.
+    pub fn check_figures(&self) -> Vec<String> {
+        let queues = self.figures.iter().filter_map(|((tenant, subject), row)| {
+            let Subject::Queue(queue) = subject else {
+                return None;
+            };
+            let waiting = self.waiting_count(&(tenant.clone(), queue.clone()));
+            (row.tally.entered != row.tally.left() + waiting)
+                .then(|| format!("queue {queue}: callers entered and left differ"))
+        });
+        queues.collect()
+    }
+
+    /// An agent answered: counts by how much the estimated wait was wrong.
+    pub(crate) fn count_expected(&mut self, id: CallId) {
+        let Some(call) = self.calls.get(&id) else {
+            return;
+        };
+        let now = call.answered_at.unwrap_or(self.meta.now);
+        let Some(visit) = &call.visit else { return };
+        let Some(expected_ms) = visit.expected_ms else {
+            return;
+        };
+        let waited_ms = now.since(visit.entered_at);
+        let (tenant, queue) = (call.tenant.clone(), visit.queue.clone());
+        let off_ms = waited_ms.abs_diff(expected_ms);
+        self.count_queue(&tenant, &queue, Fact::Expected { waited_ms, off_ms });
+    }
+
+    /// Notes a fact on its call, counted for this queue and this agent.
+    pub(crate) fn note_counted(
+        &mut self,
+        id: CallId,
+        queue: Option<&QueueName>,
+        agent: Option<&AgentId>,
+        fact: Fact,
+    ) {
+        let at = self.meta.now;
+        let Some(call) = self.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        if call.counted.len() < limits::COUNTED_PER_CALL {
+            call.counted.push(Counted {
+                at,
+                queue: queue.cloned(),
+                agent: agent.cloned(),
+                fact,
+            });
+        }
+    }
+
+    /// Notes time that an agent has spent in wrap-up on the call that is wrapped up. Does nothing for other
+    /// facts.
+    fn note_wrap_up(&mut self, key: &Of<AgentId>, queue: Option<&QueueName>, fact: Fact) {
+        let agent = self.agents.get(key);
+        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
+        let Some(call) = last.map(|last| last.call) else {
+            return;
+        };
+        // The caller may have been passed on, and talk with somebody else.
+        let is_live = self.calls.get(&call).is_some_and(|row| !row.recorded);
+        if is_live {
+            return self.note_counted(call, queue, Some(&key.1), fact);
+        }
+        let wrapped = Counted {
+            at: self.meta.now,
+            queue: queue.cloned(),
+            agent: Some(key.1.clone()),
+            fact,
+        };
+        self.batch.wrapped.push((call, wrapped));
+    }
+
+    /// Counts what the caller of a call that is over has said about the talk. Returns the fact, to be
+    /// noted on the call.
+    #[must_use]
+    pub(crate) fn count_survey(&mut self, call: &CallRow) -> Option<Counted> {
+        let survey = call.survey.as_ref()?;
+        let (score, satisfied) = survey.score().zip(survey.is_satisfied())?;
+        let fact = Fact::Surveyed { satisfied };
+        self.count_queue(&call.tenant, &survey.queue, fact);
+        self.count_agent(&(call.tenant.clone(), survey.agent.clone()), fact);
+        let fields = [
+            ("queue", Value::from(survey.queue.as_str())),
+            ("agent", survey.agent.as_str().into()),
+            ("score", u64::from(score).into()),
+        ];
+        self.event("call.surveyed", call.id, fields);
+        Some(Counted {
+            at: self.meta.now,
+            queue: Some(survey.queue.clone()),
+            agent: Some(survey.agent.clone()),
+            fact,
+        })
+    }
+}
+
+/// The time of an agent in a state, as counted. A productive pause is work.
+fn staffed(shown: AgentState, productive: bool, ms: u64) -> Fact {
+    let busy = matches!(
+        shown,
+        AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp
+    );
+    let paused = shown == AgentState::Paused && !productive;
+    Fact::Staffed { ms, paused, busy }
+}
+
+/// An agent's time that is not counted yet: from the last count until `now`, by quarters.
+pub fn uncounted(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, Tally)> {
+    if agent.shown == AgentState::SignedOut {
+        return Vec::new();
+    }
+    let spans = spans(agent.counted_to, now).into_iter();
+    spans
+        .map(|(at, ms)| {
+            let mut tally = Tally::default();
+            tally.note(staffed(agent.shown, agent.productive, ms));
+            if let Some(reason) = &agent.counted_pause {
+                tally.note_pause(reason, ms);
+            }
+            (at, tally)
+        })
+        .collect()
+}
+
+/// The time from `from` to `to` by quarters, latest first, as (a moment in the quarter,
+/// ms). At most [`limits::QUARTERS_PER_SPAN`]; what is older counts in the oldest.
+fn spans(from: TimeMs, to: TimeMs) -> Vec<(TimeMs, u64)> {
+    let mut spans = Vec::new();
+    let mut end = to;
+    while end > from {
+        let quarter = quarter_of(TimeMs(end.0 - 1));
+        let last = spans.len() + 1 == limits::QUARTERS_PER_SPAN;
+        let begin = if last { from } else { quarter.max(from) };
+        spans.push((quarter, end.since(begin)));
+        end = begin;
+    }
+    spans
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::statistics::tally::QUARTER_MS;
+
+    #[test]
+    fn a_span_is_spread_over_its_quarters_and_loses_nothing() {
+        let q = QUARTER_MS;
+        let moment = |ms| TimeMs(1_000 * q + ms);
+        assert_eq!(spans(moment(5), moment(5)), []);
+        assert_eq!(spans(moment(0), moment(q)), [(moment(0), q)]);
+        assert_eq!(
+            spans(moment(q - 10), moment(2 * q + 7)),
+            [(moment(2 * q), 7), (moment(q), q), (moment(0), 10)]
+        );
+        let long = spans(TimeMs(3), moment(0));
+        assert_eq!(long.len(), limits::QUARTERS_PER_SPAN);
+        let sum: u64 = long.iter().map(|(_, ms)| ms).sum();
+        assert_eq!(sum, 1_000 * q - 3);
+    }
+}

@@ -1,0 +1,135 @@
+//! Facts noted on the calls of which they were counted, and callers who come to a queue again although
+//! an agent has answered them there.
+//!
+//! Invariant: every answer is counted as one that did not help at most once.
+
+use crate::acd::last_contact::{ContactRow, contact_key};
+use crate::acd::rules::queue_order::Delay;
+use crate::acd::saved_position::known_by;
+use crate::acd::wait_reason::Hindrance;
+use crate::call::CallRow;
+use crate::ids::{AgentId, CallId, QueueName};
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::{State, decode_row};
+use crate::statistics::tally::Fact;
+
+/// A caller who has come to a queue, or was answered there.
+#[derive(Clone, Debug)]
+pub(crate) struct Contact {
+    /// The call.
+    pub(crate) call: CallId,
+    /// The queue.
+    pub(crate) queue: QueueName,
+    /// The agent who has answered; `None` for a caller who has only come.
+    pub(crate) agent: Option<AgentId>,
+}
+
+impl State {
+    /// Looks at the callers who have come to queues with the last command, or were answered there.
+    pub(crate) fn note_contacts(&mut self, rows: &mut dyn Rows) {
+        for call in std::mem::take(&mut self.batch.own_crm.released) {
+            self.note_hindrance(call);
+        }
+        for contact in std::mem::take(&mut self.batch.contacts) {
+            if contact.agent.is_none() {
+                self.note_hindrance(contact.call);
+            }
+            let call = self.calls.get(&contact.call);
+            let Some(caller) = call.and_then(|call| self.lasting_name(call)) else {
+                continue;
+            };
+            match &contact.agent {
+                Some(agent) => self.note_served(rows, &contact, &caller, agent),
+                None => self.note_return(rows, &contact, &caller),
+            }
+        }
+    }
+
+    /// Notes why a caller who has come to a queue was offered to nobody yet.
+    fn note_hindrance(&mut self, id: CallId) {
+        let hindrance = self.hindrance_of(id);
+        if hindrance.is_some()
+            && let Some(call) = self.calls.get_mut_quietly(&id)
+        {
+            call.hindrance = hindrance;
+        }
+    }
+
+    fn hindrance_of(&self, id: CallId) -> Option<Hindrance> {
+        // A call that is held back for a moment is looked at when that is over.
+        let call = self.calls.get(&id).filter(|call| !call.awaits_card())?;
+        Some(match self.delay_of(call)? {
+            Delay::Rings(_) | Delay::Unheard => return None,
+            Delay::Kept(agent, _) => Hindrance::Kept(agent.clone()),
+            Delay::Skills => {
+                let visit = call.visit.as_ref()?;
+                let queue = (call.tenant.clone(), visit.queue.clone());
+                let rule = self.queue_spec(&queue)?.skills_at(visit.step);
+                Hindrance::Skills(rule.names().into_iter().cloned().collect())
+            }
+            Delay::NobodyAtWork => Hindrance::NobodyAtWork,
+            Delay::NobodyFree | Delay::Missed | Delay::Turn => Hindrance::AllBusy,
+        })
+    }
+
+    /// The words by which a caller is known in the next call; `None` for somebody who may be anybody.
+    fn lasting_name(&self, call: &CallRow) -> Option<String> {
+        let customer = call.customer.as_ref();
+        let customer = customer.map(|customer| format!("customer {customer}"));
+        customer.or_else(|| known_by(&self.served(call)))
+    }
+
+    fn note_served(
+        &mut self,
+        rows: &mut dyn Rows,
+        contact: &Contact,
+        caller: &str,
+        agent: &AgentId,
+    ) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&contact.call) else {
+            return;
+        };
+        let key = contact_key(now, &call.tenant, &contact.queue, caller);
+        let row = ContactRow {
+            at: now,
+            agent: agent.clone(),
+            call: contact.call,
+        };
+        self.writer(rows).put(Table::Contact, &key, &row);
+    }
+
+    /// A caller comes to a queue. If an agent has answered the same caller there lately, that answer has
+    /// not helped.
+    fn note_return(&mut self, rows: &mut dyn Rows, contact: &Contact, caller: &str) {
+        let now = self.meta.now;
+        let Some(call) = self.calls.get(&contact.call) else {
+            return;
+        };
+        let (tenant, queue) = (call.tenant.clone(), &contact.queue);
+        for at in [now, now.before(limits::RESOLVED_MS)] {
+            let key = contact_key(at, &tenant, queue, caller);
+            let row = rows.get(Table::Contact, &key);
+            let row = row.and_then(|row| decode_row::<ContactRow>(&row));
+            let is_meant = |row: &ContactRow| {
+                // A caller who was answered in this call is back from hold, or was passed on.
+                row.call != contact.call && now.since(row.at) <= limits::RESOLVED_MS
+            };
+            let Some(row) = row.filter(is_meant) else {
+                continue;
+            };
+            self.writer(rows).delete(Table::Contact, &key);
+            self.count_queue(&tenant, queue, Fact::CalledAgain);
+            let agent = (tenant, row.agent);
+            // The agent may have left the site since.
+            let is_there = self.agents.contains_key(&agent);
+            if is_there {
+                self.count_agent(&agent, Fact::CalledAgain);
+            }
+            let agent = Some(&agent.1).filter(|_| is_there);
+            self.note_counted(contact.call, Some(queue), agent, Fact::CalledAgain);
+            return;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The parts of a record that only statements of client companies need: whether the caller came after hours,
+//! how long wrap-up took, and for which company a call outside was made. And statements as they were sent.
+//!
+//! Invariant: the wrap-ups noted on calls and in their records add up to the wrap-up in the figures.
+
+use crate::call::CallRow;
+use crate::call::cdr::{CdrRow, record_of};
+use crate::ids::ClientName;
+use crate::limits;
+use crate::pbx::dial_plan::Destination;
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::statistics::statement::StatementRow;
+
+impl State {
+    /// True if a caller comes to a number whose hours are closed. Emergency calls and codes do not count.
+    pub(crate) fn comes_after_hours(
+        &self,
+        site: &Site,
+        to: &str,
+        destination: &Destination,
+    ) -> bool {
+        let is_led = !matches!(
+            destination,
+            Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..)
+        );
+        let number = site.numbers.get(to).filter(|_| is_led);
+        let hours = number.and_then(|number| number.hours.as_ref());
+        hours.is_some_and(|(hours, _)| !self.is_open(&site.tenant, hours))
+    }
+
+    /// The client company for which the caller, an extension, has called outside.
+    pub(crate) fn called_out_for(&self, call: &CallRow) -> Option<ClientName> {
+        let caller = call
+            .from
+            .extension
+            .as_ref()
+            .filter(|_| call.was_dialled_out())?;
+        let spec = self.site(&call.tenant)?.extensions.get(caller)?;
+        spec.client.clone()
+    }
+
+    /// Adds to the records of calls that are over the wrap-ups that have ended with this command.
+    pub(crate) fn complete_wrap_ups(&mut self, rows: &mut dyn Rows) {
+        for (id, wrapped) in std::mem::take(&mut self.batch.wrapped) {
+            let mut new = self.batch.cdrs.iter_mut();
+            if let Some(cdr) = new.find(|cdr| cdr.call == id) {
+                cdr.counted.push(wrapped.clone());
+                let cdr = cdr.clone();
+                self.count_for_client(&cdr, &wrapped);
+                continue;
+            }
+            let record = record_of(rows, id);
+            let has_room = |cdr: &CdrRow| cdr.counted.len() < limits::COUNTED_PER_CALL;
+            let Some(mut cdr) = record.filter(has_room) else {
+                continue;
+            };
+            self.count_for_client(&cdr, &wrapped);
+            cdr.counted.push(wrapped);
+            let key = cdr.id.0.to_be_bytes();
+            self.writer(rows).put(Table::Cdr, &key, &cdr);
+        }
+    }
+
+    /// Keeps a statement as its client company gets it. The first one of a month stays: a node that goes on
+    /// after a death sends the same.
+    pub(crate) fn keep_statement(&mut self, rows: &mut dyn Rows, row: &StatementRow) -> Reply {
+        if self.site(&row.tenant).is_none() {
+            return Reply::Refused(Refusal::NotFound(format!("tenant {}", row.tenant)));
+        }
+        let key = row.key();
+        if rows.get(Table::Statement, &key).is_none() {
+            self.writer(rows).put(Table::Statement, &key, row);
+        }
+        Reply::Done
+    }
+}

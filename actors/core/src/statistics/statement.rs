@@ -1,0 +1,531 @@
+//! The monthly statement of a client company: the calls that ended in a month, how well callers were served,
+//! and the money.
+//!
+//! Everything comes from the records of calls. [`Entry::of`] says how a statement sees a record, and
+//! [`Entry::is_in`] which figures count it. The sums ask there, and so do the lists of calls behind a figure:
+//! they cannot differ.
+//!
+//! Each call is counted once, however many queues it was in, by what was agreed on when it ended. Money is
+//! whole units times a price in millionths of the tenant's currency. Nothing is rounded here.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::LegRole;
+use crate::call::cdr::CdrRow;
+use crate::ids::{ClientName, NodeId, TenantId};
+use crate::site::{Agreed, ClientSpec, Numbering, PricedUnit, Site, Tariff};
+use crate::statistics::counted::Counted;
+use crate::statistics::tally::{Fact, Tally};
+use crate::time::TimeMs;
+
+const MINUTE_MS: u64 = 60_000;
+
+macro_rules! figures {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
+        /// A figure of a statement that leads to its calls.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum StatementFigure {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl StatementFigure {
+            /// All of them.
+            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$variant),*];
+
+            /// Its name in the interface.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+figures! {
+    /// All calls that came for the client company, or were made for it.
+    Calls = "calls",
+    /// Somebody of the house has talked with the caller, or with the party that was called.
+    Contacts = "contacts",
+    /// Came while the hours of the number were closed.
+    Closed = "closed",
+    /// Came into a queue.
+    Offered = "offered",
+    /// Answered there by an agent.
+    Answered = "answered",
+    /// Answered within the time that was agreed on.
+    AnsweredInTarget = "answered_in_target",
+    /// Answered later.
+    AnsweredLate = "answered_late",
+    /// Gave up before an answer.
+    Abandoned = "abandoned",
+    /// Gave up within the time that was agreed on.
+    AbandonedInTarget = "abandoned_in_target",
+    /// Gave up so soon that it may not count against the service level.
+    ShortAbandoned = "short_abandoned",
+    /// Went on elsewhere by a rule of the queue.
+    Overflowed = "overflowed",
+    /// Left with a callback.
+    CallbackTaken = "callback_taken",
+    /// Lost with a node.
+    NodeLost = "node_lost",
+    /// Came again after an answer that did not help.
+    CalledAgain = "called_again",
+    /// Judged by its caller after the talk.
+    Surveys = "surveys",
+    /// Judged as good.
+    Satisfied = "satisfied",
+    /// A contact for which no outcome was chosen.
+    WithoutOutcome = "without_outcome",
+    /// Was also in a queue of another client company, or of none. The client's own token does not see it.
+    Shared = "shared",
+}
+
+impl StatementFigure {
+    /// The figure with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|one| one.as_str() == name)
+    }
+}
+
+/// The agreement with a client company, and the prices of calls outside, as they hold from a time on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Terms {
+    /// From when on.
+    pub from: TimeMs,
+    /// The client company, as the site has it then.
+    pub client: ClientSpec,
+    /// The rest of the site, as far as prices need it.
+    house: Site,
+}
+
+impl Terms {
+    /// The terms of a site that is in force from a time on.
+    pub fn new(from: TimeMs, client: ClientSpec, (numbering, tariff): (Numbering, Tariff)) -> Self {
+        let house = Site {
+            numbering,
+            tariff,
+            ..Site::default()
+        };
+        Self {
+            from,
+            client,
+            house,
+        }
+    }
+
+    /// The terms that hold for a call that has ended then: the last that had come, or else the first.
+    pub fn at(all: &[Self], ended_at: TimeMs) -> Option<&Self> {
+        let come = all.iter().rev().find(|one| one.from <= ended_at);
+        come.or(all.first())
+    }
+
+    /// True if nothing that a statement shows differs.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.client == other.client && self.house == other.house
+    }
+
+    /// The currency of the prices; empty if the site names none.
+    pub fn currency(&self) -> &str {
+        &self.house.tariff.currency
+    }
+
+    /// The price of a minute to this number, as it was dialled beyond a trunk; 0 if no rate says it.
+    fn outside(&self, number: &str) -> u64 {
+        let number = self.house.whole_number(number);
+        self.house.tariff.price(&number).unwrap_or(0)
+    }
+}
+
+/// Minutes that have begun within such a time. There is one as soon as somebody has answered.
+fn begun_minutes(ms: u64) -> u64 {
+    ms.div_ceil(MINUTE_MS).max(1)
+}
+
+/// How a caller has left the queues. The first answer stands, whatever followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Left {
+    Answered,
+    Abandoned { short: bool },
+    Overflowed,
+    CallbackTaken,
+    NodeLost,
+}
+
+/// A call as a statement sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Entry {
+    /// `None` for a call that was in no queue.
+    left: Option<Left>,
+    /// The wait in queues until the caller was answered or left, ms.
+    waited_ms: u64,
+    in_target: bool,
+    has_talked: bool,
+    has_outcome: bool,
+    is_closed: bool,
+    is_shared: bool,
+    came_again: bool,
+    satisfied: Option<bool>,
+    talk_ms: u64,
+    wrap_ms: u64,
+}
+
+impl Entry {
+    /// A record by the terms that hold for it.
+    pub fn of(row: &CdrRow, terms: &Terms) -> Self {
+        let mut talks = row.talks();
+        let mut entry = Self {
+            has_talked: row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some()),
+            has_outcome: row.summary.outcome().is_some(),
+            is_shared: row
+                .queues()
+                .any(|queue| !terms.client.queues.contains(queue)),
+            talk_ms: row.talk_ms,
+            ..Self::default()
+        };
+        let mut entered = None;
+        for one in &row.counted {
+            entry.note(one, &mut entered);
+        }
+        entry.in_target = entry.waited_ms <= terms.client.agreed.sl_ms;
+        entry
+    }
+
+    /// Takes in a fact of the call. `entered` says since when the caller waits.
+    fn note(&mut self, one: &Counted, entered: &mut Option<TimeMs>) {
+        let since_ms = entered.map_or(0, |entered| one.at.since(entered));
+        let (left, waited_ms) = match one.fact {
+            Fact::Entered => {
+                *entered = Some(one.at);
+                self.left.get_or_insert(Left::Overflowed);
+                return;
+            }
+            // An agent has taken the caller over from a colleague, who had answered.
+            Fact::Answered { .. } if one.queue.is_none() => return,
+            Fact::Answered { wait_ms, .. } => (Left::Answered, wait_ms),
+            Fact::Abandoned { short, .. } => (Left::Abandoned { short }, since_ms),
+            Fact::Overflowed => (Left::Overflowed, since_ms),
+            Fact::CallbackTaken => (Left::CallbackTaken, since_ms),
+            Fact::NodeLost => (Left::NodeLost, since_ms),
+            Fact::Surveyed { satisfied } => {
+                self.satisfied = Some(satisfied);
+                return;
+            }
+            Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => {
+                self.wrap_ms = self.wrap_ms.saturating_add(ms);
+                return;
+            }
+            Fact::CalledAgain => {
+                self.came_again = true;
+                return;
+            }
+            Fact::Closed => {
+                self.is_closed = true;
+                return;
+            }
+            Fact::Offered
+            | Fact::Missed
+            | Fact::Transferred
+            | Fact::Talked { .. }
+            | Fact::Advert
+            | Fact::Outbound { .. }
+            | Fact::Ivr { .. }
+            | Fact::Expected { .. }
+            | Fact::Rang(_)
+            | Fact::Staffed { .. } => return,
+        };
+        if self.left != Some(Left::Answered) {
+            self.left = Some(left);
+            self.waited_ms = self.waited_ms.saturating_add(waited_ms);
+        }
+        *entered = None;
+    }
+
+    /// True if the figure counts the call.
+    pub fn is_in(&self, figure: StatementFigure) -> bool {
+        let is_answered = self.left == Some(Left::Answered);
+        let is_abandoned = matches!(self.left, Some(Left::Abandoned { .. }));
+        match figure {
+            StatementFigure::Calls => true,
+            StatementFigure::Contacts => self.has_talked,
+            StatementFigure::Closed => self.is_closed,
+            StatementFigure::Offered => self.left.is_some(),
+            StatementFigure::Answered => is_answered,
+            StatementFigure::AnsweredInTarget => is_answered && self.in_target,
+            StatementFigure::AnsweredLate => is_answered && !self.in_target,
+            StatementFigure::Abandoned => is_abandoned,
+            StatementFigure::AbandonedInTarget => is_abandoned && self.in_target,
+            StatementFigure::ShortAbandoned => self.left == Some(Left::Abandoned { short: true }),
+            StatementFigure::Overflowed => self.left == Some(Left::Overflowed),
+            StatementFigure::CallbackTaken => self.left == Some(Left::CallbackTaken),
+            StatementFigure::NodeLost => self.left == Some(Left::NodeLost),
+            StatementFigure::CalledAgain => self.came_again,
+            StatementFigure::Surveys => self.satisfied.is_some(),
+            StatementFigure::Satisfied => self.satisfied == Some(true),
+            StatementFigure::WithoutOutcome => self.has_talked && !self.has_outcome,
+            StatementFigure::Shared => self.is_shared,
+        }
+    }
+}
+
+/// Some units at one price.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Charge {
+    /// The unit.
+    pub per: PricedUnit,
+    /// The price of one, in millionths of the tenant's currency.
+    pub price: u64,
+    /// Their number.
+    pub units: u64,
+}
+
+impl Charge {
+    /// The money, in millionths.
+    pub fn sum(&self) -> u64 {
+        self.price.saturating_mul(self.units)
+    }
+}
+
+/// The two terms of the average handling time (AHT), as queue statistics count them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InboundWork {
+    /// Answers by agents.
+    pub answered: u64,
+    /// Talk, hold and wrap-up.
+    pub handling_ms: u64,
+}
+
+/// The sums of a month.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Statement {
+    /// The number of calls of each figure, by the name of the [`StatementFigure`].
+    pub calls: BTreeMap<String, u64>,
+    /// Contacts by the outcome that holds.
+    pub outcomes: BTreeMap<String, u64>,
+    /// Waits of answered callers, ms.
+    pub waited_ms: u64,
+    /// Talk of all calls, hold included, ms.
+    pub talk_ms: u64,
+    /// Wrap-up behind them, ms.
+    pub wrap_ms: u64,
+    /// The money, by unit and price.
+    pub charges: Vec<Charge>,
+    /// The service level that was agreed on last.
+    pub agreed: Agreed,
+    /// The currency of the prices.
+    pub currency: String,
+    /// The work in the client's queues; `None` in a statement of feature level 1.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub inbound: Option<InboundWork>,
+}
+
+impl Statement {
+    /// The number of calls that a figure counts.
+    pub fn count(&self, figure: StatementFigure) -> u64 {
+        self.calls.get(figure.as_str()).copied().unwrap_or(0)
+    }
+
+    /// The counts in the form in which the service level and the other shares are worked out for figures.
+    pub fn tally(&self) -> Tally {
+        Tally {
+            entered: self.count(StatementFigure::Offered),
+            answered: self.count(StatementFigure::Answered),
+            answered_in_target: self.count(StatementFigure::AnsweredInTarget),
+            abandoned: self.count(StatementFigure::Abandoned),
+            abandoned_in_target: self.count(StatementFigure::AbandonedInTarget),
+            short_abandoned: self.count(StatementFigure::ShortAbandoned),
+            surveys: self.count(StatementFigure::Surveys),
+            satisfied: self.count(StatementFigure::Satisfied),
+            called_again: self.count(StatementFigure::CalledAgain),
+            answered_wait_ms: self.waited_ms,
+            ..Tally::default()
+        }
+    }
+
+    /// Service level by the formula that was agreed on, in thousandths; `None` without callers.
+    pub fn service_level(&self) -> Option<u64> {
+        let tally = self.tally();
+        tally.service_level(self.agreed.sl_formula, tally.entered)
+    }
+
+    /// The average handling time (AHT), ms.
+    pub fn handling_ms(&self) -> Option<u64> {
+        if let Some(inbound) = self.inbound {
+            return inbound.handling_ms.checked_div(inbound.answered);
+        }
+        let all = self.talk_ms.saturating_add(self.wrap_ms);
+        all.checked_div(self.count(StatementFigure::Contacts))
+    }
+
+    /// The money that the client company pays, or that the calls cost the house, in millionths.
+    pub fn total(&self, is_cost: bool) -> u64 {
+        let charges = self.charges.iter();
+        let meant = charges.filter(|charge| charge.per.is_cost() == is_cost);
+        meant.fold(0, |sum, charge| sum.saturating_add(charge.sum()))
+    }
+}
+
+/// Adds up a statement, record by record.
+#[derive(Clone, Debug, Default)]
+pub struct Reckoning {
+    counts: [u64; StatementFigure::ALL.len()],
+    outcomes: BTreeMap<String, u64>,
+    /// Waits of answered callers, talk and wrap-up, ms.
+    waited_ms: u64,
+    talk_ms: u64,
+    wrap_ms: u64,
+    /// Units by what they are and what one costs.
+    charges: BTreeMap<(PricedUnit, u64), u64>,
+    /// Time of agents, ms, by the price of a minute.
+    agents_ms: BTreeMap<u64, u64>,
+    /// The facts of the client's queues.
+    inbound: Tally,
+}
+
+impl Reckoning {
+    /// Takes in a record of the client company, by the terms that hold for it.
+    pub fn add(&mut self, row: &CdrRow, terms: &Terms) {
+        let entry = Entry::of(row, terms);
+        for (figure, count) in StatementFigure::ALL.into_iter().zip(&mut self.counts) {
+            *count += u64::from(entry.is_in(figure));
+        }
+        if entry.left == Some(Left::Answered) {
+            self.waited_ms = self.waited_ms.saturating_add(entry.waited_ms);
+        }
+        self.talk_ms = self.talk_ms.saturating_add(entry.talk_ms);
+        self.wrap_ms = self.wrap_ms.saturating_add(entry.wrap_ms);
+        if let Some(price) = terms.client.agent_minute {
+            let spent = self.agents_ms.entry(price).or_default();
+            *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
+        }
+        let is_clients = |one: &&Counted| {
+            one.queue
+                .as_ref()
+                .is_some_and(|queue| terms.client.queues.contains(queue))
+        };
+        for one in row.counted.iter().filter(is_clients) {
+            self.inbound.note(one.fact);
+        }
+        if entry.has_talked {
+            self.add_contact(row, terms);
+        }
+        self.add_outside(row, terms);
+    }
+
+    fn add_contact(&mut self, row: &CdrRow, terms: &Terms) {
+        let outcomes = row.final_outcomes();
+        for outcome in &outcomes {
+            *self.outcomes.entry(outcome.name.clone()).or_default() += 1;
+        }
+        for price in &terms.client.prices {
+            let units = match &price.per {
+                PricedUnit::Call => 1,
+                PricedUnit::Minute => begun_minutes(row.talk_ms),
+                PricedUnit::Outcome(name) => outcomes
+                    .iter()
+                    .map(|one| u64::from(one.name == *name))
+                    .sum(),
+                // It is charged once, at the end.
+                PricedUnit::Month => 0,
+                // These are costs, and no price of a client company.
+                PricedUnit::AgentMinute | PricedUnit::TrunkMinute => 0,
+            };
+            // A price of the past for which nothing was done has no line.
+            if units > 0 {
+                self.charge(&price.per, price.amount, units);
+            }
+        }
+    }
+
+    /// The minutes of trunks that the exchange has called over.
+    fn add_outside(&mut self, row: &CdrRow, terms: &Terms) {
+        // A party that has talked on in another call is paid for there.
+        let legs = row.legs.iter().filter(|_| row.joined.is_none());
+        for leg in legs {
+            let number = match &leg.role {
+                LegRole::Trunk(_, number) => number.as_str(),
+                // The customer of a callback, who is the caller since the answer.
+                LegRole::Caller if row.trunk.is_some() => row.from.as_str(),
+                _ => continue,
+            };
+            // A leg without a target has called us.
+            let Some(answered_at) = leg.answered_at.filter(|_| leg.target.is_some()) else {
+                continue;
+            };
+            let ended_at = leg.ended_at.unwrap_or(row.ended_at);
+            let minutes = begun_minutes(ended_at.since(answered_at));
+            self.charge(&PricedUnit::TrunkMinute, terms.outside(number), minutes);
+        }
+    }
+
+    fn charge(&mut self, per: &PricedUnit, price: u64, units: u64) {
+        let sum = self.charges.entry((per.clone(), price)).or_default();
+        *sum = sum.saturating_add(units);
+    }
+
+    /// The statement, with the terms that hold at the end of the month, or now. They say what a month costs.
+    pub fn finish(mut self, last: &Terms) -> Statement {
+        for price in &last.client.prices {
+            let months = u64::from(price.per == PricedUnit::Month);
+            self.charge(&price.per, price.amount, months);
+        }
+        for (price, ms) in std::mem::take(&mut self.agents_ms) {
+            self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));
+        }
+        let names = StatementFigure::ALL.map(|figure| figure.as_str().to_owned());
+        let charges = self.charges.into_iter();
+        let charges = charges.map(|((per, price), units)| Charge { per, price, units });
+        Statement {
+            calls: names.into_iter().zip(self.counts).collect(),
+            outcomes: self.outcomes,
+            waited_ms: self.waited_ms,
+            talk_ms: self.talk_ms,
+            wrap_ms: self.wrap_ms,
+            charges: charges.collect(),
+            agreed: last.client.agreed.clone(),
+            currency: last.currency().to_owned(),
+            inbound: Some(InboundWork {
+                answered: self.inbound.answered,
+                handling_ms: self.inbound.handling_ms(),
+            }),
+        }
+    }
+}
+
+/// A statement as its client company got it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatementRow {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The client company.
+    pub client: ClientName,
+    /// The beginning of the month.
+    pub from: TimeMs,
+    /// When it was made.
+    pub made_at: TimeMs,
+    /// The node that has made it.
+    pub node: NodeId,
+    /// Its sums.
+    pub statement: Statement,
+}
+
+impl StatementRow {
+    /// Its key.
+    pub fn key(&self) -> Vec<u8> {
+        statement_key(&self.tenant, &self.client, self.from)
+    }
+}
+
+/// The key of the statement of the month that begins at `from`.
+pub fn statement_key(tenant: &TenantId, client: &ClientName, from: TimeMs) -> Vec<u8> {
+    let mut key = Vec::new();
+    for part in [tenant.as_str(), client.as_str()] {
+        key.extend_from_slice(part.as_bytes());
+        key.push(0);
+    }
+    key.extend_from_slice(&from.0.to_be_bytes());
+    key
+}

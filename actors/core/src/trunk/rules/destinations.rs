@@ -1,0 +1,206 @@
+//! Destinations of trunks that stop answering and answer again: learnt from OPTIONS where the
+//! site wants them checked, and from calls.
+
+use crate::ids::TrunkName;
+use crate::limits;
+use crate::operations::event::Value;
+use crate::site::{Site, TrunkAuth, TrunkSpec, uri_at};
+use crate::state::command::{DestinationSeen, Refusal, Reply};
+use crate::state::{Of, State};
+use crate::trunk::{Destination, Reach, TrunkRow};
+
+impl State {
+    /// Whether a trunk can be reached: one of its destinations suffices.
+    pub fn trunk_reach(&self, trunk: &Of<TrunkName>) -> Reach {
+        let spec = self
+            .site(&trunk.0)
+            .and_then(|site| site.trunks.get(&trunk.1));
+        let reaches = spec.into_iter().flat_map(|spec| &spec.destinations);
+        let reaches = reaches.map(|choice| self.destination_reach(trunk, &choice.what));
+        // Up is the highest, down the lowest: what is not known yet may still be up.
+        reaches.max().unwrap_or(Reach::Unknown)
+    }
+
+    /// Whether one destination of a trunk answers.
+    pub fn destination_reach(&self, trunk: &Of<TrunkName>, destination: &str) -> Reach {
+        let row = self.trunks.get(trunk);
+        let known = row.and_then(|row| row.destinations.get(destination));
+        known.map_or(Reach::Unknown, |known| known.reach)
+    }
+
+    /// True when a call should try every other way before this one. A destination that is not
+    /// checked gets its usual turn now and then; otherwise nobody would notice that it answers
+    /// again.
+    pub(crate) fn is_way_avoided(
+        &self,
+        site: &Site,
+        trunk: &Of<TrunkName>,
+        destination: &str,
+    ) -> bool {
+        let row = self.trunks.get(trunk);
+        let known = row.and_then(|row| row.destinations.get(destination));
+        let checked = site
+            .trunks
+            .get(&trunk.1)
+            .is_some_and(|spec| spec.qualify_s > 0);
+        let is_down = known.is_some_and(|known| {
+            let rests = self.meta.now.since(known.failed_at) < limits::DESTINATION_REST_MS;
+            known.reach == Reach::Down && (checked || rests)
+        });
+        is_down || self.is_unregistered(trunk)
+    }
+
+    /// A check found that a destination answers, or that it does not any more.
+    pub(crate) fn destination_seen(&mut self, seen: DestinationSeen) -> Reply {
+        let key = (seen.tenant, seen.trunk);
+        let spec = self.site(&key.0).and_then(|site| site.trunks.get(&key.1));
+        let is_checked = spec.is_some_and(|spec| {
+            let mut destinations = spec.destinations.iter();
+            spec.qualify_s > 0 && destinations.any(|choice| choice.what == seen.destination)
+        });
+        if !is_checked {
+            return Reply::Refused(Refusal::NotFound(seen.destination));
+        }
+        match seen.failed {
+            None => self.destination_answers(&key, &seen.destination, true),
+            Some(status) => {
+                let failures = limits::DESTINATION_FAILURES;
+                self.destination_fails(&key, &seen.destination, (status, failures), true);
+            }
+        }
+        Reply::Done
+    }
+
+    /// The destination, as the site writes it, to which a call with this URI went.
+    pub(crate) fn destination_of(&self, trunk: &Of<TrunkName>, uri: &str) -> Option<String> {
+        let (_, number) = uri.rsplit_once('@')?.0.split_once(':')?;
+        let spec = self.site(&trunk.0)?.trunks.get(&trunk.1)?;
+        let mut destinations = spec.destinations.iter().map(|choice| &choice.what);
+        let same = |one: &&String| uri_at(one, number) == uri;
+        destinations.find(same).cloned()
+    }
+
+    pub(crate) fn destination_answers(
+        &mut self,
+        trunk: &Of<TrunkName>,
+        destination: &str,
+        checked: bool,
+    ) {
+        let now = self.meta.now;
+        let row = self.trunks.get(trunk);
+        let known = row.and_then(|row| row.destinations.get(destination));
+        if known.is_some_and(|known| known.reach == Reach::Up && known.failures == 0) {
+            return;
+        }
+        let was_down = known.is_some_and(|known| known.reach == Reach::Down);
+        let since = known.filter(|known| known.reach == Reach::Up);
+        let since = since.map_or(now, |known| known.since);
+        let failed_at = known.map_or(now, |known| known.failed_at);
+        let fresh = Destination {
+            reach: Reach::Up,
+            since,
+            status: 200,
+            failures: 0,
+            failed_at,
+            checked,
+        };
+        let row = self.trunk_row(trunk);
+        row.destinations.insert(destination.to_owned(), fresh);
+        if was_down {
+            let fields = [("destination", Value::from(destination))];
+            self.event("trunk.up", &trunk.1, fields);
+        }
+    }
+
+    pub(crate) fn destination_fails(
+        &mut self,
+        trunk: &Of<TrunkName>,
+        destination: &str,
+        (status, failures): (u16, u32),
+        checked: bool,
+    ) {
+        let now = self.meta.now;
+        let row = self.trunk_row(trunk);
+        let known = row.destinations.entry(destination.to_owned());
+        let known = known.or_insert(Destination {
+            reach: Reach::Unknown,
+            since: now,
+            status,
+            failures: 0,
+            failed_at: now,
+            checked,
+        });
+        known.failures = known.failures.saturating_add(failures);
+        known.failed_at = now;
+        let dies = known.reach != Reach::Down && known.failures >= limits::DESTINATION_FAILURES;
+        if dies {
+            known.reach = Reach::Down;
+            known.since = now;
+            known.status = status;
+            known.checked = checked;
+        }
+        let why = known.why();
+        if dies {
+            let fields = [
+                ("destination", Value::from(destination)),
+                ("reason", why.into()),
+            ];
+            self.event("trunk.down", &trunk.1, fields);
+        }
+    }
+
+    /// Takes a trunk out of use for calls that go out, or back into use. Calls that come in over it are
+    /// taken as before, and nobody is cut off.
+    pub(crate) fn use_trunk(&mut self, trunk: &Of<TrunkName>, on: bool) -> Result<(), Refusal> {
+        let site = self.site(&trunk.0);
+        if !site.is_some_and(|site| site.trunks.contains_key(&trunk.1)) {
+            return Err(Refusal::NotFound(format!("trunk {}", trunk.1)));
+        }
+        self.trunk_row(trunk).is_off = !on;
+        let kind = if on { "trunk.used" } else { "trunk.unused" };
+        self.event(kind, &trunk.1, []);
+        Ok(())
+    }
+
+    /// The row of a trunk, to be changed.
+    pub(crate) fn trunk_row(&mut self, trunk: &Of<TrunkName>) -> &mut TrunkRow {
+        let new = || TrunkRow::new(trunk.0.clone(), trunk.1.clone());
+        self.trunks.get_or_insert_with(trunk, new)
+    }
+
+    /// Forgets destinations that have left the site, and results of checks that are no longer made.
+    pub(crate) fn site_destinations(&mut self, site: &Site) {
+        let stays = |trunk: &TrunkName, destination: &str, known: &Destination| {
+            let spec = site.trunks.get(trunk);
+            spec.is_some_and(|spec| {
+                let mut own = spec.destinations.iter();
+                own.any(|choice| choice.what == destination)
+                    && (spec.qualify_s > 0 || !known.checked)
+            })
+        };
+        let has_gone = |row: &TrunkRow| {
+            let mut all = row.destinations.iter();
+            row.tenant == site.tenant && all.any(|(one, known)| !stays(&row.name, one, known))
+        };
+        for row in self.trunks.iter_mut_if(has_gone) {
+            let TrunkRow {
+                name, destinations, ..
+            } = row;
+            destinations.retain(|destination, known| stays(name, destination, known));
+        }
+    }
+
+    /// True when a carrier that knows us by our registration does not have it: calls out are tried
+    /// over other trunks first.
+    fn is_unregistered(&self, trunk: &Of<TrunkName>) -> bool {
+        let spec = self.trunk_spec(trunk);
+        let row = self.trunks.get(trunk);
+        let registration = row.and_then(|row| row.registration.as_ref());
+        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register)
+            && registration.is_some_and(|known| !known.is_up)
+    }
+
+    pub(crate) fn trunk_spec(&self, trunk: &Of<TrunkName>) -> Option<&TrunkSpec> {
+        self.site(&trunk.0)?.trunks.get(&trunk.1)
+    }
+}

@@ -1,0 +1,152 @@
+//! Words of the exchange for callers who leave a message in a mailbox, and for its owner.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ivr::numerals::{counted, number};
+use crate::ivr::speech::{Language, Word};
+
+/// Digits of a caller's number that are read out; the rest is left out.
+const DIGITS_MAX: usize = 15;
+
+/// Something that is said in a mailbox.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MailWords {
+    /// To a caller: leave a message behind the tone.
+    Greeting,
+    /// To a caller: the message is saved.
+    Saved,
+    /// To a caller: the message may be lost.
+    Unsaved,
+    /// To a caller: the mailbox takes no messages.
+    Full,
+    /// To the owner: type the PIN.
+    Pin,
+    /// To the owner: how many messages there are.
+    Count {
+        /// Those that nobody has heard.
+        new: u16,
+        /// The others.
+        heard: u16,
+    },
+    /// To the owner: the next message is from this number; empty if it is not known.
+    From(String),
+    /// To the owner: which keys there are for a message.
+    Choices,
+    /// To the owner: the message is deleted.
+    Deleted,
+    /// To the owner: dial the extension that is to get the message.
+    Dial,
+    /// To the owner: that extension has it.
+    PassedOn,
+    /// To the owner: that is not possible.
+    Refused,
+    /// To the owner: there are no more messages, and a greeting can be spoken.
+    NoMore,
+    /// To the owner: speak the greeting behind the tone.
+    Speak,
+    /// To the owner: callers hear the new greeting from now on.
+    GreetingSaved,
+    /// To the owner: no node that is up has the sound of the message.
+    Missing,
+}
+
+/// The names of the recordings that say this.
+pub fn mail_words(language: Language, what: &MailWords) -> Vec<Word> {
+    let one = match what {
+        MailWords::Greeting => "mail-greeting",
+        MailWords::Saved => "mail-saved",
+        MailWords::Unsaved => "mail-unsaved",
+        MailWords::Full => "mail-full",
+        MailWords::Pin => "mail-pin",
+        MailWords::Count { new: 0, heard: 0 } => "mail-nothing",
+        MailWords::Count { new, heard } => return count_words(language, *new, *heard),
+        MailWords::From(number) => return from_words(language, number),
+        MailWords::Choices => "mail-choices",
+        MailWords::Deleted => "mail-deleted",
+        MailWords::Dial => "mail-dial",
+        MailWords::PassedOn => "mail-passed-on",
+        MailWords::Refused => "mail-refused",
+        MailWords::NoMore => "mail-no-more",
+        MailWords::Speak => "mail-speak",
+        MailWords::GreetingSaved => "mail-greeting-saved",
+        MailWords::Missing => "sound-missing",
+    };
+    vec![one]
+}
+
+fn count_words(language: Language, new: u16, heard: u16) -> Vec<Word> {
+    let mut words = vec!["mail-you-have"];
+    words.extend(counted(language, new.into()));
+    words.push(if new == 1 {
+        "mail-new-message"
+    } else {
+        "mail-new-messages"
+    });
+    if heard > 0 {
+        words.extend(counted(language, heard.into()));
+        words.push(if heard == 1 {
+            "mail-old-message"
+        } else {
+            "mail-old-messages"
+        });
+    }
+    words
+}
+
+/// A number is read out digit by digit.
+fn from_words(language: Language, from: &str) -> Vec<Word> {
+    let digits = from.chars().filter_map(|c| c.to_digit(10));
+    let digits = digits.take(DIGITS_MAX);
+    let digits = digits.flat_map(|digit| number(language, digit.into()));
+    let digits: Vec<Word> = digits.collect();
+    if digits.is_empty() {
+        return vec!["mail-from-unknown"];
+    }
+    [vec!["mail-from"], digits].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn said(language: Language, what: &MailWords) -> String {
+        mail_words(language, what).join(" ")
+    }
+
+    #[test]
+    fn the_owner_hears_how_many_messages_there_are() {
+        for (new, heard, wanted) in [
+            (0, 0, "mail-nothing"),
+            (1, 0, "mail-you-have 1 mail-new-message"),
+            (
+                0,
+                3,
+                "mail-you-have 0 mail-new-messages 3 mail-old-messages",
+            ),
+            (
+                12,
+                1,
+                "mail-you-have 12 mail-new-messages 1 mail-old-message",
+            ),
+        ] {
+            let count = MailWords::Count { new, heard };
+            assert_eq!(said(Language::En, &count), wanted);
+        }
+        let two = MailWords::Count { new: 2, heard: 0 };
+        let wanted = "mail-you-have two mail-new-messages";
+        assert_eq!(said(Language::Zh, &two), wanted);
+    }
+
+    #[test]
+    fn the_number_of_the_caller_is_read_digit_by_digit() {
+        for (number, wanted) in [
+            ("+49 30", "mail-from 4 9 3 0"),
+            ("1002", "mail-from 1 0 0 2"),
+            ("anonymous", "mail-from-unknown"),
+            ("", "mail-from-unknown"),
+        ] {
+            let from = MailWords::From(number.to_owned());
+            assert_eq!(said(Language::Zh, &from), wanted, "{number}");
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! Voicemail: the rules that `apply` runs.
+
+pub(crate) mod mailbox;

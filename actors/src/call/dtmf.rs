@@ -1,0 +1,214 @@
+//! Keys that a phone presses during a talk: the code that begins a transfer, then the number of the
+//! party to be asked, and perhaps the code that lets all three talk.
+//!
+//! They are put together here and committed as a whole. If another node takes the call over in the
+//! middle of a number, the phone has to dial that anew.
+//!
+//! Keys that are no code are for the other party. The legs are told so for each key, as soon as it is known.
+
+use ractor::ActorRef;
+use strowger_core::call::stage::Dials;
+use strowger_core::ids::LegId;
+use strowger_core::ivr::speech::Key;
+use strowger_core::state::command::Observation;
+use tokio::time::Instant;
+
+use super::{CallMessage, CallState};
+use crate::limits;
+use crate::ports::KeysFor;
+
+/// Ends a number before the pause that would end it.
+const COMPLETE: char = '#';
+
+/// True for digits that end with a pause.
+fn is_typed(meaning: &Dials) -> bool {
+    match meaning {
+        Dials::Number | Dials::Pin(_) => true,
+        Dials::Codes(_) => false,
+    }
+}
+
+/// Keys that mean nothing yet.
+#[derive(Debug, Default)]
+pub(super) struct Typed {
+    /// The leg of the phone.
+    leg: LegId,
+    keys: String,
+    /// When the last one was pressed.
+    at: Option<Instant>,
+    /// Rises with each key: only the pause after the last one ends a number.
+    count: u32,
+    /// Keys of which it is not known yet for whom they are, and the leg of their phone.
+    open: String,
+    open_at: LegId,
+}
+
+impl Typed {
+    /// Takes in a key. Returns all that was dialled, if that is complete.
+    fn take(&mut self, leg: LegId, key: Key, meaning: &Dials, now: Instant) -> Option<String> {
+        let key = key.as_char();
+        // A code counts only after a pause: the keys may be for a menu at the other end.
+        let is_old = |at: Instant| now.saturating_duration_since(at) >= limits::DIALLING_PAUSE;
+        if self.leg != leg || self.at.is_none_or(is_old) {
+            self.keys.clear();
+        }
+        (self.leg, self.at) = (leg, Some(now));
+        self.count = self.count.wrapping_add(1);
+        let is_complete = match meaning {
+            Dials::Number | Dials::Pin(_) if key == COMPLETE => true,
+            Dials::Number | Dials::Codes(_) | Dials::Pin(_) => {
+                if self.keys.len() < limits::DIALLED_MAX {
+                    self.keys.push(key);
+                }
+                match meaning {
+                    Dials::Number => false,
+                    Dials::Codes(codes) => codes.contains(&self.keys),
+                    Dials::Pin(pin) => self.keys.len() >= pin.len(),
+                }
+            }
+        };
+        is_complete.then(|| std::mem::take(&mut self.keys))
+    }
+
+    /// True if the keys so far are the beginning of one of these codes.
+    fn begins(&self, codes: &[String]) -> bool {
+        codes.iter().any(|code| code.starts_with(&self.keys))
+    }
+}
+
+impl CallState {
+    /// The meaning of the keys that the phone of a leg presses now.
+    fn dials(&self, leg: LegId) -> Option<Dials> {
+        let state = self.context.state.read();
+        let row = state.calls.get(&self.call)?;
+        state.dials(row, leg)
+    }
+
+    /// Takes in a key that was pressed during a talk.
+    pub(super) fn type_key(&mut self, leg: LegId, key: Key, myself: &ActorRef<CallMessage>) {
+        if self.typed.open_at != leg {
+            self.settle_keys(KeysFor::OtherParty);
+            self.typed.open_at = leg;
+        }
+        self.typed.open.push(key.as_char());
+        let has_room = self.outbox.keys() < limits::KEYS_WAITING_MAX;
+        let Some(meaning) = self.dials(leg).filter(|_| has_room) else {
+            return self.settle_keys(KeysFor::OtherParty);
+        };
+        if let Some(keys) = self.typed.take(leg, key, &meaning, Instant::now()) {
+            self.settle_keys(KeysFor::Exchange);
+            return self.has_dialled(leg, keys, &meaning);
+        }
+        let pause = match &meaning {
+            Dials::Number | Dials::Pin(_) => {
+                self.settle_keys(KeysFor::Exchange);
+                limits::DIALLING_PAUSE
+            }
+            Dials::Codes(codes) if self.typed.begins(codes) => limits::CODE_AWAITED,
+            Dials::Codes(_) => return self.settle_keys(KeysFor::OtherParty),
+        };
+        let count = self.typed.count;
+        myself.send_after(pause, move || CallMessage::Typed(count));
+    }
+
+    /// Says for whom the keys are of which that was not known yet.
+    fn settle_keys(&mut self, party: KeysFor) {
+        let keys = std::mem::take(&mut self.typed.open);
+        if !keys.is_empty() {
+            let leg = self.typed.open_at;
+            self.context.legs.keys_are_for(leg, &keys, party);
+        }
+    }
+
+    /// A pause has followed the key with this number. If that was the last one, the number is
+    /// complete, or the keys are no code.
+    pub(super) fn end_number(&mut self, count: u32) {
+        if self.typed.count != count {
+            return;
+        }
+        if self.typed.open.is_empty() {
+            self.dial_typed(self.typed.leg);
+        } else {
+            // The rest of a code may still follow: what was typed stays.
+            self.settle_keys(KeysFor::OtherParty);
+        }
+    }
+
+    /// Dials the number that a phone has typed so far: after a pause, or because it hangs up.
+    pub(super) fn dial_typed(&mut self, leg: LegId) {
+        if self.typed.leg != leg || self.typed.keys.is_empty() {
+            return;
+        }
+        let keys = std::mem::take(&mut self.typed.keys);
+        if let Some(meaning) = self.dials(leg).filter(is_typed) {
+            self.has_dialled(leg, keys, &meaning);
+        }
+    }
+
+    fn has_dialled(&mut self, leg: LegId, keys: String, meaning: &Dials) {
+        let digits = match meaning {
+            Dials::Codes(_) => keys,
+            Dials::Number => self.context.legs.as_written(leg, keys),
+            // Many press # after the last key.
+            Dials::Pin(_) if keys.is_empty() => return,
+            Dials::Pin(pin) => {
+                let is_right = keys == *pin;
+                return self.outbox.push(Observation::PinTyped { leg, is_right });
+            }
+        };
+        self.outbox.push(Observation::Dialled { leg, digits });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Presses these keys, each after so many seconds, and returns what was dialled.
+    fn press(typed: &mut Typed, keys: &[(u64, char)], meaning: &Dials) -> Vec<String> {
+        let mut now = typed.at.unwrap_or_else(Instant::now);
+        let mut dialled = Vec::new();
+        for (pause_s, key) in keys {
+            now += Duration::from_secs(*pause_s);
+            let key = Key::parse(*key).expect("a key");
+            dialled.extend(typed.take(LegId(1), key, meaning, now));
+        }
+        dialled
+    }
+
+    #[test]
+    fn a_code_counts_only_after_a_pause() {
+        let code = Dials::Codes(vec!["*2".to_owned(), "*3".to_owned()]);
+        let mut typed = Typed::default();
+        assert_eq!(press(&mut typed, &[(0, '*'), (1, '2')], &code), ["*2"]);
+        // Somebody answers the questions of a machine.
+        let menu = [(9, '1'), (1, '*'), (0, '2'), (1, '#')];
+        assert!(press(&mut typed, &menu, &code).is_empty());
+        assert_eq!(press(&mut typed, &[(9, '*'), (0, '3')], &code), ["*3"]);
+    }
+
+    #[test]
+    fn a_pin_is_complete_with_its_last_key() {
+        let pin = Dials::Pin("1234".to_owned());
+        let mut typed = Typed::default();
+        let keys = [(0, '1'), (1, '2'), (1, '3'), (1, '4'), (1, '9'), (1, '#')];
+        assert_eq!(press(&mut typed, &keys, &pin), ["1234", "9"]);
+    }
+
+    #[test]
+    fn a_number_goes_on_to_its_last_key() {
+        let mut typed = Typed::default();
+        let keys = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
+        let dialled = press(&mut typed, &keys, &Dials::Number);
+        assert_eq!(
+            dialled,
+            ["1003", ""],
+            "an empty number takes the caller back"
+        );
+        let endless = [(0, '7'); 100];
+        assert!(press(&mut typed, &endless, &Dials::Number).is_empty());
+        assert_eq!(typed.keys.len(), limits::DIALLED_MAX);
+    }
+}

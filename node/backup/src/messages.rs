@@ -1,0 +1,122 @@
+//! The sound of messages and greetings in mailboxes, as a backup has it: small, and often the only copy of what somebody
+//! wanted. Call recordings are included on request, in the same form.
+//!
+//! It stays sealed with the key in its row. The file of a message is like that of a node: a passage begins at each
+//! multiple of [`chunk::BYTES`].
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use strowger_cluster::copy::CopiedRows;
+use strowger_core::ids::RecordingId;
+use strowger_core::ports::Table;
+use strowger_core::recording::RecordingRow;
+use strowger_core::state::decode_row;
+use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_recording::chunk;
+use strowger_recording::store::Store;
+
+use super::manifest::Manifest;
+
+/// Samples of the sound of each message and greeting that was put on the disk.
+pub(super) type Samples = BTreeMap<RecordingId, u64>;
+
+/// Sounds that the copied rows speak of.
+#[derive(Debug, Default)]
+pub(super) struct Spoken {
+    /// Messages and greetings that are complete.
+    pub(super) messages: Vec<RecordingId>,
+    /// Finished call recordings that have audio and are not archived.
+    pub(super) recordings: Vec<RecordingId>,
+}
+
+impl Spoken {
+    /// Takes in some of the rows.
+    pub(super) fn note(&mut self, some: &CopiedRows) {
+        let rows = some.values(Table::Message);
+        let rows = rows.filter_map(decode_row::<MessageRow>);
+        let ended = rows.filter(|row| row.ended_at.is_some());
+        self.messages.extend(ended.map(|row| row.id));
+        let recordings = some
+            .values(Table::Recording)
+            .filter_map(decode_row::<RecordingRow>);
+        let local = recordings.filter(|row| !row.is_message && row.archived().is_none());
+        let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
+        self.recordings.extend(finished.map(|row| row.id));
+    }
+}
+
+/// Puts the sound of all messages in a backup into the data folder of a node.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<Samples> {
+    let store = Store::new(data);
+    let mut restored = Samples::new();
+    for file in manifest.messages() {
+        let name = Path::new(&file.path).file_name();
+        let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
+        let id = id.ok_or_else(|| io::Error::other(format!("{} is no message", file.path)))?;
+        for passage in std::fs::read(from.join(&file.path))?.chunks(chunk::BYTES) {
+            store.add(id, passage)?;
+        }
+        store.sync(id)?;
+        let passages = store.passages(id).into_iter();
+        let samples = passages.map(|(_, place)| u64::from(place.samples)).sum();
+        restored.insert(id, samples);
+    }
+    Ok(restored)
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_cluster::copy::Taken;
+
+    use super::super::manifest::{FORMAT, FileHash};
+    use super::*;
+    use strowger_platform::secrets::Vault;
+
+    #[test]
+    fn message_from_a_backup_has_all_its_passages() {
+        let (backup, data) = (tempfile::tempdir(), tempfile::tempdir());
+        let (backup, data) = (backup.expect("a folder"), data.expect("a folder"));
+        let id = RecordingId(7);
+        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
+        let key = vault.sound_key(id, &vault.new_sound_key(id));
+        let key = key.expect("its own");
+        let mut file = chunk::write(&key, id, 1, 0, &[1; 600]);
+        file.resize(chunk::BYTES, 0);
+        file.extend(chunk::write(&key, id, 2, 300, &[2; 200]));
+        let path = format!("messages/{id}");
+        std::fs::create_dir(backup.path().join("messages")).expect("writable");
+        std::fs::write(backup.path().join(&path), &file).expect("writable");
+        let manifest = Manifest {
+            format: FORMAT,
+            cluster: String::new(),
+            name: String::new(),
+            node: 1,
+            taken: Taken {
+                term: 1,
+                leader: 1,
+                index: 9,
+            },
+            state_hash: String::new(),
+            feature_level: 1,
+            version: String::new(),
+            taken_at: String::new(),
+            rows: 0,
+            files: vec![FileHash {
+                path,
+                bytes: 0,
+                blake3: String::new(),
+            }],
+        };
+        let restored = restore(&manifest, backup.path(), data.path()).expect("written");
+        assert_eq!(restored, Samples::from([(id, 400)]));
+        let store = Store::new(data.path());
+        let sound = |number| chunk::open(&key, id, &store.passage(id, number)?);
+        assert_eq!(sound(0), Some(vec![1; 600]));
+        assert_eq!(sound(1), Some(vec![2; 200]));
+    }
+}

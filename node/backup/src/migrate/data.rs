@@ -1,0 +1,147 @@
+//! Migrates a data directory. The node keeps its number, CA and admin token, and becomes the only member.
+
+use std::cell::RefCell;
+use std::path::Path;
+
+use strowger_cluster::identity::{self, Identity};
+use strowger_cluster::offline::{self, Founding, RawStore};
+use strowger_core::ports::{Machine, RowsRead};
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::machine::encode_command;
+use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_core::time::TimeMs;
+use strowger_platform::blobs::BlobStore;
+use strowger_platform::bootstrap;
+use strowger_platform::doctor::Idle;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::secrets::{SealKey, Vault};
+
+use super::postcard::{self, raft};
+use super::{
+    Counts, MigrateOptions, already_current, convert_rows, failed, unreadable, unwritable,
+};
+
+/// Returns what was written, and the operator's next step.
+pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Fault> {
+    let (from, to) = (&options.from, &options.to);
+    let mut identity = read_identity(from)?;
+    if options.key.is_some() || options.without_key {
+        let what = "--key and --without-key apply to backups only";
+        return Err(Fault::new(
+            code::USAGE,
+            what,
+            "omit the flag: a data directory contains its key",
+        ));
+    }
+    let store = RawStore::open(from).map_err(|error| unreadable(from, &error))?;
+    let applied = store.applied().map_err(|error| unreadable(from, &error))?;
+    let (taken, mut members) = raft::applied(&applied).map_err(|why| unreadable(from, &why))?;
+    check_log(&store, taken.index, options)?;
+    let own = members.remove_entry(&identity.node);
+    identity.seeds =
+        vec![own.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
+    identity.founder = true;
+
+    let seal = SealKey::parse(&Vault::new(|context| identity.derive_key(context)).export_key());
+    let seal = seal.expect("a vault exports a valid key");
+    let file = to.join("rows");
+    let rows = store
+        .rows()
+        .map(|row| row.map_err(|error| error.to_string()));
+    let counts = convert_rows(rows, Some(&seal), from, &file)?;
+    copy_blobs(from, to)?;
+    let founding = Founding {
+        identity: &identity,
+        rows: &file,
+        taken,
+        first: &RefCell::new(vec![encode_command(&Command::Refounded)]),
+        // The downtime is not talk time of the calls that were in progress.
+        is_backdated: true,
+    };
+    let mut as_of = TimeMs::default();
+    let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
+    offline::found_from(to, &founding, |_, _, value| Some(value), check)
+        .map_err(|error| unreadable(from, &error))?;
+    std::fs::remove_file(&file).map_err(|error| unwritable(&file, &error))?;
+    bootstrap::write_access_files(to, &identity)?;
+    let next = format!(
+        "This is node {} as of {} (log entry {}). Point [node] data in its node file at the new directory and \
+         start it. Then join the other nodes, each with an empty data directory: `strowger node invite`.",
+        identity.node,
+        as_of.rfc3339(),
+        taken.index
+    );
+    Ok((counts, next))
+}
+
+fn read_identity(from: &Path) -> Result<Identity, Fault> {
+    if !from.join("identity").exists() {
+        let next = "give the directory that [node] data names in the node file as --from";
+        return Err(failed(from, &"not a data directory or a backup", next));
+    }
+    match identity::read_encoded(from).map_err(|error| unreadable(from, &error))? {
+        (identity::POSTCARD_VERSION, body) => {
+            postcard::identity(&body).map_err(|why| unreadable(from, &why))
+        }
+        _ => Err(already_current(from)),
+    }
+}
+
+/// Only the old version can apply its commands, and those after `applied` may have been acknowledged.
+fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result<(), Fault> {
+    let from = &options.from;
+    let mut unapplied = 0;
+    for entry in store.entries_after(applied) {
+        let entry = entry.map_err(|error| unreadable(from, &error))?;
+        unapplied += raft::user_commands(&entry).map_err(|why| unreadable(from, &why))?;
+    }
+    if unapplied == 0 {
+        return Ok(());
+    }
+    if options.discard_unapplied {
+        eprintln!("warning: discarding {unapplied} unapplied changes after log entry {applied}");
+        return Ok(());
+    }
+    let what = format!(
+        "{unapplied} changes after log entry {applied} were not applied before the node stopped"
+    );
+    let next = "start the cluster with the old version and stop it while idle, or drop them with --discard-unapplied";
+    Err(failed(from, &what, next))
+}
+
+/// Copies the audio files of a data directory, each checked against the hash that names it.
+fn copy_blobs(from: &Path, to: &Path) -> Result<(), Fault> {
+    let target = BlobStore::new(to.join("blobs"));
+    let files = BlobStore::new(from.join("blobs")).examine();
+    for file in files.map_err(|error| unreadable(from, &error))? {
+        file.content.map_err(|why| unreadable(&file.path, &why))?;
+        let bytes = std::fs::read(&file.path).map_err(|error| unreadable(&file.path, &error))?;
+        target
+            .put_blocking(&bytes)
+            .map_err(|error| unwritable(to, &error))?;
+    }
+    Ok(())
+}
+
+/// Loads the converted rows as the node will, and checks them. Returns the time of the last entry.
+fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, String> {
+    let state = SharedState::default();
+    ExchangeMachine::new(state.clone(), Box::new(Idle)).restore(rows);
+    let state = state.read();
+    if state
+        .nodes
+        .values()
+        .any(|row| row.id.0 == node && row.diverged.is_some())
+    {
+        return Err("the node's state had diverged from its cluster".to_owned());
+    }
+    let blobs = BlobStore::new(data.join("blobs"));
+    let mut needed = state.sites.values().flat_map(|row| row.site.blobs.keys());
+    if let Some(missing) = needed.find(|id| !blobs.path(**id).exists()) {
+        return Err(format!("the node lacks the site's audio file {missing}"));
+    }
+    match state.check().first() {
+        Some(broken) => Err(format!("the state is inconsistent: {broken}")),
+        None => Ok(state.meta.now),
+    }
+}

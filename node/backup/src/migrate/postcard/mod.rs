@@ -1,0 +1,157 @@
+//! The postcard storage format, and its conversion to feature level 1. Nothing outside `migrate` uses it.
+//!
+//! Postcard stores no names, so the order of the fields and variants in these types is the format and
+//! must not change. Their names are those of level 1: a record is converted by serialising it with
+//! names and decoding the result as the current type. A field marked `skip_deserializing` is one that
+//! level 1 requires and this format lacks.
+
+mod acd;
+mod call;
+mod cluster;
+mod crm;
+pub(super) mod raft;
+mod site;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_cluster::identity::Identity;
+use strowger_core::acd::agent::AgentRow;
+use strowger_core::acd::callback::CallbackRow;
+use strowger_core::acd::explanation::Explanation;
+use strowger_core::acd::saved_position::PlaceRow;
+use strowger_core::call::CallRow;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::cluster::address::{AddressRow, NodeRow};
+use strowger_core::cluster::meta::{META_KEY, MetaRow};
+use strowger_core::crm::{Customer, ImportRow, Interaction, Reject, keys};
+use strowger_core::encoding::{self, encode};
+use strowger_core::operations::event::EventRow;
+use strowger_core::pbx::business_hours::HoursRow;
+use strowger_core::pbx::registration::RegistrationRow;
+use strowger_core::ports::Table;
+use strowger_core::state::{Deadline, SiteRow};
+use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::trunk::TrunkRow;
+use strowger_platform::secrets::{Hashes, SealKey};
+
+/// The feature level of converted data. The postcard format numbered its levels separately.
+pub(super) const LEVEL: u32 = 1;
+
+/// The first byte of every row.
+const ROW_VERSION: u8 = 1;
+
+/// A row in the current format: table, key and value.
+pub(super) type NewRow = (Table, Vec<u8>, Vec<u8>);
+
+/// Converts the body of an identity file.
+pub(super) fn identity(body: &[u8]) -> Result<Identity, String> {
+    upgrade::<cluster::Identity, _>(body)
+}
+
+/// Converts one row into the rows that replace it. Without `seal`, secrets are dropped.
+pub(super) fn convert(
+    table: Table,
+    key: &[u8],
+    value: &[u8],
+    seal: Option<&SealKey>,
+) -> Result<Vec<NewRow>, String> {
+    let converted = match table {
+        Table::Meta if key == META_KEY => encode(&MetaRow {
+            feature_level: LEVEL,
+            ..upgrade_row::<cluster::MetaRow, _>(value)?
+        }),
+        Table::Node => transcode::<cluster::NodeRow, NodeRow>(value)?,
+        Table::Address => transcode::<cluster::AddressRow, AddressRow>(value)?,
+        Table::Event => transcode::<cluster::EventRow, EventRow>(value)?,
+        Table::Site => transcode::<site::SiteRow, SiteRow>(value)?,
+        Table::Hours => transcode::<site::HoursRow, HoursRow>(value)?,
+        Table::Registration => transcode::<call::RegistrationRow, RegistrationRow>(value)?,
+        Table::Call => transcode::<call::CallRow, CallRow>(value)?,
+        Table::Callback => transcode::<call::CallbackRow, CallbackRow>(value)?,
+        Table::Cdr => transcode::<call::CdrRow, CdrRow>(value)?,
+        Table::Agent => transcode::<acd::AgentRow, AgentRow>(value)?,
+        Table::Place => transcode::<acd::PlaceRow, PlaceRow>(value)?,
+        Table::Explanation => transcode::<acd::Explanation, Explanation>(value)?,
+        Table::Figure => transcode::<acd::FigureRow, FigureRow>(value)?,
+        Table::Interval => transcode::<acd::Tally, Tally>(value)?,
+        Table::Trunk => transcode::<acd::TrunkRow, TrunkRow>(value)?,
+        Table::Interaction => transcode::<crm::Interaction, Interaction>(value)?,
+        Table::CustomerImport if is_reject(key) => transcode::<crm::Reject, Reject>(value)?,
+        Table::CustomerImport => transcode::<crm::ImportRow, ImportRow>(value)?,
+        Table::CdrByCall | Table::CustomerByNumber => value.to_vec(),
+        Table::Customer => return customer(key, value),
+        Table::Timer => return timer(key),
+        Table::Secret => match seal {
+            Some(seal) => secret(seal, key, value)?,
+            None => return Ok(Vec::new()),
+        },
+        // The name index is rebuilt from the customers. The rest concerns the old cluster's processes:
+        // its hash comparison, replies to retries, orphaned legs and phone probes.
+        Table::CustomerByName | Table::Meta | Table::Reply | Table::Leftover | Table::Failing => {
+            return Ok(Vec::new());
+        }
+        _ => return Err("the postcard format has no such table".to_owned()),
+    };
+    Ok(vec![(table, key.to_vec(), converted)])
+}
+
+/// The old name index had whole names only; the current one has a row for each word.
+fn customer(key: &[u8], value: &[u8]) -> Result<Vec<NewRow>, String> {
+    let customer: Customer = upgrade_row::<crm::Customer, _>(value)?;
+    let profile = &customer.profile;
+    let names = keys::by_names(&customer.tenant, &profile.name, &profile.id).into_iter();
+    let mut rows = vec![(Table::Customer, key.to_vec(), encode(&customer))];
+    rows.extend(names.map(|name| (Table::CustomerByName, name, Vec::new())));
+    Ok(rows)
+}
+
+/// A timer is all key: its due time, then the encoded deadline.
+fn timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
+    let (due, deadline) = key.split_at_checked(8).ok_or("the key is too short")?;
+    let deadline = transcode::<cluster::Deadline, Deadline>(deadline)?;
+    Ok(vec![(Table::Timer, [due, &deadline].concat(), Vec::new())])
+}
+
+fn secret(seal: &SealKey, key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, String> {
+    let plain = seal.open_secret(key, sealed);
+    let plain = plain.ok_or("the key does not decrypt it, so it is another cluster's key")?;
+    let hashes: Hashes = upgrade::<cluster::Hashes, _>(&plain)?;
+    Ok(seal.seal_secret(key, &encode(&hashes)))
+}
+
+/// After the tenant, the key of an import has `i` and that of a rejected line has `r`.
+fn is_reject(key: &[u8]) -> bool {
+    key.iter().skip_while(|byte| **byte != 0).nth(1) == Some(&b'r')
+}
+
+/// Encodes through the current type, because nodes compare hashes of its exact bytes.
+fn transcode<Old, New>(row: &[u8]) -> Result<Vec<u8>, String>
+where
+    Old: DeserializeOwned + Serialize,
+    New: DeserializeOwned + Serialize,
+{
+    upgrade_row::<Old, New>(row).map(|new| encode(&new))
+}
+
+fn upgrade_row<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(
+    row: &[u8],
+) -> Result<New, String> {
+    upgrade::<Old, New>(
+        row.strip_prefix(&[ROW_VERSION])
+            .ok_or("unknown row version")?,
+    )
+}
+
+fn upgrade<Old: DeserializeOwned + Serialize, New: DeserializeOwned>(
+    bytes: &[u8],
+) -> Result<New, String> {
+    encoding::decode(&encode(&decode::<Old>(bytes)?)).map_err(|error| error.to_string())
+}
+
+/// Trailing bytes are an error: they would be fields that the conversion drops.
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    match postcard::take_from_bytes(bytes).map_err(|error| error.to_string())? {
+        (value, []) => Ok(value),
+        (_, rest) => Err(format!("{} unexpected trailing bytes", rest.len())),
+    }
+}

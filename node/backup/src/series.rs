@@ -1,0 +1,110 @@
+//! A folder of backups, of which the newest are kept.
+//!
+//! Each has a folder of its own, named by its time in UTC. Anything with another name is left alone.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use strowger_core::cluster::host::KeptBackup;
+use strowger_core::time::TimeMs;
+
+/// The form of the names; 0 stands for any digit. So they sort by time.
+const FORM: &[u8] = b"0000-00-00T000000Z";
+/// The same, as it is written and read.
+const NAME: &str = "%Y-%m-%dT%H%M%SZ";
+
+/// The place of a backup that is taken at this time.
+pub fn place(folder: &Path, now: Timestamp) -> PathBuf {
+    folder.join(now.strftime(NAME).to_string())
+}
+
+/// When the backup with this name was taken; `None` if it is no name of one.
+fn time_of(name: &str) -> Option<TimeMs> {
+    let at = DateTime::strptime(NAME, name).ok()?;
+    let at = at.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    Some(TimeMs(at.as_millisecond().try_into().ok()?))
+}
+
+/// The backups in a folder that keeps `keep` of them, oldest first.
+pub fn kept(folder: &Path, keep: u16) -> Vec<KeptBackup> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut kept: Vec<KeptBackup> = entries
+        .filter_map(|entry| {
+            Some(KeptBackup {
+                at: time_of(entry.file_name().to_str()?)?,
+                place: entry.path().display().to_string(),
+                keep,
+            })
+        })
+        .collect();
+    kept.sort_by_key(|one| one.at);
+    kept
+}
+
+/// Removes all but the newest `keep` backups, and what was left by those that were broken off.
+///
+/// # Errors
+/// A folder cannot be read or removed.
+pub fn prune(folder: &Path, keep: usize) -> io::Result<()> {
+    let mut whole = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        let name = path.file_name().and_then(|name| name.to_str());
+        let name = name.unwrap_or_default();
+        if is_time(name) {
+            whole.push(path);
+        } else if name
+            .split_once(".partial-")
+            .is_some_and(|(name, _)| is_time(name))
+        {
+            std::fs::remove_dir_all(&path)?;
+        }
+    }
+    whole.sort();
+    let old = whole.len().saturating_sub(keep);
+    whole.iter().take(old).try_for_each(std::fs::remove_dir_all)
+}
+
+fn is_time(name: &str) -> bool {
+    let fits = |(letter, form): (u8, &u8)| match form {
+        b'0' => letter.is_ascii_digit(),
+        form => letter == *form,
+    };
+    name.len() == FORM.len() && name.bytes().zip(FORM).all(fits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn newest_backups_stay_and_other_folders_are_left_alone() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let make = |name: &str| std::fs::create_dir(folder.path().join(name)).expect("new");
+        for day in 1..=4 {
+            let now = Timestamp::from_second(day * 86_400).expect("a time");
+            std::fs::create_dir(place(folder.path(), now)).expect("new");
+        }
+        make("1970-01-02T000000Z.partial-77");
+        make("before-the-move");
+        prune(folder.path(), 2).expect("removed");
+        let left = std::fs::read_dir(folder.path())
+            .expect("a folder")
+            .flatten();
+        let mut left: Vec<_> = left.map(|entry| entry.file_name()).collect();
+        left.sort();
+        let wanted = [
+            "1970-01-04T000000Z",
+            "1970-01-05T000000Z",
+            "before-the-move",
+        ];
+        assert_eq!(left, wanted);
+        let kept = kept(folder.path(), 2);
+        let times: Vec<u64> = kept.iter().map(|one| one.at.0).collect();
+        assert_eq!(times, [3 * 86_400_000, 4 * 86_400_000]);
+        assert!(kept[0].place.ends_with("/1970-01-04T000000Z"));
+    }
+}

@@ -1,0 +1,195 @@
+//! The rows of messages and recordings in an exchange that is restored: which of them can still be heard.
+
+use std::path::Path;
+
+use strowger_core::ids::NodeId;
+use strowger_core::recording::RecordingRow;
+use strowger_core::state::{decode_row, encode_row};
+use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::secrets::{SealKey, Vault};
+
+use super::manifest::Manifest;
+use super::messages::{self, Samples};
+
+/// The audio that a backup has, and the audio that it lacks.
+pub(super) struct Sounds {
+    /// The node that has the messages now.
+    node: NodeId,
+    messages: Samples,
+    /// Recordings of calls that had sound.
+    recordings: u64,
+    /// Messages without sound.
+    silent: u64,
+}
+
+impl Sounds {
+    /// Puts the messages of a backup into the data folder. Without the old key nobody could hear them.
+    pub(super) fn restore(
+        (manifest, from): (&Manifest, &Path),
+        config: &NodeConfig,
+        has_key: bool,
+    ) -> std::io::Result<Self> {
+        let messages = if has_key {
+            messages::restore(manifest, from, &config.data)?
+        } else {
+            Samples::new()
+        };
+        Ok(Self {
+            node: NodeId(config.id),
+            messages,
+            recordings: 0,
+            silent: 0,
+        })
+    }
+
+    /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.
+    /// Without the old cluster's key nobody can hear it any more.
+    pub(super) fn recording(
+        &mut self,
+        vault: &Vault,
+        old: Option<&SealKey>,
+        value: Vec<u8>,
+    ) -> Vec<u8> {
+        let Some(row) = decode_row::<RecordingRow>(&value) else {
+            return value;
+        };
+        let key = old.and_then(|old| vault.reseal_sound_key(old, row.id, &row.key));
+        let samples = self.messages.get(&row.id).copied();
+        if !row.is_message && row.samples > 0 && samples.is_none() && row.archived().is_none() {
+            self.recordings += 1;
+        }
+        encode_row(&RecordingRow {
+            key: key.unwrap_or_default(),
+            copies: samples.map(|_| self.node).into_iter().collect(),
+            // Without copies this says that there was sound, and that it is lost.
+            samples: samples.unwrap_or(row.samples),
+            ..row
+        })
+    }
+
+    /// The row of a message, which says whether its sound is lost.
+    pub(super) fn message(&mut self, value: Vec<u8>) -> Vec<u8> {
+        let Some(row) = decode_row::<MessageRow>(&value) else {
+            return value;
+        };
+        let is_lost = !self.messages.contains_key(&row.id);
+        if row.is_message() && is_lost {
+            self.silent += 1;
+        }
+        encode_row(&MessageRow { is_lost, ..row })
+    }
+
+    /// Says which sounds are not there.
+    pub(super) fn tell(&self, data: &Path) {
+        if self.recordings > 0 {
+            eprintln!(
+                "{} recordings of calls have no sound: it is not in this backup. If you have copies of the folder \
+                 `recordings` of the old machines, put one into {} before this node starts",
+                self.recordings,
+                data.join("recordings").display()
+            );
+        }
+        if self.silent > 0 {
+            eprintln!(
+                "{} messages in mailboxes have lost their sound: `strowger mailbox list` says where",
+                self.silent
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::json;
+    use strowger_core::ids::{CallId, RecordingId, TenantId};
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    /// The sounds of a backup with the message 8, restored to the node 3.
+    fn sounds() -> Sounds {
+        Sounds {
+            node: NodeId(3),
+            messages: Samples::from([(RecordingId(8), 400)]),
+            recordings: 0,
+            silent: 0,
+        }
+    }
+
+    #[test]
+    fn restored_message_says_whether_its_sound_is_there() {
+        let vault = Vault::new(|context| blake3::derive_key(context, &[1; 32]));
+        let mut sounds = sounds();
+        for (id, is_there) in [(8, true), (9, false)] {
+            let row = json!({
+                "id": id, "tenant": "t", "mailbox": "1001", "to": "1001", "customer": null, "call": 1,
+                "from": {"number": "1", "display": "", "extension": null, "trunk": null, "e164": null,
+                    "hidden": false},
+                "left_at": 1, "ended_at": 9, "heard_at": null,
+            });
+            let row: MessageRow = serde_json::from_value(row).expect("a message");
+            let kept = sounds.message(encode_row(&row));
+            let kept = decode_row::<MessageRow>(&kept).expect("a message");
+            assert_eq!(kept.is_lost, !is_there, "{id}");
+            let row = json!({
+                "id": id, "call": 1, "tenant": "t", "from": "1", "to": "1001", "queue": null, "agents": [],
+                "began_at": 1, "ended_at": 9, "is_held": false, "review": null, "copies": [1, 2],
+                "samples": 500, "is_message": true,
+            });
+            let row: RecordingRow = serde_json::from_value(row).expect("a recording");
+            let kept = sounds.recording(&vault, None, encode_row(&row));
+            let kept = decode_row::<RecordingRow>(&kept).expect("a recording");
+            let (copies, samples) = if is_there {
+                (BTreeSet::from([NodeId(3)]), 400)
+            } else {
+                (BTreeSet::new(), 500)
+            };
+            assert_eq!((kept.copies, kept.samples), (copies, samples), "{id}");
+        }
+        assert_eq!((sounds.recordings, sounds.silent), (0, 1));
+    }
+
+    #[test]
+    fn recordings_can_be_heard_only_with_the_old_key() {
+        let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
+        let (old, new) = (vault(1), vault(2));
+        let id = RecordingId(7);
+        let row = RecordingRow {
+            id,
+            call: CallId(1),
+            tenant: TenantId::from("acme"),
+            from: String::new(),
+            to: String::new(),
+            queue: None,
+            queues: BTreeSet::new(),
+            agents: BTreeSet::new(),
+            began_at: TimeMs(0),
+            ended_at: Some(TimeMs(9)),
+            is_held: true,
+            review: None,
+            key: old.new_sound_key(id),
+            copies: BTreeSet::from([NodeId(1)]),
+            samples: 9,
+            is_message: false,
+            archive: None,
+            answers: None,
+            client: None,
+        };
+        let key = old.sound_key(id, &row.key).expect("its own");
+        let sealed = key.seal(b"place", b"sound");
+        let restored = |old: Option<&SealKey>| {
+            let row = sounds().recording(&new, old, encode_row(&row));
+            let row = decode_row::<RecordingRow>(&row).expect("a recording");
+            assert!(row.is_held && row.copies.is_empty(), "nobody has it yet");
+            assert_eq!(row.samples, 9, "there was sound");
+            let key = new.sound_key(id, &row.key)?;
+            key.open(b"place", &sealed)
+        };
+        let old_key = SealKey::parse(&old.export_key()).expect("a key");
+        assert_eq!(restored(Some(&old_key)).as_deref(), Some(&b"sound"[..]));
+        assert_eq!(restored(None), None);
+    }
+}

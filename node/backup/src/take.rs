@@ -1,0 +1,574 @@
+//! `strowgerd backup`: takes a backup from a running node and stores it.
+
+use std::fs::File;
+use std::io::{IsTerminal, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use rustls_pki_types::CertificateDer;
+use serde::de::DeserializeOwned;
+use strowger_api::ErrorBody;
+use strowger_cluster::copy::RowsFile;
+use strowger_core::cluster::host::{Disk, KeptBackup};
+use strowger_core::ids::RecordingId;
+use strowger_platform::alarms::wall;
+use strowger_platform::config::NodeConfig;
+use strowger_platform::disk::Room;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::{backup_status, bootstrap, runtime};
+use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
+use tokio::net::unix::pipe;
+
+use super::manifest::{FORMAT, FileHash, Manifest};
+use super::series;
+use super::wire::{End, Head, Kind};
+use crate::limits;
+
+/// The options of `strowgerd backup`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BackupOptions {
+    /// Node file of a node of this machine that runs
+    #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+    config: PathBuf,
+    /// Folder of the backup; it must not exist yet
+    #[arg(long, value_name = "DIR")]
+    to: PathBuf,
+    /// Take DIR as a folder of backups: add one, named by its time, and keep the newest N
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: Option<u16>,
+    /// File for the key that opens the secrets in the backup; keep it elsewhere
+    #[arg(long, value_name = "FILE")]
+    key_to: Option<PathBuf>,
+    /// Include the audio of call recordings that are not archived
+    #[arg(long)]
+    recordings: bool,
+}
+
+/// Takes a backup from a running node. The folder gets its name after everything in it is on
+/// disk. In a folder of backups, old ones are removed only then.
+///
+/// # Errors
+/// [`code::BACKUP_FAILED`], or the node's own error. No folder is left under the name.
+pub fn backup(options: &BackupOptions) -> Result<(), Fault> {
+    runtime::run(take_and_prune(options))
+}
+
+async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
+    let config = NodeConfig::load(&options.config)?;
+    let Some(keep) = options.keep else {
+        let at = wall();
+        take(&config, options, &options.to).await?;
+        let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
+        let taken = KeptBackup {
+            at,
+            place: place.display().to_string(),
+            keep: 0,
+        };
+        backup_status::leave(&config.data, Ok(vec![taken]));
+        return Ok(());
+    };
+    let place = series::place(&options.to, jiff::Timestamp::now());
+    let taken = take(&config, options, &place).await;
+    // These are taken by a timer. Somebody who takes one by hand sees the error.
+    let by_timer = !std::io::stderr().is_terminal();
+    if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
+        backup_status::leave(&config.data, Err(fault));
+    }
+    taken?;
+    let pruned = series::prune(&options.to, usize::from(keep));
+    let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
+    backup_status::leave(&config.data, Ok(series::kept(&folder, keep)));
+    pruned.map_err(|error| {
+        let what = format!("the backup was taken, but old ones are not removed: {error}");
+        let next = "remove them by hand";
+        Fault::new(code::BACKUP_FAILED, what, next).at(options.to.display().to_string())
+    })
+}
+
+async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result<(), Fault> {
+    let refused = |what: String| {
+        let next = "name a folder that does not exist, on a disk with room";
+        Fault::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
+    };
+    if to.exists() {
+        return Err(refused("it exists".to_owned()));
+    }
+    let (identity, vault) = bootstrap::load(config)?;
+    let token = bootstrap::read_token(&config.data)?;
+    let name = to.file_name().and_then(|name| name.to_str());
+    let name = name.ok_or_else(|| refused("it has no name".to_owned()))?;
+    let draft = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
+    let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let parent = parent.unwrap_or(Path::new(".")).to_owned();
+    let mut folder = std::fs::DirBuilder::new();
+    let made = folder.recursive(true).mode(0o700).create(&parent);
+    made.and_then(|()| folder.recursive(false).create(&draft))
+        .map_err(|error| refused(error.to_string()))?;
+    let written = async {
+        let (manifest, left_out) =
+            receive(config, &identity, &token, &draft, options.recordings).await?;
+        if options.recordings && left_out.roomless > 0 {
+            return Err(refused(
+                "there is not enough disk space for the recordings".to_owned(),
+            ));
+        }
+        let named = || -> std::io::Result<()> {
+            manifest.write(&draft)?;
+            File::open(&draft)?.sync_all()?;
+            std::fs::rename(&draft, to)?;
+            File::open(&parent)?.sync_all()
+        };
+        if let Some(file) = &options.key_to {
+            let wrote = write_key(file, &vault.export_key());
+            wrote.map_err(|error| refused(format!("{}: {error}", file.display())))?;
+        }
+        named().map_err(|error| refused(error.to_string()))?;
+        if options.key_to.is_some() {
+            backup_status::key_saved(&config.data);
+        }
+        Ok((manifest, left_out))
+    };
+    let (manifest, left_out): (Manifest, LeftOut) = match written.await {
+        Ok(written) => written,
+        Err(fault) => {
+            // The files are useless, and nobody would take the folder's temporary name for a
+            // backup.
+            let _ = std::fs::remove_dir_all(&draft);
+            return Err(fault);
+        }
+    };
+    let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
+    println!(
+        "backup cluster={} node={} entry={} rows={} files={} bytes={bytes} dir={}",
+        manifest.cluster,
+        manifest.node,
+        manifest.taken.index,
+        manifest.rows,
+        manifest.files.len(),
+        to.display()
+    );
+    left_out.tell();
+    Ok(())
+}
+
+/// Sounds that are not in a backup, although the rows speak of them.
+#[derive(Clone, Copy, Debug)]
+struct LeftOut {
+    /// Recordings of calls.
+    recordings: u64,
+    /// Messages in mailboxes that no machine has, or none that answers.
+    silent: u64,
+    /// Messages for which the disk of the backup has no room.
+    roomless: u64,
+}
+
+impl LeftOut {
+    /// Says so on standard error.
+    fn tell(self) {
+        if self.recordings > 0 {
+            eprintln!(
+                "the audio of {} call recordings is not included: add --recordings to include it",
+                self.recordings
+            );
+        }
+        if self.silent > 0 {
+            eprintln!(
+                "the audio of {} voicemail messages or recordings is missing or incomplete: no reachable node has it",
+                self.silent
+            );
+        }
+        if self.roomless > 0 {
+            eprintln!(
+                "the sound of {} messages in mailboxes is not in it: there is too little room on the disk",
+                self.roomless
+            );
+        }
+    }
+}
+
+/// Writes the key so that only the file's owner can read it. Overwrites no file.
+fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
+    let mut options = std::fs::OpenOptions::new();
+    let mut file = options
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    file.write_all(key.as_bytes())?;
+    file.write_all(b"\n")?;
+    file.sync_all()
+}
+
+fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
+    let what = format!("the node does not answer: {why}");
+    let fault = Fault::new(
+        code::BACKUP_FAILED,
+        what,
+        "start it, or name another's file",
+    );
+    Fault {
+        exit: strowger_platform::fault::Exit::Unreachable,
+        ..fault.at(config.file.display().to_string())
+    }
+}
+
+/// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
+async fn request(
+    config: &NodeConfig,
+    identity: &strowger_cluster::identity::Identity,
+    token: &str,
+    with_recordings: bool,
+) -> Result<ureq::Body, Fault> {
+    let address = std::net::SocketAddr::new(config.listen.address, config.listen.api);
+    let scheme = if address.ip().is_loopback() {
+        "http"
+    } else {
+        "https"
+    };
+    let agent = strowger_platform::http_client::agent(&[CertificateDer::from(
+        identity.authority_certificate(),
+    )]);
+    let query = if with_recordings {
+        "?recordings=true"
+    } else {
+        ""
+    };
+    let request = agent
+        .get(format!("{scheme}://{address}/v1/backup{query}"))
+        .header("Authorization", format!("Bearer {token}"));
+    // The timeouts of ureq would also limit the download, which may take hours.
+    let (sender, response) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || drop(sender.send(request.call())));
+    let Ok(Ok(response)) = tokio::time::timeout(limits::BACKUP_STALL_MAX, response).await else {
+        return Err(unreachable(config, "the request timed out"));
+    };
+    let (head, mut body) = response
+        .map_err(|error| unreachable(config, error))?
+        .into_parts();
+    if head.status.is_success() {
+        return Ok(body);
+    }
+    let ErrorBody { error } = body
+        .read_json()
+        .map_err(|_| unreachable(config, head.status))?;
+    let message = format!("{}: {}", error.code, error.what);
+    Err(Fault::of(
+        code::BACKUP_FAILED,
+        &message,
+        error.next.unwrap_or_default(),
+    ))
+}
+
+/// Makes a body readable with a stall timeout. A broken download ends early, and so lacks its final frame.
+fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
+    let (sender, receiver) = pipe::pipe()?;
+    let mut sender = File::from(sender.into_blocking_fd()?);
+    std::thread::spawn(move || std::io::copy(&mut body.into_reader(), &mut sender));
+    Ok(receiver)
+}
+
+/// Requests the backup and writes it into `folder`, except for the manifest.
+async fn receive(
+    config: &NodeConfig,
+    identity: &strowger_cluster::identity::Identity,
+    token: &str,
+    folder: &Path,
+    with_recordings: bool,
+) -> Result<(Manifest, LeftOut), Fault> {
+    let body = request(config, identity, token, with_recordings).await?;
+    let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
+    let taken = write_frames(&mut stream, folder).await;
+    taken.map_err(|why| {
+        let next = "look into the node's log, and try again";
+        Fault::new(code::BACKUP_FAILED, why, next).at(config.file.display().to_string())
+    })
+}
+
+/// The folders in a backup: the sound files of the site, and the messages in mailboxes.
+const PARTS: [&str; 2] = ["blobs", "messages"];
+
+/// A file being written, with its hash.
+struct Writing {
+    path: String,
+    file: File,
+    hasher: blake3::Hasher,
+    bytes: u64,
+}
+
+impl Writing {
+    fn begin(folder: &Path, path: String) -> std::io::Result<Self> {
+        Ok(Self {
+            file: File::create_new(folder.join(&path))?,
+            path,
+            hasher: blake3::Hasher::new(),
+            bytes: 0,
+        })
+    }
+
+    fn add(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+        self.file.write_all(bytes)?;
+        self.hasher.update(bytes);
+        self.bytes += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        Ok(())
+    }
+
+    fn finish(self) -> std::io::Result<FileHash> {
+        self.file.sync_all()?;
+        Ok(FileHash {
+            path: self.path,
+            bytes: self.bytes,
+            blake3: self.hasher.finalize().to_hex().to_string(),
+        })
+    }
+}
+
+/// The place of the next bytes.
+enum Next {
+    /// None are expected.
+    Nothing,
+    /// A file that has been begun.
+    File(Box<Writing>),
+    /// A message, whose file begins with its sound: one without gets none.
+    Message(RecordingId),
+    /// A message for which there is no room.
+    Roomless,
+}
+
+/// The files of a backup behind its rows, as they come.
+struct Files<'f> {
+    folder: &'f Path,
+    whole: Vec<FileHash>,
+    next: Next,
+    /// Messages for which there was no room.
+    roomless: u64,
+}
+
+impl<'f> Files<'f> {
+    fn new(folder: &'f Path) -> Self {
+        Self {
+            folder,
+            whole: Vec::new(),
+            next: Next::Nothing,
+            roomless: 0,
+        }
+    }
+
+    fn begin(&mut self, path: String) -> std::io::Result<()> {
+        let file = Writing::begin(self.folder, path)?;
+        self.next = Next::File(Box::new(file));
+        Ok(())
+    }
+
+    /// The present file is whole, if there is one.
+    fn end(&mut self) -> std::io::Result<()> {
+        if let Next::File(file) = std::mem::replace(&mut self.next, Next::Nothing) {
+            self.whole.push(file.finish()?);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
+        if let Next::Message(id) = self.next {
+            if has_room(self.folder) {
+                let begun = self.begin(format!("messages/{id}"));
+                begun.map_err(|error| error.to_string())?;
+            } else {
+                self.roomless += 1;
+                self.next = Next::Roomless;
+            }
+        }
+        match &mut self.next {
+            Next::File(file) => file.add(bytes).map_err(|error| error.to_string()),
+            Next::Roomless => Ok(()),
+            Next::Nothing | Next::Message(_) => Err("bytes of no file".to_owned()),
+        }
+    }
+}
+
+/// True if messages leave the disk as much room as a node wants that has its data there. Callers may have spoken
+/// gigabytes, and without room a node takes no more calls.
+fn has_room(folder: &Path) -> bool {
+    Room::of(folder).is_ok_and(|room| room.judge(Disk::Fine) == Disk::Fine)
+}
+
+async fn frame(
+    stream: &mut (impl AsyncRead + Unpin),
+    hasher: &mut blake3::Hasher,
+) -> Result<(Kind, Vec<u8>, blake3::Hash), String> {
+    let before = hasher.finalize();
+    let mut head = [0; 5];
+    let reading = async {
+        stream.read_exact(&mut head).await?;
+        let [kind, length @ ..] = head;
+        let length = usize::try_from(u32::from_be_bytes(length)).unwrap_or(usize::MAX);
+        if length > limits::BACKUP_FRAME_BYTES_MAX {
+            return Err(std::io::Error::other("a frame that is too long"));
+        }
+        let mut content = vec![0; length];
+        stream.read_exact(&mut content).await?;
+        Ok((kind, content))
+    };
+    let read = tokio::time::timeout(limits::BACKUP_STALL_MAX, reading).await;
+    let read = read.map_err(|_| "the node sends no more".to_owned())?;
+    let (kind, content) = read.map_err(|error| format!("the node broke it off: {error}"))?;
+    hasher.update(&head);
+    hasher.update(&content);
+    let kind = Kind::from_byte(kind).ok_or("a frame of an unknown kind")?;
+    Ok((kind, content, before))
+}
+
+fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
+    serde_json::from_slice(content).map_err(|error| error.to_string())
+}
+
+/// Writes the frames of a whole backup.
+async fn write_frames(
+    stream: &mut (impl AsyncRead + Unpin),
+    folder: &Path,
+) -> Result<(Manifest, LeftOut), String> {
+    let said = |error: std::io::Error| error.to_string();
+    let mut hasher = blake3::Hasher::new();
+    let (kind, content, _) = frame(stream, &mut hasher).await?;
+    if kind != Kind::Head {
+        return Err("it does not begin with its head".to_owned());
+    }
+    let head: Head = parse(&content)?;
+    for part in PARTS {
+        std::fs::create_dir(folder.join(part)).map_err(said)?;
+    }
+    let rows_path = folder.join("rows");
+    let mut rows = Some(RowsFile::create(&rows_path).map_err(said)?);
+    let mut files = Files::new(folder);
+    let end: End = loop {
+        let (kind, content, before) = frame(stream, &mut hasher).await?;
+        if kind != Kind::Rows
+            && let Some(rows) = rows.take()
+        {
+            rows.finish().map_err(said)?;
+            let hash = hash_file(&rows_path, "rows");
+            files.whole.push(hash.map_err(said)?);
+        }
+        if kind != Kind::Piece {
+            files.end().map_err(said)?;
+        }
+        match kind {
+            Kind::Rows => match &mut rows {
+                Some(rows) => rows.add(&content).map_err(said)?,
+                None => return Err("rows after the last of them".to_owned()),
+            },
+            Kind::Blob => {
+                let path = format!("blobs/{}", hex::encode(&content));
+                files.begin(path).map_err(said)?;
+            }
+            Kind::Message => {
+                let id: Result<[u8; 8], _> = content.try_into();
+                let id = id.map_err(|_| "a message without an id")?;
+                files.next = Next::Message(RecordingId(u64::from_be_bytes(id)));
+            }
+            Kind::Piece => files.add(&content)?,
+            Kind::End => {
+                let end: End = parse(&content)?;
+                if before.to_hex().as_str() != end.blake3 {
+                    return Err("it arrived damaged".to_owned());
+                }
+                break end;
+            }
+            Kind::Head => return Err("it begins twice".to_owned()),
+        }
+    };
+    for part in PARTS {
+        let part = File::open(folder.join(part));
+        part.and_then(|part| part.sync_all()).map_err(said)?;
+    }
+    let left_out = LeftOut {
+        recordings: end.recordings,
+        silent: end.silent,
+        roomless: files.roomless,
+    };
+    Ok((manifest_of(head, end, files.whole), left_out))
+}
+
+fn manifest_of(head: Head, end: End, files: Vec<FileHash>) -> Manifest {
+    Manifest {
+        format: FORMAT,
+        cluster: head.cluster,
+        name: head.name,
+        node: head.node,
+        taken: head.taken,
+        state_hash: end.state_hash,
+        feature_level: end.feature_level,
+        version: head.version,
+        taken_at: head.taken_at,
+        rows: end.rows,
+        files,
+    }
+}
+
+/// Reads a written file back, so that the hash is that of the data on disk.
+fn hash_file(path: &Path, name: &str) -> std::io::Result<FileHash> {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update_reader(File::open(path)?)?;
+    Ok(FileHash {
+        path: name.to_owned(),
+        bytes: std::fs::metadata(path)?.len(),
+        blake3: hasher.finalize().to_hex().to_string(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_cluster::copy::Taken;
+
+    use super::*;
+
+    /// Adds a frame, as a node sends it.
+    fn send(sent: &mut Vec<u8>, kind: Kind, content: &[u8]) {
+        let length = u32::try_from(content.len()).expect("it is short");
+        sent.push(kind as u8);
+        sent.extend(length.to_be_bytes());
+        sent.extend(content);
+    }
+
+    #[tokio::test]
+    async fn message_without_sound_gets_no_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let head = Head {
+            cluster: String::new(),
+            name: String::new(),
+            node: 1,
+            taken: Taken {
+                term: 1,
+                leader: 1,
+                index: 9,
+            },
+            version: String::new(),
+            taken_at: String::new(),
+        };
+        let mut sent = Vec::new();
+        let head = serde_json::to_vec(&head).expect("JSON");
+        send(&mut sent, Kind::Head, &head);
+        send(&mut sent, Kind::Message, &7_u64.to_be_bytes());
+        send(&mut sent, Kind::Message, &8_u64.to_be_bytes());
+        send(&mut sent, Kind::Piece, b"some");
+        send(&mut sent, Kind::Piece, b"sound");
+        let end = End {
+            rows: 0,
+            state_hash: String::new(),
+            feature_level: 1,
+            blake3: blake3::hash(&sent).to_hex().to_string(),
+            recordings: 3,
+            silent: 1,
+        };
+        let end = serde_json::to_vec(&end).expect("JSON");
+        send(&mut sent, Kind::End, &end);
+        let written = write_frames(&mut sent.as_slice(), folder.path()).await;
+        let (manifest, left_out) = written.expect("it is whole");
+        let messages = manifest.messages();
+        let messages: Vec<_> = messages.map(|one| (one.path.as_str(), one.bytes)).collect();
+        let path = format!("messages/{}", RecordingId(8));
+        assert_eq!(messages, [(path.as_str(), 9)]);
+        let sound = std::fs::read(folder.path().join(&path)).expect("written");
+        assert_eq!(sound, b"somesound");
+        assert_eq!((left_out.recordings, left_out.silent), (3, 1));
+    }
+}

@@ -1,0 +1,245 @@
+//! The format in which a node sends a backup: frames of kind (1 byte), length (4 bytes, big
+//! endian) and content, with a last frame that marks the end.
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes};
+use serde::{Deserialize, Serialize};
+use strowger_cluster::copy::Taken;
+use strowger_core::cluster::meta::MetaRow;
+use strowger_core::ids::{BlobId, RecordingId};
+use strowger_core::ports::Table;
+use strowger_core::state::decode_row;
+use strowger_platform::fault::{Fault, code};
+use strowger_recording::layout::Layout;
+use strowger_recording::{catalog, chunk};
+use strowger_service::NodeContext;
+use tokio::sync::mpsc;
+
+use super::messages::Spoken;
+use crate::limits;
+
+/// The kind of a frame's content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub(super) enum Kind {
+    /// [`Head`], first.
+    Head = 1,
+    /// Encoded rows.
+    Rows = 2,
+    /// The id of the sound file that begins here.
+    Blob = 3,
+    /// Bytes of that sound file or message.
+    Piece = 4,
+    /// [`End`], last.
+    End = 5,
+    /// The id of a message. Its sound follows, if there is any.
+    Message = 6,
+}
+
+impl Kind {
+    pub(super) fn from_byte(byte: u8) -> Option<Self> {
+        let all = [
+            Self::Head,
+            Self::Rows,
+            Self::Blob,
+            Self::Piece,
+            Self::End,
+            Self::Message,
+        ];
+        all.into_iter().find(|kind| *kind as u8 == byte)
+    }
+}
+
+/// Which cluster and entry the backup is of.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Head {
+    pub(super) cluster: String,
+    pub(super) name: String,
+    pub(super) node: u64,
+    pub(super) taken: Taken,
+    pub(super) version: String,
+    pub(super) taken_at: String,
+}
+
+/// Sent after everything else.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct End {
+    pub(super) rows: u64,
+    pub(super) state_hash: String,
+    pub(super) feature_level: u32,
+    /// BLAKE3 of all frames before this one, hexadecimal.
+    pub(super) blake3: String,
+    /// Recordings of calls, whose sound is left out.
+    #[serde(default)]
+    pub(super) recordings: u64,
+    /// Messages whose sound is not whole on the nodes that answer.
+    #[serde(default)]
+    pub(super) silent: u64,
+}
+
+/// A backup of this node's rows, its sound files and all messages as a response body. Only one at a time. It ends
+/// early, without its last frame, if a row is damaged or the reader is too slow.
+///
+/// # Errors
+/// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
+/// or has applied nothing.
+pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, Fault> {
+    let place = Arc::clone(&context.backups).try_acquire_owned();
+    let place = place.map_err(|_| {
+        let next = "wait for its end";
+        Fault::new(
+            code::BUSY,
+            "another backup of this node is being taken",
+            next,
+        )
+    })?;
+    if let Some(why) = context.cluster.fenced_off() {
+        let next = "ask a node that serves";
+        return Err(Fault::of(code::REFUSED, &why, next));
+    }
+    let blobs = context.named_blobs();
+    let copy = context.cluster.copy().await;
+    let copy = copy.map_err(|error| Fault::of(code::REFUSED, &error, "ask another node"))?;
+    let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
+    let context = Arc::clone(context);
+    tokio::spawn(async move {
+        let mut sender = Sender {
+            give,
+            hasher: blake3::Hasher::new(),
+        };
+        let sent = tokio::select! {
+            sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
+            () = context.stop.cancelled() => Err("the node ends".to_owned()),
+        };
+        if let Err(why) = sent {
+            tracing::warn!(why, "a backup was broken off");
+            let broken = std::io::Error::other(why);
+            let _ = sender.give.try_send(Err(broken));
+        }
+        drop(place);
+    });
+    let frames = futures_util::stream::unfold(take, |mut take| async move {
+        let frame = take.recv().await?;
+        Some((frame, take))
+    });
+    Ok(Body::from_stream(frames))
+}
+
+struct Sender {
+    give: mpsc::Sender<Result<Bytes, std::io::Error>>,
+    hasher: blake3::Hasher,
+}
+
+impl Sender {
+    async fn frame(&mut self, kind: Kind, content: &[u8]) -> Result<(), String> {
+        let length = u32::try_from(content.len()).map_err(|error| error.to_string())?;
+        let mut frame = Vec::with_capacity(5 + content.len());
+        frame.push(kind as u8);
+        frame.extend_from_slice(&length.to_be_bytes());
+        frame.extend_from_slice(content);
+        self.hasher.update(&frame);
+        let sending = self.give.send(Ok(frame.into()));
+        let sent = tokio::time::timeout(limits::BACKUP_STALL_MAX, sending).await;
+        sent.map_err(|_| "its reader stalled".to_owned())?
+            .map_err(|_| "its reader left".to_owned())
+    }
+
+    async fn json(&mut self, kind: Kind, content: &impl Serialize) -> Result<(), String> {
+        let text = serde_json::to_vec(content).map_err(|error| error.to_string())?;
+        self.frame(kind, &text).await
+    }
+}
+
+async fn send(
+    context: &NodeContext,
+    mut copy: strowger_cluster::copy::RowsCopy,
+    mut blobs: std::collections::BTreeSet<BlobId>,
+    with_recordings: bool,
+    sender: &mut Sender,
+) -> Result<(), String> {
+    let head = Head {
+        cluster: context.cluster.cluster_id().to_string(),
+        name: context.cluster.name().to_owned(),
+        node: context.cluster.node(),
+        taken: copy.taken(),
+        version: strowger_platform::VERSION.to_owned(),
+        taken_at: context.now().rfc3339(),
+    };
+    sender.json(Kind::Head, &head).await?;
+    let mut rows = 0;
+    let mut meta: Option<MetaRow> = None;
+    let mut spoken = Spoken::default();
+    while let Some(some) = copy.next().await.map_err(|error| error.to_string())? {
+        rows += some.rows();
+        if let Some(found) = some.find(Table::Meta, strowger_core::cluster::meta::META_KEY) {
+            meta = decode_row(found);
+        }
+        spoken.note(&some);
+        sender.frame(Kind::Rows, &some.encoded()).await?;
+    }
+    drop(copy);
+    let meta = meta.ok_or("the state has no singletons yet")?;
+    // Newer sites may name further sound files, which do no harm. Those of sites that were
+    // replaced since are in the list already.
+    blobs.extend(context.named_blobs());
+    for id in blobs {
+        let bytes = context.blobs.store().get(id).await;
+        let bytes = bytes.ok_or_else(|| format!("this node lacks the sound file {id}"))?;
+        sender.frame(Kind::Blob, &id.0).await?;
+        for piece in bytes.chunks(limits::BLOB_PIECE_BYTES) {
+            sender.frame(Kind::Piece, piece).await?;
+        }
+    }
+    if with_recordings {
+        spoken.messages.append(&mut spoken.recordings);
+    }
+    let silent = send_messages(context, &spoken.messages, sender).await?;
+    let end = End {
+        rows,
+        state_hash: hex::encode(meta.hash),
+        feature_level: meta.feature_level,
+        blake3: sender.hasher.finalize().to_hex().to_string(),
+        recordings: spoken.recordings.len() as u64,
+        silent,
+    };
+    sender.json(Kind::End, &end).await
+}
+
+/// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not
+/// whole on the nodes that answer.
+async fn send_messages(
+    context: &NodeContext,
+    all: &[RecordingId],
+    sender: &mut Sender,
+) -> Result<u64, String> {
+    let cluster = &context.cluster;
+    let mut silent = 0;
+    for id in all {
+        if !catalog::is_kept(&*cluster.rows(), *id) {
+            // It was deleted meanwhile. Somebody who was erased is to be in no new backup.
+            continue;
+        }
+        // Also if nothing follows: a node that does not answer is waited for, and the reader has to hear something.
+        sender.frame(Kind::Message, &id.0.to_be_bytes()).await?;
+        let layout = Layout::find(cluster, *id).await;
+        let (mut sent, count) = (0, layout.parts.len());
+        for part in &layout.parts {
+            let fetched = part.fetch(cluster, *id).await;
+            let Some(mut passage) = fetched.passage else {
+                if fetched.is_awaited {
+                    // That node would be waited for with each of the others too.
+                    break;
+                }
+                continue;
+            };
+            sent += 1;
+            if sent < count {
+                passage.resize(chunk::BYTES, 0);
+            }
+            sender.frame(Kind::Piece, &passage).await?;
+        }
+        silent += u64::from(count == 0 || sent < count);
+    }
+    Ok(silent)
+}

@@ -1,0 +1,240 @@
+//! Turns the answer of a company's own system into a customer.
+//!
+//! Fields are named as columns in a file of customers, unless the site says otherwise. What the exchange cannot use
+//! of an answer is left out and told, so that one odd value does not cost the card.
+
+use strowger_api::{CustomerColumns, CustomerLine};
+use strowger_core::crm::{Card, Profile, field};
+use strowger_core::ids::{ClientName, CrmName};
+use strowger_core::site::{CrmSpec, Site};
+use strowger_dialplan::numbering;
+use strowger_lookup::answers::Fields;
+use strowger_service::customers::line_profile;
+use strowger_service::fields;
+use strowger_site::record_kind::customer_kind;
+
+/// A customer, and what somebody who sets this up should know about the answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mapped {
+    /// The customer.
+    pub card: Card,
+    /// Sentences about fields that have no effect.
+    pub doubts: Vec<String>,
+}
+
+/// The customer in an answer of this system.
+///
+/// # Errors
+/// Why there is none in it, in words.
+pub fn mapped(
+    site: &Site,
+    (name, spec): (&CrmName, &CrmSpec),
+    answer: &Fields,
+) -> Result<Mapped, String> {
+    let look_up = spec.card.as_ref();
+    let look_up = look_up.and_then(|look_up| site.look_ups.get(look_up));
+    let look_up = look_up.ok_or("the site has no look-up for it")?;
+    let columns = spec.columns(&look_up.fields);
+    let headings = customer_kind(site).headings();
+    let names = columns.iter().map(|(here, _)| here.as_bytes());
+    let header = CustomerColumns::of(names, &headings)?;
+    let text = |there: &str| answer.get(there).map_or("", String::as_str);
+    let texts: Vec<&[u8]> = columns
+        .iter()
+        .map(|(_, there)| text(there).as_bytes())
+        .collect();
+    let mut row = header.line(0, texts.into_iter())?;
+    let missing = columns.iter().filter(|(_, there)| text(there).is_empty());
+    let missing = missing.map(|(_, there)| format!("the answer has no {there}"));
+    let mut doubts: Vec<String> = missing.collect();
+    leave_out(site, &mut row, &mut doubts);
+    if !row.id.is_empty() {
+        row.id = name.id_here(spec, &row.id).to_string();
+    }
+    let mut columns = header.names();
+    if let Some(client) = client_of(site, spec) {
+        // Nobody who answers for another company is to see the customer, whatever the answer says.
+        row.client = Some(client.to_string());
+        columns.insert("client".to_owned());
+    }
+    let profile = line_profile(site, row)?;
+    doubts.extend(without_effect(site, &profile));
+    Ok(Mapped {
+        card: Card { profile, columns },
+        doubts,
+    })
+}
+
+/// Leaves out the values that cannot be kept, and says which.
+fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
+    row.numbers.retain(|number| {
+        let is_number = numbering::e164(&site.numbering, number).is_some();
+        if !is_number {
+            doubts.push(format!("\"{number}\" is no telephone number"));
+        }
+        is_number
+    });
+    row.fields.retain(|name, text| {
+        let declared = field::named(&site.records.customer_fields, name);
+        let why = declared.and_then(|field| fields::normal(site, &field.form, text).err());
+        doubts.extend(why.iter().map(|why| format!("{name}: {why}")));
+        why.is_none()
+    });
+    let client = row.client.take_if(|client| {
+        let client = ClientName::from(client.as_str());
+        !site.clients.contains_key(&client)
+    });
+    doubts.extend(client.map(|client| format!("the site has no client company {client}")));
+}
+
+/// The client company whose customers are in this system, if it is for one alone.
+fn client_of<'s>(site: &'s Site, spec: &'s CrmSpec) -> Option<&'s ClientName> {
+    let mut of_queues = spec.queues.iter().map(|queue| site.client_of_queue(queue));
+    let first = of_queues.next().flatten();
+    let of_all = first.filter(|_| of_queues.all(|client| client == first));
+    spec.client.as_ref().or(of_all)
+}
+
+/// Names that the site does not know.
+fn without_effect(site: &Site, profile: &Profile) -> Vec<String> {
+    let tier = profile.tier.as_ref();
+    let tier = tier.filter(|tier| !site.tiers.contains_key(*tier));
+    let tier = tier.map(|tier| format!("the site has no [[tier]] {tier}, so it gives no priority"));
+    let owner = profile.owner.as_ref();
+    let owner = owner.filter(|owner| !site.agents.contains_key(*owner));
+    let owner = owner.map(|owner| format!("no agent has the id {owner}, so nobody is preferred"));
+    tier.into_iter().chain(owner).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use strowger_core::crm::{FieldForm, FieldSpec};
+    use strowger_core::ids::QueueName;
+    use strowger_core::site::{ClientSpec, LookUpSpec};
+
+    use super::*;
+
+    fn site(spec: CrmSpec) -> Site {
+        let mut site = Site::default();
+        let fields = ["number", "person.name", "level", "manager", "phone", "city"];
+        let look_up = LookUpSpec {
+            fields: fields.map(str::to_owned).to_vec(),
+            ..LookUpSpec::default()
+        };
+        site.look_ups.insert("people".into(), look_up);
+        site.tiers.insert("gold".to_owned(), 50);
+        let fields = [
+            ("id", "number"),
+            ("name", "person.name"),
+            ("tier", "level"),
+            ("owner", "manager"),
+        ];
+        let fields = fields.map(|(here, there)| (here.to_owned(), there.to_owned()));
+        let spec = CrmSpec {
+            card: Some("people".into()),
+            fields: fields.into(),
+            ..spec
+        };
+        site.crms.insert("own".into(), spec);
+        site
+    }
+
+    fn map(site: &Site, answer: &[(&str, &str)]) -> Result<Mapped, String> {
+        let name = CrmName::from("own");
+        let answer = answer.iter();
+        let answer = answer.map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+        mapped(site, (&name, &site.crms[&name]), &answer.collect())
+    }
+
+    #[test]
+    fn an_answer_becomes_a_customer_and_odd_values_are_told() {
+        let site = site(CrmSpec::default());
+        let answer = [
+            ("number", "4711"),
+            ("person.name", "Lee"),
+            ("level", "silver"),
+            ("manager", "amy"),
+            ("phone", "+861062345678; soon"),
+        ];
+        let Mapped { card, doubts } = map(&site, &answer).expect("a customer");
+        let profile = card.profile;
+        assert_eq!(
+            (profile.id.as_str(), profile.name.as_str()),
+            ("4711", "Lee")
+        );
+        assert_eq!(profile.tier.as_deref(), Some("silver"));
+        assert_eq!(profile.numbers.len(), 1);
+        assert!(
+            card.columns.contains("city"),
+            "what is empty there goes here"
+        );
+        for words in ["no city", "\"soon\"", "[[tier]] silver", "id amy"] {
+            let is_told = doubts.iter().any(|doubt| doubt.contains(words));
+            assert!(is_told, "{words}: {doubts:?}");
+        }
+        assert_eq!(doubts.len(), 4);
+    }
+
+    #[test]
+    fn values_are_kept_in_the_form_of_their_field_or_left_out() {
+        let mut site = site(CrmSpec::default());
+        let since = FieldSpec::new("city", "In the city since", FieldForm::Date);
+        site.records.customer_fields.push(since);
+        for (text, kept) in [("1.2.2026", Some("2026-02-01")), ("always", None)] {
+            let answer = [("number", "7"), ("city", text)];
+            let Mapped { card, doubts } = map(&site, &answer).expect("a customer");
+            let city = card.profile.fields.get("city");
+            assert_eq!(city.map(String::as_str), kept);
+            let is_told = doubts.iter().any(|doubt| doubt.contains("always"));
+            assert_eq!(is_told, kept.is_none(), "{doubts:?}");
+        }
+    }
+
+    #[test]
+    fn customers_of_a_clients_own_system_belong_to_the_client() {
+        let queues = |names: &[&str]| -> BTreeSet<QueueName> {
+            names.iter().map(|name| QueueName::from(*name)).collect()
+        };
+        let named = CrmSpec {
+            client: Some("acme".into()),
+            ..CrmSpec::default()
+        };
+        let by_queues = CrmSpec {
+            queues: queues(&["main", "night"]),
+            ..CrmSpec::default()
+        };
+        for (own, of_client, wanted) in [
+            (CrmSpec::default(), queues(&["main"]), None),
+            (named, queues(&["main"]), Some("acme")),
+            (by_queues.clone(), queues(&["main", "night"]), Some("acme")),
+            (by_queues, queues(&["main"]), None),
+        ] {
+            let mut site = site(own);
+            let acme = ClientSpec {
+                queues: of_client,
+                ..ClientSpec::default()
+            };
+            site.clients.insert("acme".into(), acme);
+            let card = map(&site, &[("number", "7")]).expect("a customer").card;
+            let client = card.profile.client.as_ref().map(ClientName::as_str);
+            assert_eq!(client, wanted);
+            assert_eq!(card.columns.contains("client"), wanted.is_some());
+        }
+    }
+
+    #[test]
+    fn an_answer_without_id_is_no_customer() {
+        let told = map(&site(CrmSpec::default()), &[("level", "gold")]);
+        assert_eq!(told, Err("the id is missing".to_owned()));
+        let limited = site(CrmSpec {
+            queues: ["main".into()].into(),
+            ..CrmSpec::default()
+        });
+        let told = map(&limited, &[("level", "gold")]);
+        assert_eq!(told, Err("the id is missing".to_owned()));
+        let found = map(&limited, &[("number", "7")]).expect("a customer");
+        assert_eq!(found.card.profile.id.as_str(), "own:7");
+    }
+}

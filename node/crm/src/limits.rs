@@ -1,0 +1,81 @@
+//! The limits of this crate, each with its reason, beside those that the daemon shares.
+
+use std::time::Duration;
+
+pub use strowger_platform::limits::*;
+
+/// How often the leader looks whether a table of customers is to be copied.
+pub const COPY_LOOK: Duration = Duration::from_secs(5);
+
+/// Longest time of one copy; after that it counts as failed.
+pub const COPY_TIME: Duration = Duration::from_secs(3_600);
+
+/// Longest time in which the host of a table may send nothing. It may have to sort the table first.
+pub const COPY_SILENCE: Duration = Duration::from_secs(300);
+
+/// Longest time until the host of a table is reached.
+pub const COPY_REACHED: Duration = Duration::from_secs(10);
+
+/// Bytes of a table that is copied, and of one of its rows.
+pub const COPY_BYTES: u64 = 1 << 30;
+
+/// See `COPY_BYTES`.
+pub const COPY_ROW_BYTES: usize = 1 << 20;
+
+/// Rows of a table that is copied, and how many of them may be refused.
+pub const COPY_ROWS: u64 = 1_000_000;
+
+/// See `COPY_ROWS`.
+pub const COPY_REFUSED: u64 = 10_000;
+
+/// Rows without a change after which the progress of a copy is noted. It pauses then, too.
+pub const COPY_NOTED_ROWS: u64 = 2_000;
+
+/// The pause after a copy that has failed; it doubles with each further failure.
+pub const COPY_REST_MS: u64 = 60_000;
+
+/// Failures of a copy in a row, after which an alarm tells of them.
+pub const COPY_FAILURES_TOLD: u32 = 3;
+
+/// How long the answer about a caller is awaited, ms. The call goes on meanwhile.
+pub const CARD_MS: u64 = 5_000;
+
+/// How long after wrap-up a call is written, ms: the last words of a note may still be on their way.
+pub const OWED_AFTER_MS: u64 = 3_000;
+
+/// Calls that are read at once to be written.
+pub const OWED_PAGE: usize = 200;
+
+/// Calls in a row that are not taken, of parties that have not failed before; then the others are not tried before a
+/// pause.
+pub const OWED_FAILURES: u32 = 3;
+
+/// Parties whose calls wait because one of them is not taken. With more of them, those of all others wait as well.
+pub const OWED_PARTIES: usize = 1_000;
+
+/// Calls that are counted for an alarm; of more it says only that.
+pub const OWED_COUNTED: usize = 10_000;
+
+/// Bytes of the notes on a call that are written; the rest is cut, since old hosts take no long lines.
+pub const OWED_NOTE_BYTES: usize = 16_384;
+
+/// How often the leader looks for calls that nobody will ever take: their records are deleted.
+pub const OWED_SWEEP: Duration = Duration::from_secs(3_600);
+
+/// Time between two looks whether customers have to be sorted anew.
+pub const SORT_LOOK: Duration = Duration::from_secs(1);
+
+/// While there are calls, sorting rests as long as it has worked, but not longer than this.
+pub const SORT_REST_MAX: Duration = Duration::from_millis(200);
+
+/// While a file is imported, sorting rests so many times as long as it has worked, with the same bound.
+pub const SORT_IMPORT_REST: u32 = 4;
+
+/// A file is still being imported if rows of it were taken within this time, ms.
+pub const SORT_IMPORT_MS: u64 = 2_000;
+
+/// Longest wait for the commit of a portion.
+pub const SORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
+
+/// Customers looked at before it is noted how far sorting has come, even if nothing has changed.
+pub const SORT_NOTED: u64 = 20_000;

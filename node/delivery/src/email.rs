@@ -1,0 +1,120 @@
+//! Sends files to readers by e-mail, such as a report.
+
+use lettre::message::header::ContentType;
+use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
+use lettre::transport::smtp::authentication::Credentials;
+use lettre::{Address, Message};
+use strowger_platform::config::Mail;
+use strowger_platform::mail_server::Server;
+
+use crate::limits;
+
+/// The way of letters out of this node.
+pub struct Way {
+    server: Server,
+    from: Address,
+}
+
+/// A file that is sent.
+pub struct Enclosed {
+    /// Its name.
+    pub name: String,
+    /// Its type, such as `text/csv`.
+    pub kind: &'static str,
+    /// The file itself.
+    pub bytes: Vec<u8>,
+}
+
+/// A letter with files.
+pub struct Letter<'a> {
+    /// The readers.
+    pub to: &'a [String],
+    /// The same for the same files each time, so that mail programs know two letters for one.
+    pub id: String,
+    /// Its subject.
+    pub subject: String,
+    /// Its text.
+    pub text: String,
+}
+
+impl Way {
+    /// The way that a node file names; `None` if that cannot be used.
+    pub fn of(mail: &Mail) -> Option<Self> {
+        let (server, from) = way(mail)?;
+        Some(Self { server, from })
+    }
+
+    /// Returns once the mail server has taken the letter.
+    ///
+    /// # Errors
+    /// Why it was not sent, in words.
+    pub async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String> {
+        let letter = self.written(letter, files)?;
+        let sending = tokio::time::timeout(limits::MAIL_SENT, self.server.send(&letter));
+        match sending.await {
+            Ok(sent) => sent.map_err(|why| why.to_string()),
+            Err(_) => Err("it takes too long".to_owned()),
+        }
+    }
+
+    fn written(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<Message, String> {
+        let mut body = MultiPart::mixed().singlepart(SinglePart::plain(letter.text));
+        for file in files {
+            let kind = ContentType::parse(file.kind).map_err(|_| "the file has no type")?;
+            body = body.singlepart(Attachment::new(file.name).body(file.bytes, kind));
+        }
+        let mut message = Message::builder()
+            .from(Mailbox::new(None, self.from.clone()))
+            .message_id(Some(format!("<{}@{}>", letter.id, self.from.domain())))
+            .subject(letter.subject);
+        for reader in letter.to {
+            let reader: Address = reader.parse().map_err(|_| "`email` is no address")?;
+            message = message.to(Mailbox::new(None, reader));
+        }
+        message.multipart(body).map_err(|why| why.to_string())
+    }
+}
+
+/// The mail server and the sender of a node file, which was checked as it was read.
+pub fn way(mail: &Mail) -> Option<(Server, Address)> {
+    let mut server = Server::parse(&mail.server)?;
+    let login = mail.login.clone();
+    server.login = login.map(|(user, password)| Credentials::new(user, password));
+    Some((server, mail.from.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_reader_is_on_the_letter_with_the_files() {
+        let mail = Mail {
+            server: "smtp://127.0.0.1".to_owned(),
+            from: "exchange@example.com".to_owned(),
+            login: None,
+            alarms_to: Vec::new(),
+        };
+        let way = Way::of(&mail).expect("valid");
+        let readers = ["a@example.com", "b@example.com"].map(str::to_owned);
+        let letter = Letter {
+            to: &readers,
+            id: "daily.2026-11-22".to_owned(),
+            subject: "daily".to_owned(),
+            text: "enclosed".to_owned(),
+        };
+        let file = |name: &str| Enclosed {
+            name: name.to_owned(),
+            kind: "text/csv; charset=utf-8",
+            bytes: b"a,b".to_vec(),
+        };
+        let files = vec![file("daily.csv"), file("more.csv")];
+        let written = way.written(letter, files).expect("valid");
+        assert_eq!(written.envelope().to().len(), 2);
+        let text = String::from_utf8_lossy(&written.formatted()).into_owned();
+        assert!(text.contains("<daily.2026-11-22@example.com>"), "{text}");
+        for name in ["daily.csv", "more.csv"] {
+            assert!(text.contains(&format!("filename=\"{name}\"")), "{text}");
+        }
+    }
+}

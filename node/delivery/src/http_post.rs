@@ -1,0 +1,200 @@
+//! Sends one event to an address, signed as the specification "Standard Webhooks" says, for which
+//! libraries exist in many languages.
+
+use std::io;
+use std::time::SystemTime;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hmac::{Hmac, KeyInit, Mac};
+use rustls_pki_types::CertificateDer;
+use sha2::Sha256;
+use strowger_platform::egress::is_inside;
+use strowger_platform::http_client::{tls, words};
+use ureq::config::Config;
+use ureq::http::Uri;
+use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
+
+use crate::limits;
+
+/// An event on its way.
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// Stays the same if the event is sent again.
+    pub id: String,
+    /// The event, as JSON.
+    pub body: String,
+}
+
+/// The answer of a receiver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// It has the event.
+    Taken,
+    /// It rejects this message for this reason, and may accept the next.
+    Rejected(String),
+}
+
+/// An address and the secret with which its messages are signed.
+pub struct Post {
+    agent: ureq::Agent,
+    url: String,
+    key: Vec<u8>,
+}
+
+impl Post {
+    /// The address `url`. Unless `inside`, nothing is sent to this machine or into private networks.
+    /// Without `authorities`, hosts prove who they are by the certificates that browsers take as well.
+    pub fn new(url: &str, key: Vec<u8>, inside: bool, authorities: &[CertificateDer<'_>]) -> Self {
+        let config = ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .proxy(None)
+            .max_redirects(0)
+            .max_idle_connections(1)
+            .user_agent(format!("Strowger/{}", strowger_platform::VERSION))
+            .tls_config(tls(authorities))
+            .build();
+        let resolver = Outside {
+            resolver: DefaultResolver::default(),
+            inside,
+        };
+        Self {
+            agent: ureq::Agent::with_parts(config, DefaultConnector::new(), resolver),
+            url: url.to_owned(),
+            key,
+        }
+    }
+
+    /// Sends a message. Blocks until it is answered, at most for [`limits::WEBHOOK_ANSWER`].
+    ///
+    /// # Errors
+    /// Why it is to be sent again.
+    pub fn send(&self, message: &Message) -> Result<Answer, String> {
+        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+        let seconds = now.map_or(0, |since| since.as_secs()).to_string();
+        let signature = signature(&self.key, &message.id, &seconds, &message.body);
+        let request = self
+            .agent
+            .post(&self.url)
+            .header("Content-Type", "application/json")
+            .header("webhook-id", &message.id)
+            .header("webhook-timestamp", &seconds)
+            .header("webhook-signature", &signature);
+        let request = request
+            .config()
+            .timeout_global(Some(limits::WEBHOOK_ANSWER));
+        let sent = request.build().send(&message.body);
+        let mut answer = sent.map_err(|why| words(&why))?;
+        let status = answer.status().as_u16();
+        // The connection can be used again only once the answer is read. Its text says nothing to us.
+        let body = answer.body_mut().with_config();
+        let _ = body.limit(limits::WEBHOOK_ANSWER_BYTES).read_to_vec();
+        match status {
+            200..=299 => Ok(Answer::Taken),
+            400 | 413 | 422 => Ok(Answer::Rejected(format!("HTTP {status}"))),
+            300..=399 => Err(format!(
+                "it leads elsewhere, which is not followed (HTTP {status})"
+            )),
+            _ => Err(format!("it answers with HTTP {status}")),
+        }
+    }
+}
+
+/// The signature of a message: `v1,` and the HMAC-SHA-256 (RFC 2104) of its id, time and body in base64.
+fn signature(key: &[u8], id: &str, seconds: &str, body: &str) -> String {
+    let mut mac: Hmac<Sha256> = Hmac::new_from_slice(key).expect("HMAC takes a key of any length");
+    for part in [id, ".", seconds, ".", body] {
+        mac.update(part.as_bytes());
+    }
+    format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()))
+}
+
+/// Finds the addresses of hosts, and refuses those of this machine and of private networks. The connection
+/// goes to the address that was checked, whatever the name means a moment later.
+#[derive(Debug)]
+struct Outside {
+    resolver: DefaultResolver,
+    /// Every address may be used.
+    inside: bool,
+}
+
+impl Resolver for Outside {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        config: &Config,
+        timeout: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, ureq::Error> {
+        let found = self.resolver.resolve(uri, config, timeout)?;
+        if !self.inside && found.iter().any(|one| is_inside(one.ip())) {
+            let what = "its name leads to this machine or into a private network, which the site does \
+                        not permit";
+            return Err(ureq::Error::Io(io::Error::other(what)));
+        }
+        Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use strowger_platform::egress::signing_key;
+
+    #[test]
+    fn messages_are_signed_as_the_specification_says() {
+        // Its own example.
+        let made = signing_key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
+        let id = "msg_p5jXN8AQM9LWM0D4loKWxJek";
+        let own = signature(&made, id, "1614265330", "{\"test\": 2432232314}");
+        assert_eq!(own, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+        assert_eq!(signing_key("geheim"), Some(b"geheim".to_vec()));
+        assert_eq!(signing_key("whsec_?"), None);
+        let page = include_str!("../../../docs/webhooks.md");
+        let body = "{\"type\":\"call.ended\"}";
+        let own = signature(b"geheim", "msg_1", "1614265330", body);
+        assert!(page.contains(body) && page.contains(&own), "{own}");
+    }
+
+    #[test]
+    fn addresses_of_the_machine_and_private_networks_are_known() {
+        for (text, inside) in [
+            ("127.0.0.2", true),
+            ("169.254.169.254", true),
+            ("0.0.0.0", true),
+            ("255.255.255.255", true),
+            ("::1", true),
+            ("::", true),
+            ("fe80::1", true),
+            ("::ffff:127.0.0.1", true),
+            ("ff02::1", true),
+            ("192.168.1.4", true),
+            ("10.0.0.1", true),
+            ("172.31.0.1", true),
+            ("100.64.0.1", true),
+            ("fd00::1", true),
+            ("::ffff:192.168.1.4", true),
+            ("64:ff9b::10.0.0.1", true),
+            ("2002:c0a8:104::1", true),
+            ("64:ff9b::203.0.113.9", false),
+            ("203.0.113.9", false),
+            ("172.32.0.1", false),
+            ("100.128.0.1", false),
+            ("2001:db8::1", false),
+        ] {
+            let address = text.parse().expect("an address");
+            assert_eq!(is_inside(address), inside, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_name_of_this_machine_is_found_out() {
+        let message = Message {
+            id: "1".to_owned(),
+            body: "{}".to_owned(),
+        };
+        let post = Post::new("http://localhost:9/", Vec::new(), false, &[]);
+        let why = post.send(&message).expect_err("refused");
+        assert!(why.contains("leads to this machine"), "{why}");
+    }
+}

@@ -1,0 +1,9 @@
+//! Outgoing e-mail, signed HTTP posts and spreadsheet files.
+
+pub mod dead_letters;
+pub mod email;
+pub mod http_post;
+pub mod limits;
+pub mod report_columns;
+pub mod report_files;
+pub mod spreadsheet;

@@ -1,0 +1,32 @@
+//! The report directory of a node, and its temporary files.
+
+use std::path::{Path, PathBuf};
+
+use strowger_service::NodeContext;
+
+/// The beginning of the names of files that are not complete.
+pub const UNFINISHED: &str = ".unfinished-";
+
+/// The folder of this node for reports.
+pub fn folder(context: &NodeContext) -> PathBuf {
+    let data = context.gauges.data().unwrap_or_else(std::env::temp_dir);
+    data.join("reports")
+}
+
+/// A complete file that has no name yet. It goes with this value, also when nobody waits for it any more.
+#[derive(Debug)]
+pub struct Made(pub PathBuf);
+
+impl Made {
+    /// The place of the file.
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Drop for Made {
+    fn drop(&mut self) {
+        // One that stays is removed when the node starts again. One that got a name is not here any more.
+        let _ = std::fs::remove_file(&self.0);
+    }
+}

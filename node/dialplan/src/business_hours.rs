@@ -1,0 +1,115 @@
+//! When opening hours are open, with holidays and the changes of the clock.
+
+use jiff::civil::Date;
+use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
+use strowger_core::ids::HoursName;
+use strowger_core::pbx::business_hours::{Day, HoursSpec, OpenTimes, Span};
+use strowger_core::site::Site;
+use strowger_core::time::TimeMs;
+
+/// The spans of a day, and whether it is a holiday.
+pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {
+    if let Some(spans) = spec.holidays.get(&day(date)) {
+        return (spans, true);
+    }
+    let weekday = usize::try_from(date.weekday().to_monday_zero_offset()).unwrap_or(0);
+    let spans = spec.week.get(weekday).map_or(&[][..], Vec::as_slice);
+    (spans, false)
+}
+
+/// The open times of a site's hours, for the days around `now`.
+pub fn times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
+    let ms = i64::try_from(now.0).unwrap_or(i64::MAX);
+    let now = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+    let day = SignedDuration::from_hours(24);
+    // Begin one day earlier, so that a span that is open now has its true beginning.
+    let begin = now.checked_sub(day).unwrap_or(Timestamp::MIN);
+    let end = now.checked_add(day * HOURS_AHEAD_DAYS);
+    let end = end.unwrap_or(Timestamp::MAX);
+    let of = |(name, spec): (&HoursName, &HoursSpec)| OpenTimes {
+        name: name.clone(),
+        until: time(end),
+        open: between(spec, begin, end),
+    };
+    site.hours.iter().map(of).collect()
+}
+
+/// The open times on one day of the zone.
+pub fn times_of_day(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
+    let zone = zone(spec);
+    let midnight = |date: Date| {
+        let begin = zone.to_ambiguous_timestamp(date.at(0, 0, 0, 0));
+        begin.compatible().ok()
+    };
+    match (midnight(date), date.tomorrow().ok().and_then(midnight)) {
+        (Some(begin), Some(end)) => between(spec, begin, end),
+        _ => Vec::new(),
+    }
+}
+
+fn zone(spec: &HoursSpec) -> TimeZone {
+    // The name was checked when the site was read.
+    TimeZone::get(&spec.timezone).unwrap_or(TimeZone::UTC)
+}
+
+fn time(at: Timestamp) -> TimeMs {
+    TimeMs(u64::try_from(at.as_millisecond()).unwrap_or(0))
+}
+
+/// The open times between two instants: worked out for each period without a change of the
+/// clock, and then joined.
+fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, TimeMs)> {
+    let zone = zone(spec);
+    let changes = zone.following(begin).map(|change| change.timestamp());
+    let changes = changes.take_while(|at| *at < end);
+    let marks: Vec<Timestamp> = [begin].into_iter().chain(changes).chain([end]).collect();
+    let mut open: Vec<(Timestamp, Timestamp)> = Vec::new();
+    for pair in marks.windows(2) {
+        let &[from, to] = pair else { continue };
+        let offset = zone.to_offset(from);
+        let last = offset.to_datetime(to).date();
+        let mut date = offset.to_datetime(from).date();
+        loop {
+            for span in spans_of(spec, date).0 {
+                let (Some(opens), Some(closes)) = (
+                    instant(offset, date, span.from),
+                    instant(offset, date, span.to),
+                ) else {
+                    continue;
+                };
+                let (opens, closes) = (opens.max(from), closes.min(to));
+                match open.last_mut() {
+                    _ if closes <= opens => {}
+                    Some(before) if before.1 == opens => before.1 = closes,
+                    _ => open.push((opens, closes)),
+                }
+            }
+            match date.tomorrow() {
+                Ok(next) if date < last => date = next,
+                _ => break,
+            }
+        }
+    }
+    let open = open.into_iter();
+    open.map(|(from, to)| (time(from), time(to))).collect()
+}
+
+/// The instant of a minute of a day while the zone is `offset` from UTC.
+fn instant(offset: Offset, date: Date, minute: u16) -> Option<Timestamp> {
+    let midnight = offset.to_timestamp(date.at(0, 0, 0, 0)).ok()?;
+    let minutes = SignedDuration::from_mins(i64::from(minute));
+    midnight.checked_add(minutes).ok()
+}
+
+/// A date as sites have it.
+pub fn day(date: Date) -> Day {
+    Day {
+        year: date.year(),
+        month: date.month(),
+        day: date.day(),
+    }
+}
+
+/// Days for which opening hours are worked out ahead.
+pub const HOURS_AHEAD_DAYS: i32 = 15;

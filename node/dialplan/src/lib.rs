@@ -1,0 +1,6 @@
+//! Number normalisation, the directory of a site, and business hours.
+
+pub mod business_hours;
+pub mod directory;
+pub mod numbering;
+pub mod party;

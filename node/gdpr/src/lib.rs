@@ -1,0 +1,17 @@
+//! Somebody outside asks for what the exchange knows, or wants it gone.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`export`] | everything about a person, in one file |
+//! | `page` | the same as a page to read |
+//! | [`search`] | finds the rows that speak of somebody who is being erased |
+//! | [`wipe`] | sees that erased data leaves the disk of this node |
+//!
+//! The fate of each row is decided when it is erased (`strowger_core::crm::personal_data`).
+
+pub mod export;
+pub mod limits;
+mod page;
+pub mod report_files;
+pub mod search;
+pub mod wipe;

@@ -1,0 +1,221 @@
+//! Finds the rows that speak of somebody who is being erased, and has them erased.
+//!
+//! The leader does it: first all cards, then one person after the other in all tables. Large ones take minutes, and no
+//! call waits for that: the tables are read without a lock, and only a few rows are erased at once. How far the search
+//! has come is committed, so that the next leader goes on there.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_core::crm::personal_data::{Trace, Traces, searched};
+use strowger_core::crm::{ErasePortion, ErasureRow, FoundRow};
+use strowger_core::ids::ErasureId;
+use strowger_core::limits::ERASED_AT_ONCE;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_service::NodeContext;
+use strowger_service::quorum::leads;
+use tokio::time::MissedTickBehavior;
+
+use crate::limits;
+
+/// Erases people for ever, as long as this node leads.
+pub async fn run(context: Arc<NodeContext>) {
+    let mut every = tokio::time::interval(limits::ERASURE_LOOK);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        context
+            .until(|state| state.erasures.values().any(|row| row.person.is_some()))
+            .await;
+        every.tick().await;
+        while let Some(next) = next(&context) {
+            if let Err(why) = go_on(&context, next).await {
+                tracing::debug!(why, "an erasure is tried again");
+                break;
+            }
+            // Calls want to be written too.
+            tokio::time::sleep(limits::ERASURE_PAUSE).await;
+        }
+    }
+}
+
+/// The next step for a person.
+enum Next {
+    /// The customer's card is still there.
+    Card(ErasureRow),
+    /// Tables are to be searched.
+    Search(ErasureRow, Arc<Site>),
+}
+
+/// The next step of the oldest erasure that does not wait for a call, if this node leads. Nobody is to read the card of
+/// one person while the tables are searched for another.
+fn next(context: &NodeContext) -> Option<Next> {
+    if !leads(context) {
+        return None;
+    }
+    let state = context.state.read();
+    let open = || {
+        let rows = state.erasures.values();
+        rows.filter(|row| row.person.is_some())
+    };
+    let is_free = |row: &&ErasureRow| !state.is_busy_with(row);
+    let card = open().filter(|row| !row.is_card_gone).find(is_free);
+    if let Some(row) = card {
+        return Some(Next::Card(row.clone()));
+    }
+    let row = open().filter(|row| row.is_card_gone).find(is_free)?;
+    let site = state.site(&row.tenant)?;
+    Some(Next::Search(row.clone(), Arc::clone(site)))
+}
+
+async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
+    let (row, found, next) = match next {
+        // With a place behind which to search, the answer can never be that all is searched.
+        Next::Card(row) => (row, Vec::new(), Some(FoundRow::new(Table::Cdr, b""))),
+        Next::Search(row, site) => {
+            let rows = context.cluster.rows();
+            let searching = tokio::task::spawn_blocking(move || {
+                let (found, next) = search(&*rows, &site, &row, limits::ERASURE_NOTED);
+                (row, found, next)
+            });
+            searching.await.map_err(|why| why.to_string())?
+        }
+    };
+    propose(context, &row, found, next).await
+}
+
+async fn propose(
+    context: &NodeContext,
+    row: &ErasureRow,
+    found: Vec<FoundRow>,
+    next: Option<FoundRow>,
+) -> Result<(), String> {
+    let erasure: ErasureId = row.id;
+    let portion = ErasePortion {
+        erasure,
+        found,
+        next,
+    };
+    let command = Command::Crm {
+        id: String::new(),
+        tenant: row.tenant.clone(),
+        change: CrmChange::EraseOn(portion),
+    };
+    let proposing = context.commands.propose(&command, limits::COMMIT_DEADLINE);
+    match proposing.await {
+        // Asked again at once, it would be refused again, and each time that is an entry of the log.
+        Ok(Reply::Refused(refusal)) => Err(refusal.to_string()),
+        Ok(_) => Ok(()),
+        Err(why) => Err(why.to_string()),
+    }
+}
+
+/// Searches on behind the last row that was searched, until enough rows are found or the time is over. Returns the
+/// rows, and the last one that was searched: `None` when all were.
+pub fn search(
+    rows: &(impl RowsRead + ?Sized),
+    site: &Site,
+    row: &ErasureRow,
+    patience: Duration,
+) -> (Vec<FoundRow>, Option<FoundRow>) {
+    let began = Instant::now();
+    let mut found = Vec::new();
+    let Some(person) = &row.person else {
+        return (found, None);
+    };
+    let traces = Traces::new(&row.tenant, site, person);
+    let tables = searched();
+    let mut last = row.searched.clone();
+    let is_last = |last: &FoundRow, table: Table| last.table == table as u8;
+    let first = last.as_ref().and_then(|last| {
+        let mut tables = tables.iter();
+        tables.position(|table| is_last(last, *table))
+    });
+    for table in tables.iter().skip(first.unwrap_or(0)) {
+        let last = last.take().filter(|last| is_last(last, *table));
+        let mut after = last.map(|last| last.key);
+        loop {
+            let page = rows.scan(*table, &[], after.as_deref(), limits::ERASURE_PAGE);
+            let Some((end, _)) = page.last() else { break };
+            for (key, value) in &page {
+                if traces.of(rows, *table, value) != Trace::Stays {
+                    found.push(FoundRow::new(*table, key.clone()));
+                }
+                if found.len() >= ERASED_AT_ONCE {
+                    return (found, Some(FoundRow::new(*table, key.clone())));
+                }
+            }
+            if began.elapsed() >= patience {
+                return (found, Some(FoundRow::new(*table, end.clone())));
+            }
+            after = Some(end.clone());
+        }
+        // The fate of rows about a call follows from its record. So these come when the records are erased.
+        if *table == Table::Cdr
+            && !found.is_empty()
+            && let Some(end) = after
+        {
+            return (found, Some(FoundRow::new(*table, end)));
+        }
+    }
+    (found, None)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::crm::Person;
+    use strowger_core::crm::erasure::ErasedCounts;
+    use strowger_core::ports::Row;
+    use strowger_core::state::encode_row;
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    struct Few(BTreeMap<(Table, Vec<u8>), Vec<u8>>);
+
+    impl RowsRead for Few {
+        fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+            self.0.get(&(table, key.to_vec())).cloned()
+        }
+
+        fn scan(&self, table: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+            let rows = self.0.iter().filter(|((of, key), _)| {
+                *of == table && after.is_none_or(|after| key.as_slice() > after)
+            });
+            let rows = rows.map(|((_, key), value)| (key.clone(), value.clone()));
+            rows.take(limit).collect()
+        }
+    }
+
+    #[test]
+    fn records_of_calls_are_erased_before_others_are_searched() {
+        let note = encode_row(&BTreeMap::from([("note", "call 030 12345678")]));
+        let row = |table: Table| ((table, vec![1]), note.clone());
+        let rows = Few(BTreeMap::from([row(Table::Cdr), row(Table::Interaction)]));
+        let mut erasure = ErasureRow {
+            id: ErasureId(1),
+            tenant: "t".into(),
+            asked_at: TimeMs(0),
+            by: String::new(),
+            marks: Vec::new(),
+            person: Some(Person::at("+493012345678".parse().expect("a number"))),
+            is_card_gone: true,
+            searched: None,
+            counts: ErasedCounts::default(),
+            held: Vec::new(),
+            gone_at: None,
+            index: 0,
+            confirmed_at: None,
+        };
+        let site = Site::default();
+        for (table, is_last) in [(Table::Cdr, false), (Table::Interaction, true)] {
+            let (found, next) = search(&rows, &site, &erasure, limits::ERASURE_NOTED);
+            assert_eq!(found, [FoundRow::new(table, vec![1])]);
+            assert_eq!(next.is_none(), is_last, "{table:?}");
+            erasure.searched = next;
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Sees that people who were erased leave the disk of this node as well.
+//!
+//! Their rows are gone at once, on every node. But the log still has the commands in which they stood, the engine still
+//! has old versions of rows in its files, and this node may have written numbers into files for readers. Each node
+//! cleans up its own disk, and then tells the others how far that goes. One that was down does it when it is back.
+//!
+//! A node whose log was purged cannot help another one that is behind with single entries, but only with everything. So
+//! nodes that are down are waited for first, as long as the day allows it, and the nodes do it one after the other.
+
+use std::sync::Arc;
+
+use strowger_cluster::Cluster;
+use strowger_core::crm::ErasureRow;
+use strowger_core::ids::{NodeId, TenantId};
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::erasure_marks::Erased;
+use strowger_platform::logging;
+use strowger_recording::catalog;
+use strowger_recording::store::Store;
+use strowger_service::NodeContext;
+use tokio::time::{Instant, MissedTickBehavior};
+
+use crate::limits;
+use crate::report_files;
+
+/// Cleans up for ever.
+pub async fn run(context: Arc<NodeContext>) {
+    let mut every = tokio::time::interval(limits::WIPE_EVERY);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut cleaned, mut told) = (Instant::now(), "");
+    loop {
+        every.tick().await;
+        let now = context.now();
+        let own = (NodeId(context.cluster.node()), context.cluster.wiped());
+        let mut upto = due(&context.state.read(), own, now);
+        if upto.is_none() && cleaned.elapsed() >= limits::WIPE_LATE {
+            upto = late(&context).await;
+            if upto.is_none() {
+                cleaned = Instant::now();
+            }
+        }
+        let Some(upto) = upto else { continue };
+        match clean(&context, upto).await {
+            Ok(None) => {
+                (cleaned, told) = (Instant::now(), "");
+                tracing::info!(upto, "erased data has left the disk");
+            }
+            // It is tried each minute, and the log says it once.
+            Ok(Some(why)) if why == told => {}
+            Ok(Some(why)) => {
+                told = why;
+                tracing::info!(why, "erased data is still on the disk");
+            }
+            Err(why) => tracing::warn!(why, "erased data is still on the disk"),
+        }
+    }
+}
+
+/// The log index up to which this node is to clean up now; `None` if there is no reason, or others are waited for.
+fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
+    let gone = state.erasures.values().filter(|row| row.index > wiped);
+    let gone: Vec<(TimeMs, u64)> = gone
+        .filter_map(|row| Some((row.gone_at?, row.index)))
+        .collect();
+    let (first, index) = *gone.iter().min()?;
+    let waits = now.since(first);
+    let is_down = state.nodes.values().any(|node| !node.up);
+    let mut before = state.nodes.values().filter(|node| node.up && node.id < own);
+    let is_others_turn = before.any(|node| node.host.wiped < index);
+    let least = match (is_down, is_others_turn) {
+        (true, true) => limits::WIPE_DOWN_MS + limits::WIPE_TURN_MS,
+        (true, false) => limits::WIPE_DOWN_MS,
+        (false, true) => limits::WIPE_TURN_MS,
+        (false, false) => limits::WIPE_AFTER_MS,
+    };
+    let last = gone.iter().map(|(_, index)| *index).max();
+    last.filter(|_| waits >= least)
+}
+
+/// The last log index, if something was erased after the last time, such as a recording that was held before.
+async fn late(context: &Arc<NodeContext>) -> Option<u64> {
+    let cluster = context.cluster.clone();
+    let wiped = cluster.wiped();
+    // Then it goes with the next person.
+    let is_next = |row: &ErasureRow| row.index == 0 || row.index > wiped;
+    if context.state.read().erasures.values().any(is_next) {
+        return None;
+    }
+    let looking = tokio::task::spawn_blocking(move || cluster.has_remains());
+    let has_remains = matches!(looking.await, Ok(Ok(true)));
+    has_remains.then(|| context.cluster.figures().applied)
+}
+
+/// Cleans up everything that was erased up to this log index. The reason if that is not possible yet.
+async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static str>, String> {
+    let own = Arc::clone(context);
+    let cleaning = tokio::task::spawn_blocking(move || clean_files(&own));
+    if !cleaning.await.map_err(|why| why.to_string())?? {
+        return Ok(Some("the sound of a recording is still to be deleted"));
+    }
+    let wiped = context.cluster.wipe(upto).await;
+    let is_clean = wiped.map_err(|why| why.to_string())?;
+    Ok((!is_clean).then_some("a backup, or a node that is behind, still reads it"))
+}
+
+/// Takes erased people out of what this node has besides the store. False while it has the sound of a recording that
+/// was deleted. Blocks.
+fn clean_files(context: &NodeContext) -> Result<bool, String> {
+    let Some(data) = context.gauges.data() else {
+        return Ok(false);
+    };
+    if !is_silent(&context.cluster, &Store::new(&data)) {
+        return Ok(false);
+    }
+    let (erasures, sites) = {
+        let state = context.state.read();
+        let erasures: Vec<ErasureRow> = state.erasures.values().cloned().collect();
+        let sites = state.sites.values().map(|row| Arc::clone(&row.site));
+        (erasures, sites.collect::<Vec<Arc<Site>>>())
+    };
+    let rows = context.cluster.rows();
+    let site = |tenant: &TenantId| sites.iter().find(|site| site.tenant == *tenant).cloned();
+    let erased = Erased::of(erasures.iter(), (&*rows, &context.vault), site);
+    let reports = report_files::erase(context, &erased).map_err(|why| format!("reports: {why}"))?;
+    if reports > 0 {
+        tracing::info!(reports, "reports do not name erased people any more");
+    }
+    let is_written = |text: &str| erased.is_in(text);
+    context.gauges.forget_carried(&is_written);
+    logging::take_out(|number| erased.has(number)).map_err(|why| format!("the log: {why}"))?;
+    Ok(true)
+}
+
+/// True if there is no audio on the disk or in the archive whose recording was deleted. It is looked for all the time
+/// (`recordings::keep`), so there is only to wait.
+fn is_silent(cluster: &Cluster, store: &Store) -> bool {
+    let (rows, applied) = (cluster.rows(), cluster.figures().applied);
+    let folders = store.folders().into_iter();
+    let mut all = folders.flat_map(|folder| Store::in_folder(&folder));
+    // The copy of a new recording may come before its row.
+    let is_left = all.any(|id| id.index() <= applied && !catalog::is_kept(&*rows, id));
+    catalog::complete_rows(cluster).is_some()
+        && !is_left
+        && rows.scan(Table::Tombstone, &[], None, 1).is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::cluster::address::NodeRow;
+    use strowger_core::cluster::host::Host;
+    use strowger_core::crm::erasure::ErasedCounts;
+    use strowger_core::ids::ErasureId;
+
+    use super::*;
+
+    /// Three nodes, with how far each has cleaned up, or `None` if it is down. Somebody was erased at the time 0 and the
+    /// log index 10, and somebody else a minute later, at 20.
+    fn state(wiped: [Option<u64>; 3]) -> State {
+        let mut state = State::default();
+        for (number, wiped) in (1..).zip(wiped) {
+            state.nodes.insert(NodeRow {
+                id: NodeId(number),
+                incarnation: 1,
+                address: [192, 0, 2, 1].into(),
+                version: String::new(),
+                level: 1,
+                up: wiped.is_some(),
+                draining: false,
+                since: TimeMs(0),
+                diverged: None,
+                witness: false,
+                conditions: Vec::new(),
+                host: Host {
+                    wiped: wiped.unwrap_or(0),
+                    ..Host::default()
+                },
+            });
+        }
+        for (id, gone_at) in [(10, 0), (20, 60_000)] {
+            state.erasures.insert(ErasureRow {
+                id: ErasureId(id),
+                tenant: "t".into(),
+                asked_at: TimeMs(0),
+                by: String::new(),
+                marks: Vec::new(),
+                person: None,
+                is_card_gone: true,
+                searched: None,
+                counts: ErasedCounts::default(),
+                held: Vec::new(),
+                gone_at: Some(TimeMs(gone_at)),
+                index: id,
+                confirmed_at: None,
+            });
+        }
+        state
+    }
+
+    #[test]
+    fn nodes_clean_up_one_after_the_other_within_a_day() {
+        let (soon, turn, day) = (
+            limits::WIPE_AFTER_MS,
+            limits::WIPE_TURN_MS,
+            limits::WIPE_DOWN_MS,
+        );
+        assert!(soon < turn && turn < day && day * 2 <= strowger_core::limits::DAY_MS);
+        for (wiped, own, from) in [
+            ([Some(0), Some(0), Some(0)], 1, soon),
+            ([Some(0), Some(0), Some(0)], 2, turn),
+            ([Some(20), Some(0), Some(0)], 2, soon),
+            ([Some(20), Some(0), Some(0)], 3, turn),
+            ([Some(0), Some(0), None], 1, day),
+            ([Some(0), Some(0), None], 2, day + turn),
+        ] {
+            let state = state(wiped);
+            let due = |ms: u64| due(&state, (NodeId(own), 0), TimeMs(ms));
+            assert_eq!((due(from - 1), due(from)), (None, Some(20)), "{wiped:?}");
+        }
+        let all = state([Some(20); 3]);
+        assert_eq!(due(&all, (NodeId(1), 20), TimeMs(u64::MAX)), None);
+    }
+}

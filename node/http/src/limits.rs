@@ -1,0 +1,121 @@
+//! The limits of this crate, each with its reason, beside those that the daemon shares.
+
+use std::time::Duration;
+
+pub use strowger_platform::limits::*;
+
+/// Customers at whom one request for a trial looks; the next request goes on. A rule that fits nobody would
+/// otherwise take minutes.
+pub const CUSTOMERS_TRIED: usize = 20_000;
+
+/// After this time a request for a trial is answered with the customers looked at so far.
+pub const CUSTOMERS_TRY_TIME: Duration = Duration::from_secs(2);
+
+/// Customers whom one answer to a trial names.
+pub const CUSTOMERS_NAMED: usize = 100;
+
+/// Pages of tasks at which one request looks for those that are meant; the next request goes on.
+pub const TASK_PAGES: usize = 200;
+
+/// Rows of one upload of customers; more are refused.
+pub const IMPORT_UPLOAD_ROWS: usize = 1_000;
+
+/// Bytes of one upload of customers.
+pub const IMPORT_BYTES_MAX: usize = 16 << 20;
+
+/// A call that is promised for now is due so much later, ms: long enough for the commit on a busy machine.
+pub const CALL_BACK_NOW_MS: u64 = 2_000;
+
+/// A value counts as just confirmed if it was so within this time, ms: clocks of nodes may differ by less.
+pub const CONFIRMED_JUST_MS: u64 = 5_000;
+
+/// Products that an agent is offered for some words.
+pub const PRODUCTS_FOUND_MAX: usize = 20;
+
+/// Cases that are looked at for one part of a list. If few of them are meant, the part is short, and says where the
+/// next one begins.
+pub const CASES_READ: usize = 10_000;
+
+/// Cases that are looked at to count them; with more, the period has to be shorter.
+pub const CASES_COUNTED: usize = 100_000;
+
+/// Bytes of a request body, other than a site upload.
+pub const BODY_BYTES_MAX: usize = 64 << 10;
+
+/// Bytes of a site upload: its text and attachments in base64.
+pub const UPLOAD_BYTES_MAX: usize = 160 << 20;
+
+/// Longest time for a TLS handshake; a slower client is cut off.
+pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Longest time from a connection (or its handshake) to the header of its first request. A
+/// client that sends no request is cut off.
+pub const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longest time from a response to the header of the next request; then the connection is
+/// closed. Monitoring usually asks every 60 s or more often, so connections are seldom closed
+/// just as a request arrives.
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// TCP keep-alive for clients of the HTTP interface: it begins after this silence …
+pub const PROBE_AFTER: Duration = Duration::from_secs(30);
+
+/// … at this interval …
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// If there are at most this many calls and agents, the whole state is checked, else only its
+/// counts.
+pub const CHECKED_WHOLE_MAX: usize = 2_000;
+
+/// Broken invariants shown at most.
+pub const BREACHES_SHOWN_MAX: usize = 16;
+
+/// Event readers at once; further ones are refused.
+pub const EVENT_READERS_MAX: usize = 256;
+
+/// Event readers at once with the same token, unless it is an administrator's.
+pub const EVENT_READERS_PER_TOKEN: usize = 64;
+
+/// Places among them that only administrators get.
+pub const EVENT_READERS_KEPT: usize = 16;
+
+/// How often a node looks whether its file with the admin token is right, beside every renewal.
+pub const TOKEN_FILE_LOOK: Duration = Duration::from_secs(10);
+
+/// After a look at the admin token, the next entries of the log are waited for this long, so that a
+/// busy node does not look after each.
+pub const TOKEN_FILE_REST: Duration = Duration::from_millis(500);
+
+/// Longest time one write to an event reader may take; a slower reader is cut off.
+pub const EVENT_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Interval of pings to event readers. A reader that has vanished is noticed, and readers
+/// notice a node that has stopped.
+pub const EVENT_PING: Duration = Duration::from_secs(5);
+
+/// Longest wait for the commit of a site, which carries all its secrets.
+pub const SITE_COMMIT_DEADLINE: Duration = Duration::from_secs(20);
+
+/// Longest wait for another node's answer about itself.
+pub const PEER_STATUS_DEADLINE: Duration = Duration::from_millis(300);
+
+/// Longest wait for another node's SIP messages of a call.
+pub const LADDER_DEADLINE: Duration = Duration::from_secs(2);
+
+/// Events that are read to find those of one call; later ones are left out.
+pub const LADDER_EVENTS_READ: usize = 500_000;
+
+/// How long after the end of a call its last events may come, ms.
+pub const LADDER_AFTER_MS: u64 = 60_000;
+
+/// How long an extension shows that one of its phones had a wrong password, ms.
+pub const LOGIN_SHOWN_MS: u64 = 600_000;
+
+/// Pages of events in which failed logins are looked for, the newest first.
+pub const LOGIN_PAGES: usize = 10;
+
+/// Answers that one search gives.
+pub const FAQ_FOUND_MAX: usize = 50;
+
+/// One answer looks for so long for customers whom a formula picks. The next request goes on.
+pub const TRY_TIME: Duration = Duration::from_secs(2);

@@ -1,0 +1,267 @@
+//! Conditions: what is wrong with this node, as it reports to every node.
+//!
+//! Any part of the daemon raises a condition and clears it again. Both are cheap, may be
+//! repeated and never wait. [`run`] reports changes to the other nodes through the log, at
+//! most every two seconds. While the log takes nothing, only this node shows them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_actors::command_client::CommandClient;
+use strowger_core::ids::NodeId;
+use strowger_core::limits::CONDITIONS_MAX;
+use strowger_core::operations::condition::Condition;
+pub use strowger_core::operations::condition::Severity;
+use strowger_core::state::SharedState;
+use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
+use tokio::sync::Notify;
+
+use crate::fault::code;
+
+/// Shortest time between two reports, so that a condition that comes and goes quickly does not
+/// fill the log.
+const PAUSE: Duration = Duration::from_secs(2);
+/// Shortest time after which a mere change of the text is reported, such as the space left on a
+/// disk.
+const REWORDED: Duration = Duration::from_secs(30);
+/// How often the conditions are compared with those in the log, in case a report was lost.
+const LOOK: Duration = Duration::from_secs(5);
+/// How long a proposal may take.
+const PROPOSE: Duration = Duration::from_secs(2);
+/// Conditions stored at once; further ones are dropped.
+const HELD_MAX: usize = 1_024;
+
+type Held = BTreeMap<(&'static str, String), Condition>;
+
+/// The conditions of this node. Cheap to clone; every clone shows the same.
+#[derive(Clone, Default)]
+pub struct Conditions(Arc<Inner>);
+
+#[derive(Default)]
+struct Inner {
+    held: Mutex<Held>,
+    changed: Notify,
+}
+
+impl Conditions {
+    /// Raises a condition: `code` has a page in `docs/errors`, `key` says what it concerns (an
+    /// address, a file, an extension). If it is raised again under the same code and key, there is
+    /// still one condition, with the latest text and the first time.
+    pub fn raise(
+        &self,
+        code: &'static str,
+        key: impl Into<String>,
+        severity: Severity,
+        what: impl Into<String>,
+        next: impl Into<String>,
+    ) {
+        let key = key.into();
+        let mut condition = Condition {
+            code: code.to_owned(),
+            key: key.clone(),
+            severity,
+            what: what.into(),
+            next: next.into(),
+            since: wall(),
+        }
+        .bounded();
+        let mut held = self.0.held.lock();
+        let place = (code, key);
+        match held.get(&place) {
+            Some(known) => {
+                condition.since = known.since;
+                if *known == condition {
+                    return;
+                }
+            }
+            None if held.len() >= HELD_MAX => return,
+            None => {
+                let (key, what) = (&condition.key, &condition.what);
+                match severity {
+                    Severity::Warning => tracing::warn!(code, key, what, "alarm"),
+                    Severity::Critical => tracing::error!(code, key, what, "alarm"),
+                }
+            }
+        }
+        held.insert(place, condition);
+        drop(held);
+        self.0.changed.notify_one();
+    }
+
+    /// Clears the condition with this code and key, if there is one.
+    pub fn clear(&self, code: &'static str, key: &str) {
+        if self.0.held.lock().remove(&(code, key.to_owned())).is_some() {
+            tracing::info!(code, key, "alarm is over");
+            self.0.changed.notify_one();
+        }
+    }
+
+    /// The conditions now, the worst first, at most as many as a node may report.
+    pub fn list(&self) -> Vec<Condition> {
+        let mut list: Vec<Condition> = self.0.held.lock().values().cloned().collect();
+        list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
+        list.truncate(CONDITIONS_MAX);
+        list
+    }
+}
+
+/// Keeps an alarm raised for each task or actor that has crashed recently.
+pub async fn report_crashes(conditions: Conditions) {
+    loop {
+        let mut recoveries = Vec::new();
+        for (name, status) in strowger_supervisor::tasks() {
+            let Some(at) = status.recovers_at() else {
+                conditions.clear(code::TASK_CRASHED, &name);
+                continue;
+            };
+            recoveries.push(at);
+            let (severity, what) = match status.is_down() {
+                true => (Severity::Critical, format!("task {name} keeps crashing")),
+                false => (
+                    Severity::Warning,
+                    format!("task {name} crashed and was restarted"),
+                ),
+            };
+            let next =
+                "report the panic in the node's log; if it recurs, drain and restart the node";
+            conditions.raise(code::TASK_CRASHED, name, severity, what, next);
+        }
+        let crashed = strowger_supervisor::crashed();
+        match recoveries.into_iter().min() {
+            Some(at) => drop(tokio::time::timeout_at(at, crashed).await),
+            None => crashed.await,
+        }
+    }
+}
+
+/// The time by the clock of this machine.
+pub fn wall() -> TimeMs {
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
+    let ms = now.unwrap_or_default().as_millis();
+    TimeMs(u64::try_from(ms).unwrap_or(u64::MAX))
+}
+
+/// How the conditions differ from those reported last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Difference {
+    None,
+    /// Only texts differ.
+    Words,
+    /// A condition was raised or cleared.
+    Things,
+}
+
+/// Compares two lists, except for the times.
+fn difference(ours: &[Condition], told: &[Condition]) -> Difference {
+    let timeless = |one: &Condition| Condition {
+        since: TimeMs(0),
+        ..one.clone()
+    };
+    let all = |is: &dyn Fn(&Condition, &Condition) -> bool| {
+        let mut ours = ours.iter();
+        ours.all(|one| told.iter().any(|it| is(one, it)))
+    };
+    if ours.len() != told.len() || !all(&Condition::is_same) {
+        Difference::Things
+    } else if all(&|one, it| timeless(one) == timeless(it)) {
+        Difference::None
+    } else {
+        Difference::Words
+    }
+}
+
+/// Reports the conditions of this node to the others, for ever.
+pub async fn run(
+    conditions: Conditions,
+    commands: CommandClient,
+    state: SharedState,
+    (node, incarnation): (NodeId, u64),
+) {
+    let mut last = Instant::now();
+    loop {
+        let _ = tokio::time::timeout(LOOK, conditions.0.changed.notified()).await;
+        let list = conditions.list();
+        let is_new = {
+            let state = state.read();
+            let row = state.nodes.get(&node);
+            let row = row.filter(|row| row.up && row.incarnation == incarnation);
+            row.is_some_and(|row| match difference(&list, &row.conditions) {
+                Difference::None => false,
+                Difference::Words => last.elapsed() >= REWORDED,
+                Difference::Things => true,
+            })
+        };
+        if is_new {
+            last = Instant::now();
+            let command = Command::Conditions {
+                node,
+                incarnation,
+                conditions: list,
+            };
+            // Not committed: the next round reports it again.
+            if let Err(why) = commands.propose(&command, PROPOSE).await {
+                tracing::debug!(%why, "the others do not know the alarms of this node yet");
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condition_stands_once_with_its_latest_words_and_first_time() {
+        let conditions = Conditions::default();
+        let raise = |key: &str, severity, what: &str| {
+            conditions.raise("SW0107", key, severity, what, "look");
+        };
+        raise("a", Severity::Warning, "first");
+        let began = conditions.list()[0].since;
+        raise("a", Severity::Warning, "second");
+        raise("b", Severity::Critical, "worse");
+        let list = conditions.list();
+        let words: Vec<&str> = list.iter().map(|one| one.what.as_str()).collect();
+        assert_eq!(words, ["worse", "second"]);
+        assert_eq!(list[1].since, began);
+        conditions.clone().clear("SW0107", "b");
+        conditions.clear("SW0107", "never raised");
+        assert_eq!(conditions.list().len(), 1);
+    }
+
+    #[test]
+    fn texts_and_number_are_bounded() {
+        let conditions = Conditions::default();
+        for n in 0..2 * HELD_MAX {
+            let key = format!("{n}");
+            conditions.raise("SW0107", key, Severity::Warning, "ü".repeat(1_000), "look");
+        }
+        let list = conditions.list();
+        assert_eq!(list.len(), CONDITIONS_MAX);
+        assert!(list.iter().all(|one| one.what.len() <= 256));
+        assert_eq!(conditions.0.held.lock().len(), HELD_MAX);
+    }
+
+    #[test]
+    fn reported_conditions_are_not_reported_again() {
+        let conditions = Conditions::default();
+        conditions.raise("SW0107", "a", Severity::Warning, "x", "y");
+        let told: Vec<Condition> = conditions
+            .list()
+            .into_iter()
+            .map(|one| Condition {
+                since: TimeMs(5),
+                ..one
+            })
+            .collect();
+        assert_eq!(difference(&conditions.list(), &told), Difference::None);
+        conditions.raise("SW0107", "a", Severity::Warning, "z", "y");
+        assert_eq!(difference(&conditions.list(), &told), Difference::Words);
+        conditions.clear("SW0107", "a");
+        assert_eq!(difference(&conditions.list(), &told), Difference::Things);
+    }
+}

@@ -1,0 +1,174 @@
+//! The note that `strowgerd backup` leaves in the data folder of its node: when it has taken a backup, or why it
+//! could not, and which ones are still there. The node tells the others, so that each can say how old the newest
+//! backup is, and which ones still have something of a person who was erased.
+
+use std::fs::{File, Permissions};
+use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use strowger_core::cluster::host::{Backups, FailedBackup, KeptBackup};
+
+use crate::alarms::wall;
+use crate::fault::Fault;
+
+/// The file, in the data folder.
+const FILE: &str = "backups.json";
+/// Bytes of the file that are read. It has some hundred for each backup.
+const BYTES_MAX: u64 = 256 << 10;
+
+/// Notes how an attempt has ended: with these backups, of which the newest is new, or with a fault. A node that has
+/// never run has nothing to tell, and its folder stays as it is.
+pub fn leave(data: &Path, ended: Result<Vec<KeptBackup>, &Fault>) {
+    if !data.join("identity/incarnations").exists() {
+        return;
+    }
+    let before = read(data);
+    let note = match ended {
+        Ok(kept) => Backups {
+            taken_at: Some(wall()),
+            failed: None,
+            kept: with_others(kept, before.kept),
+            key_saved: before.key_saved,
+        },
+        Err(fault) => Backups {
+            taken_at: before.taken_at,
+            failed: Some(FailedBackup {
+                at: wall(),
+                why: fault.what.clone(),
+            }),
+            kept: before.kept,
+            key_saved: before.key_saved,
+        },
+    };
+    replace(data, note);
+}
+
+/// Notes that somebody has saved the key of the exchange.
+pub fn key_saved(data: &Path) {
+    if !data.join("identity/incarnations").exists() {
+        return;
+    }
+    let note = Backups {
+        key_saved: true,
+        ..read(data)
+    };
+    replace(data, note);
+}
+
+fn replace(data: &Path, note: Backups) {
+    // A longer one could not be read again.
+    if let Err(why) = write(data, &note.bounded()) {
+        eprintln!("the node does not learn of this backup: {why}");
+    }
+}
+
+/// These backups, and those from before that are still there. A folder that cannot be reached now may have its own.
+fn with_others(new: Vec<KeptBackup>, mut before: Vec<KeptBackup>) -> Vec<KeptBackup> {
+    before.retain(|one| {
+        let place = Path::new(&one.place);
+        let is_removed = !place.exists() && place.parent().is_some_and(Path::exists);
+        !is_removed && new.iter().all(|new| new.place != one.place)
+    });
+    before.extend(new);
+    before.sort_by_key(|one| one.at);
+    before
+}
+
+/// Replaces the file. The daemon can read it, also if root has written it.
+fn write(data: &Path, note: &Backups) -> std::io::Result<()> {
+    let draft = data.join(format!("{FILE}.new"));
+    // It may be left from an attempt that was broken off. A link is not followed.
+    let _ = std::fs::remove_file(&draft);
+    let mut file = File::create_new(&draft)?;
+    // The umask of root may withhold it from everybody else.
+    file.set_permissions(Permissions::from_mode(0o644))?;
+    file.write_all(&serde_json::to_vec(note)?)?;
+    std::fs::rename(&draft, data.join(FILE))
+}
+
+/// The note in a data folder. Without one, no backup is known.
+pub fn read(data: &Path) -> Backups {
+    use std::io::Read;
+    let read = File::open(data.join(FILE)).and_then(|file| {
+        let mut text = String::new();
+        file.take(BYTES_MAX).read_to_string(&mut text)?;
+        Ok(text)
+    });
+    let text = read.unwrap_or_default();
+    serde_json::from_str(&text).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+    use crate::fault::code;
+
+    #[test]
+    fn failed_attempt_leaves_the_time_of_the_last_backup() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let data = folder.path();
+        leave(data, Ok(Vec::new()));
+        assert_eq!(read(data), Backups::default(), "the node has never run");
+        std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
+        leave(data, Ok(Vec::new()));
+        let taken = read(data);
+        assert!(taken.taken_at.is_some() && taken.failed.is_none());
+        assert!(!taken.key_saved);
+        key_saved(data);
+        let fault = Fault::new(code::BACKUP_FAILED, "no room", "make some");
+        leave(data, Err(&fault));
+        let failed = read(data);
+        assert_eq!(failed.taken_at, taken.taken_at);
+        assert!(failed.key_saved, "a later attempt does not change that");
+        assert_eq!(failed.failed.expect("noted").why, "no room");
+        let long = Fault::new(code::BACKUP_FAILED, "no room ".repeat(1_000), "make some");
+        leave(data, Err(&long));
+        assert_eq!(read(data).taken_at, taken.taken_at);
+        std::fs::write(data.join(FILE), "{").expect("writable");
+        assert_eq!(read(data), Backups::default());
+    }
+
+    #[test]
+    fn backup_by_hand_is_told_however_many_follow() {
+        let backup = |at, keep| KeptBackup {
+            at: TimeMs(at),
+            place: String::new(),
+            keep,
+        };
+        let most = strowger_core::limits::BACKUPS_TOLD;
+        let nightly = (2..).take(most).map(|at| backup(at, 60));
+        let all = Backups {
+            kept: std::iter::once(backup(1, 0)).chain(nightly).collect(),
+            ..Backups::default()
+        };
+        let told = all.bounded().kept;
+        assert_eq!(told.len(), most);
+        assert_eq!((told[0].at, told[1].at), (TimeMs(1), TimeMs(3)));
+    }
+
+    #[test]
+    fn removed_backup_is_not_told_any_more() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let data = folder.path();
+        std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
+        let taken = |name: &str, at: u64| {
+            let place = data.join(name);
+            std::fs::create_dir(&place).expect("new");
+            KeptBackup {
+                at: TimeMs(at),
+                place: place.display().to_string(),
+                keep: 0,
+            }
+        };
+        let (first, second) = (taken("first", 1), taken("second", 2));
+        leave(data, Ok(vec![second.clone()]));
+        leave(data, Ok(vec![first.clone()]));
+        assert_eq!(read(data).kept, [first.clone(), second]);
+        std::fs::remove_dir(data.join("second")).expect("removed");
+        leave(data, Ok(vec![first.clone()]));
+        assert_eq!(read(data).kept, [first]);
+    }
+}

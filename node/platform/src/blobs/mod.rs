@@ -1,0 +1,196 @@
+//! Sound files ("blobs"): named by their hash, and copied between nodes outside the log.
+//!
+//! A site is proposed only after a majority of the voters has every file that it names.
+//! Afterwards each node fetches the files it lacks. Because the name is the hash, a blob never
+//! changes, and a damaged copy is recognised and fetched again.
+
+mod store;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_cluster::{Cluster, Liveness, Role};
+use strowger_core::ids::BlobId;
+use strowger_core::ports::NodeNumber;
+use strowger_core::state::SharedState;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+pub use self::store::{BlobStore, Examined};
+use crate::limits;
+use crate::peer::{Held, PeerRequest, Piece, ask};
+
+/// For this long after its start a node looks more often for blobs that it lacks. One that joins learns the site only
+/// then, and soon gets callers.
+const EARLY: Duration = Duration::from_secs(10);
+/// How often it looks meanwhile.
+const EARLY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The blobs of this node, and their exchange with other nodes.
+pub struct Blobs {
+    store: BlobStore,
+    came: Arc<Notify>,
+}
+
+impl Blobs {
+    /// Blobs in the folder `data/blobs`, which only this process may write to.
+    pub fn new(data: &std::path::Path) -> Arc<Self> {
+        let store = BlobStore::new(data.join("blobs"));
+        store.remove_drafts();
+        Arc::new(Self {
+            store,
+            came: Arc::default(),
+        })
+    }
+
+    /// The files of this node.
+    pub fn store(&self) -> &BlobStore {
+        &self.store
+    }
+
+    /// Notified when a blob has been fetched.
+    pub fn came(&self) -> &Arc<Notify> {
+        &self.came
+    }
+
+    /// Fetches a blob from `node` unless it is here. True if it is here afterwards.
+    pub async fn fetch_from(&self, cluster: &Cluster, node: NodeNumber, id: BlobId) -> bool {
+        if self.store.holds(id).await {
+            return true;
+        }
+        let mut bytes = Vec::new();
+        loop {
+            let offset = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+            let request = PeerRequest::Piece(id, offset);
+            let asked = ask::<Piece>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE).await;
+            let Some(Piece(Some(piece))) = asked else {
+                return false;
+            };
+            let last = piece.len() < limits::BLOB_PIECE_BYTES;
+            bytes.extend(piece);
+            if last {
+                break;
+            }
+            if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
+                return false;
+            }
+        }
+        let fits = BlobId(*blake3::hash(&bytes).as_bytes()) == id;
+        let kept = fits && self.store.put(&bytes).await.is_ok() && self.store.holds(id).await;
+        if kept {
+            self.came.notify_one();
+        }
+        kept
+    }
+
+    /// Asks every other voter to fetch these blobs, which must be stored here. True if a majority
+    /// of the voters, including this node, has them.
+    pub async fn spread(&self, cluster: &Cluster, ids: &BTreeSet<BlobId>) -> bool {
+        if ids.is_empty() {
+            return true;
+        }
+        let voters = cluster
+            .members()
+            .into_iter()
+            .filter(|member| member.role == Role::Voter);
+        let voters: Vec<NodeNumber> = voters.map(|member| member.node).collect();
+        let own = cluster.node();
+        let request = PeerRequest::Hold(ids.iter().copied().collect());
+        let mut asking = tokio::task::JoinSet::new();
+        for node in voters.iter().copied().filter(|node| *node != own) {
+            let (cluster, request) = (cluster.clone(), request.clone());
+            asking.spawn(async move {
+                let deadline = limits::REQUEST_TIMEOUT / 2;
+                ask::<Held>(&cluster, node, &request, deadline).await == Some(Held(true))
+            });
+        }
+        let mut held = usize::from(voters.contains(&own));
+        while held * 2 <= voters.len() {
+            match asking.join_next().await {
+                Some(answer) => held += usize::from(answer.unwrap_or(false)),
+                None => return false,
+            }
+        }
+        // The others go on by themselves: `repair` fetches what they lack.
+        asking.detach_all();
+        true
+    }
+
+    /// Fetches the blobs that the sites in force name and this node lacks, for ever.
+    pub async fn repair(
+        self: Arc<Self>,
+        cluster: Cluster,
+        state: SharedState,
+        stop: CancellationToken,
+    ) {
+        let mut complete: BTreeSet<BlobId> = BTreeSet::new();
+        let began = Instant::now();
+        loop {
+            let is_early = began.elapsed() < EARLY;
+            let wanted: BTreeSet<BlobId> = {
+                let state = state.read();
+                state
+                    .sites
+                    .values()
+                    .flat_map(|row| row.site.blobs.keys().copied())
+                    .collect()
+            };
+            // A blob that was found damaged has been removed.
+            complete.retain(|id| wanted.contains(id) && self.store.path(*id).exists());
+            for id in &wanted - &complete {
+                if self.repair_one(&cluster, id).await {
+                    complete.insert(id);
+                } else if !is_early {
+                    tracing::warn!(blob = %id, "no reachable node holds this sound file");
+                }
+            }
+            let pause = if is_early {
+                EARLY_INTERVAL
+            } else {
+                limits::BLOB_REPAIR_INTERVAL
+            };
+            tokio::select! {
+                () = stop.cancelled() => return,
+                () = tokio::time::sleep(pause) => {}
+            }
+        }
+    }
+
+    /// Fetches a blob from any node that has it, unless it is here. True if it is here afterwards.
+    pub async fn repair_one(&self, cluster: &Cluster, id: BlobId) -> bool {
+        if self.store.get(id).await.is_some() {
+            return true;
+        }
+        for member in cluster.members() {
+            let alive = matches!(member.liveness, Liveness::Alive { .. });
+            if alive
+                && member.node != cluster.node()
+                && self.fetch_from(cluster, member.node, id).await
+            {
+                tracing::info!(blob = %id, from = member.node, "sound file fetched");
+                return true;
+            }
+        }
+        false
+    }
+}
+
+impl BlobSource for Blobs {
+    fn blob(&self, id: BlobId) -> Option<Vec<u8>> {
+        self.store().read(id)
+    }
+
+    fn came(&self) -> Arc<Notify> {
+        Arc::clone(self.came())
+    }
+}
+
+/// Where sound files come from.
+pub trait BlobSource: Send + Sync + 'static {
+    /// The verified bytes of a blob held on this node.
+    fn blob(&self, id: BlobId) -> Option<Vec<u8>>;
+
+    /// Notifies one listener when a blob has arrived at this node.
+    fn came(&self) -> Arc<Notify>;
+}

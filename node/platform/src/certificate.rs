@@ -1,0 +1,544 @@
+//! The certificates with which a node serves: one for HTTPS at its own address, and one for SIP over
+//! TLS at service addresses.
+//!
+//! A node needs nobody to make them, because every node has the key of the cluster's CA. They are valid
+//! for a year and replaced every month, and as soon as the machine's clock was set right or their names
+//! changed. Open connections go on with the one they began with. Nothing is stored: a node that starts
+//! makes new ones, since it may have moved.
+//!
+//! Some phones compare the address of their server only with host names. So the certificate for SIP names IPv4
+//! addresses twice, and that for HTTPS does not.
+//!
+//! For SIP, an operator may name files with another certificate instead. They are read again when they
+//! have changed.
+//!
+//! Between nodes there are other certificates, which have no end (`strowger_cluster::identity`).
+
+use std::fmt;
+use std::net::IpAddr;
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rustls::SignatureScheme;
+use rustls::client::ResolvesClientCert;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use strowger_cluster::identity::{Addresses, Identity};
+use strowger_core::time::TimeMs;
+use x509_parser::prelude::{FromDer, X509Certificate};
+
+use crate::alarms::{Conditions, Severity, wall};
+use crate::config::Tls;
+use crate::fault::code;
+use crate::limits;
+
+/// Makes a certificate of that which [`Source::now`] says, valid between these seconds since 1970.
+type Make = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
+
+/// Where certificates come from.
+struct Source {
+    /// The protocol that is served with them, as alarms name it.
+    protocol: &'static str,
+    /// Says of what the next one would be made: names, or the state of files. When that changes, the one
+    /// in use is replaced at once.
+    now: Box<dyn Fn() -> String + Send + Sync>,
+    make: Box<Make>,
+    /// They come from the cluster's own authority, which hardly anybody else knows.
+    is_private: bool,
+    /// The next step for an operator when none can be made.
+    next: &'static str,
+}
+
+/// The certificate in use, and the way to the next one.
+pub struct Certificate {
+    source: Source,
+    served: Mutex<Served>,
+}
+
+/// The certificates that a node serves.
+#[derive(Clone, Debug, Default)]
+pub struct Certificates {
+    /// For HTTPS. Not needed where the API is served on loopback only.
+    pub https: Option<Arc<Certificate>>,
+    /// For SIP over TLS and secure WebSockets.
+    pub sip: Option<Arc<Certificate>>,
+}
+
+struct Served {
+    key: Arc<CertifiedKey>,
+    made_of: String,
+    made: TimeMs,
+    ends: TimeMs,
+    is_private: bool,
+}
+
+impl fmt::Debug for Certificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Certificate {{ ends: {:?} }}", self.ends())
+    }
+}
+
+impl ResolvesServerCert for Certificate {
+    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.follow_names();
+        Some(Arc::clone(&self.served.lock().key))
+    }
+}
+
+/// Some carriers and other exchanges want to see a certificate of those who connect. One of the cluster's authority
+/// is shown only to those who name that among the authorities they trust: others would end the connection.
+impl ResolvesClientCert for Certificate {
+    fn resolve(
+        &self,
+        authorities: &[&[u8]],
+        _schemes: &[SignatureScheme],
+    ) -> Option<Arc<CertifiedKey>> {
+        self.follow_names();
+        let served = self.served.lock();
+        let is_known = || authorities.iter().any(|name| is_issuer(&served.key, name));
+        let is_shown = !served.is_private || is_known();
+        is_shown.then(|| Arc::clone(&served.key))
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+impl Certificate {
+    /// The certificate for HTTPS of a node that is served at these addresses.
+    ///
+    /// # Errors
+    /// It cannot be made; the text says why.
+    pub fn of(identity: Identity, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
+        let names: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        let names = names.join(" ");
+        let source = Source {
+            protocol: "HTTPS",
+            now: Box::new(move || names.clone()),
+            make: by_cluster(identity, Addresses::Usual),
+            is_private: true,
+            next: "restart the daemon of this node when it has no calls",
+        };
+        Self::new(source, wall()).map(Arc::new)
+    }
+
+    /// The certificate for SIP over TLS and for secure WebSockets. `names` gives the addresses and host
+    /// names under which phones know the exchange, separated by spaces. As long as the files of `tls`
+    /// cannot be used, phones get one of the cluster's CA.
+    ///
+    /// # Errors
+    /// It cannot be made; the text says why.
+    pub fn for_sip(
+        identity: Identity,
+        names: impl Fn() -> String + Send + Sync + 'static,
+        tls: Option<Tls>,
+    ) -> Result<Arc<Self>, String> {
+        const PROTOCOL: &str = "SIP over TLS";
+        let ours = Source {
+            protocol: PROTOCOL,
+            now: Box::new(names),
+            make: by_cluster(identity, Addresses::AlsoAsNames),
+            is_private: true,
+            next: "restart the daemon of this node when it has no calls",
+        };
+        let Some(tls) = tls else {
+            return Self::new(ours, wall()).map(Arc::new);
+        };
+        let changed = tls.clone();
+        let theirs = Source {
+            protocol: PROTOCOL,
+            now: Box::new(move || state_of(&changed)),
+            make: Box::new(move |_, _| read(&tls)),
+            is_private: false,
+            next: "correct the files that [tls] of the node file names",
+        };
+        let served = serve(&theirs, wall()).or_else(|_| {
+            // The first look finds that it was made of something else, and tells why.
+            let served = serve(&ours, wall())?;
+            Ok::<_, String>(Served {
+                made_of: String::new(),
+                ..served
+            })
+        })?;
+        Ok(Arc::new(Self {
+            source: theirs,
+            served: Mutex::new(served),
+        }))
+    }
+
+    fn new(source: Source, now: TimeMs) -> Result<Self, String> {
+        let served = Mutex::new(serve(&source, now)?);
+        Ok(Self { source, served })
+    }
+
+    /// The end of its validity.
+    pub fn ends(&self) -> TimeMs {
+        self.served.lock().ends
+    }
+
+    /// Replaces it in time, for ever. If that fails, it is an alarm and tried again.
+    pub async fn keep(self: Arc<Self>, conditions: Conditions) {
+        loop {
+            tokio::time::sleep(limits::CERTIFICATE_LOOK).await;
+            self.look(wall(), &conditions);
+        }
+    }
+
+    fn look(&self, now: TimeMs, conditions: &Conditions) {
+        let protocol = self.source.protocol;
+        if let Err(why) = self.renew(now) {
+            return self.tell(now, conditions, &format!("has no successor: {why}"));
+        }
+        if self.ends().since(now) < limits::CERTIFICATE_ENDS_MS {
+            self.tell(now, conditions, "has no successor yet");
+        } else {
+            conditions.clear(code::CERTIFICATE, protocol);
+        }
+    }
+
+    /// Replaces it if that is due.
+    fn renew(&self, now: TimeMs) -> Result<(), String> {
+        if self.is_to_be_replaced(now) {
+            let served = serve(&self.source, now)?;
+            let until = served.ends;
+            *self.served.lock() = served;
+            let protocol = self.source.protocol;
+            tracing::info!(%until, "{protocol} has a new certificate");
+        }
+        Ok(())
+    }
+
+    /// Called for each connection: a phone that reaches the exchange by a name which the site has just got would
+    /// refuse a certificate without it. Files are left to the next look, since reading them could block.
+    fn follow_names(&self) {
+        if self.source.is_private {
+            // If it fails, the next look tells why, and the one in use is shown until then.
+            let _ = self.renew(wall());
+        }
+    }
+
+    fn is_to_be_replaced(&self, now: TimeMs) -> bool {
+        let made_of = (self.source.now)();
+        let served = self.served.lock();
+        let was_set_back = served.made.since(now) >= limits::CERTIFICATE_BEFORE_MS / 2;
+        let is_old = now.since(served.made) >= limits::CERTIFICATE_RENEWAL_MS;
+        is_old || was_set_back || served.made_of != made_of
+    }
+
+    fn tell(&self, now: TimeMs, conditions: &Conditions, why: &str) {
+        let (ends, protocol) = (self.ends(), self.source.protocol);
+        let severity = if ends.since(now) < limits::CERTIFICATE_RENEWAL_MS {
+            Severity::Critical
+        } else {
+            Severity::Warning
+        };
+        let what = format!("the certificate for {protocol} ends {ends} and {why}");
+        let next = self.source.next;
+        conditions.raise(code::CERTIFICATE, protocol, severity, what, next);
+    }
+}
+
+fn serve(source: &Source, now: TimeMs) -> Result<Served, String> {
+    // Clients whose clock is behind accept it as well.
+    let from = now.before(limits::CERTIFICATE_BEFORE_MS);
+    let ends = now.plus(limits::CERTIFICATE_VALID_MS);
+    let made_of = (source.now)();
+    let key = (source.make)(&made_of, &(from.0 / 1_000..ends.0 / 1_000))?;
+    Ok(Served {
+        ends: end_of(&key)?,
+        key: Arc::new(key),
+        made_of,
+        made: now,
+        is_private: source.is_private,
+    })
+}
+
+/// True if the authority with this name (DER) has signed the certificate.
+fn is_issuer(key: &CertifiedKey, name: &[u8]) -> bool {
+    let own = key.cert.first();
+    let own = own.map(|own| X509Certificate::from_der(own.as_ref()));
+    let own = own.and_then(Result::ok);
+    own.is_some_and(|(_, own)| own.issuer().as_raw() == name)
+}
+
+fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
+    let own = key.cert.first().ok_or("there is none")?;
+    let (_, own) = X509Certificate::from_der(own.as_ref()).map_err(|error| error.to_string())?;
+    let ends = u64::try_from(own.validity().not_after.timestamp()).unwrap_or_default();
+    Ok(TimeMs(ends.saturating_mul(1_000)))
+}
+
+/// Certificates of the cluster's CA, for names separated by spaces.
+fn by_cluster(identity: Identity, addresses: Addresses) -> Box<Make> {
+    Box::new(move |names, valid| {
+        let names: Vec<String> = names.split(' ').map(ToOwned::to_owned).collect();
+        let names: Vec<String> = names.into_iter().filter(|name| !name.is_empty()).collect();
+        let made = identity.certificate_at(&names, addresses, valid);
+        let (certificate, key) = made.map_err(|error| error.to_string())?;
+        let chain = [certificate, identity.authority_certificate().to_vec()];
+        let key = PrivatePkcs8KeyDer::from(key).into();
+        certified(chain.map(Into::into).to_vec(), key)
+    })
+}
+
+/// The certificate in these files.
+fn read(files: &Tls) -> Result<CertifiedKey, String> {
+    let named = |file: &std::path::Path, why: String| format!("{}: {why}", file.display());
+    let text = |file: &std::path::Path| {
+        let length = std::fs::metadata(file).map(|about| about.len());
+        match length {
+            Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => {
+                Err(named(file, "it is too long".to_owned()))
+            }
+            Ok(_) => std::fs::read(file).map_err(|error| named(file, error.to_string())),
+            Err(error) => Err(named(file, error.to_string())),
+        }
+    };
+    let (chain, key) = (text(&files.certificate)?, text(&files.key)?);
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&chain).collect();
+    let chain = chain.map_err(|error| named(&files.certificate, error.to_string()))?;
+    if chain.is_empty() {
+        return Err(named(
+            &files.certificate,
+            "it has no certificate".to_owned(),
+        ));
+    }
+    let key = PrivateKeyDer::from_pem_slice(&key);
+    let key = key.map_err(|error| named(&files.key, error.to_string()))?;
+    certified(chain, key)
+}
+
+/// A text that changes with these files.
+fn state_of(files: &Tls) -> String {
+    let times = [&files.certificate, &files.key].map(|file| {
+        let about = std::fs::metadata(file);
+        about.map(|about| (about.len(), about.modified().ok())).ok()
+    });
+    format!("{times:?}")
+}
+
+fn certified(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> Result<CertifiedKey, String> {
+    let provider = rustls::crypto::ring::default_provider();
+    CertifiedKey::from_der(chain, key, &provider).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use rustls::RootCertStore;
+    use rustls::client::WebPkiServerVerifier;
+    use rustls::client::danger::ServerCertVerifier;
+    use rustls_pki_types::{ServerName, UnixTime};
+    use strowger_cluster::identity;
+    use x509_parser::extensions::GeneralName;
+
+    use super::*;
+
+    const DAY_MS: u64 = 86_400_000;
+
+    /// A certificate made on day 1,000, and a switch that lets the next ones fail.
+    fn certificate() -> (Certificate, Arc<AtomicBool>) {
+        let address = ([127, 0, 0, 1], 7_400).into();
+        let identity = identity::new("lab", 1, address).expect("made");
+        let made = by_cluster(identity, Addresses::Usual);
+        let fails = Arc::new(AtomicBool::new(false));
+        let is_failing = Arc::clone(&fails);
+        let make = move |names: &str, valid: &Range<u64>| {
+            if is_failing.load(Ordering::Relaxed) {
+                return Err("no randomness".to_owned());
+            }
+            made(names, valid)
+        };
+        let source = Source {
+            protocol: "HTTPS",
+            now: Box::new(String::new),
+            make: Box::new(make),
+            is_private: true,
+            next: "wait",
+        };
+        let made = Certificate::new(source, TimeMs(1_000 * DAY_MS));
+        (made.expect("made"), fails)
+    }
+
+    fn key(certificate: &Certificate) -> Arc<CertifiedKey> {
+        Arc::clone(&certificate.served.lock().key)
+    }
+
+    #[test]
+    fn replaced_monthly_and_when_the_clock_was_set_back() {
+        let (certificate, _) = certificate();
+        let conditions = Conditions::default();
+        let first = key(&certificate);
+        certificate.look(TimeMs(1_029 * DAY_MS), &conditions);
+        certificate.look(TimeMs(1_000 * DAY_MS - 3_600_000), &conditions);
+        assert!(Arc::ptr_eq(&first, &key(&certificate)), "too early");
+        certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
+        let second = key(&certificate);
+        assert!(!Arc::ptr_eq(&first, &second));
+        assert_eq!(certificate.ends(), TimeMs((1_030 + 365) * DAY_MS));
+        certificate.look(TimeMs(900 * DAY_MS), &conditions);
+        assert_eq!(certificate.ends(), TimeMs((900 + 365) * DAY_MS));
+        assert!(conditions.list().is_empty());
+    }
+
+    #[test]
+    fn failed_renewal_is_an_alarm_long_before_the_end() {
+        let (certificate, fails) = certificate();
+        let conditions = Conditions::default();
+        let severity = || conditions.list().first().map(|one| one.severity);
+        fails.store(true, Ordering::Relaxed);
+        certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
+        assert_eq!(severity(), Some(Severity::Warning));
+        certificate.look(TimeMs(1_340 * DAY_MS), &conditions);
+        assert_eq!(severity(), Some(Severity::Critical));
+        fails.store(false, Ordering::Relaxed);
+        certificate.look(TimeMs(1_340 * DAY_MS), &conditions);
+        assert_eq!(severity(), None);
+    }
+
+    /// The names in the certificate that is served.
+    fn names(certificate: &Certificate) -> String {
+        let key = key(certificate);
+        let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
+        let names = own.subject_alternative_name().expect("read").expect("some");
+        format!("{:?}", names.value.general_names)
+    }
+
+    fn identity() -> Identity {
+        identity::new("lab", 1, ([127, 0, 0, 1], 7_400).into()).expect("made")
+    }
+
+    #[test]
+    fn a_new_name_of_the_exchange_gets_into_its_certificate() {
+        let known = Arc::new(Mutex::new("192.0.2.10".to_owned()));
+        let read = Arc::clone(&known);
+        let certificate = Certificate::for_sip(identity(), move || read.lock().clone(), None);
+        let certificate = certificate.expect("made");
+        assert!(!names(&certificate).contains("pbx.example"));
+        known.lock().push_str(" pbx.example");
+        certificate.look(wall(), &Conditions::default());
+        assert!(names(&certificate).contains("pbx.example"));
+    }
+
+    #[test]
+    fn phones_find_addresses_among_the_host_names_too() {
+        let ours = identity();
+        let host = ours.certificate_name();
+        let known = || "192.0.2.10 2001:db8::10 pbx.example".to_owned();
+        let phones = Certificate::for_sip(ours.clone(), known, None).expect("made");
+        assert_eq!(
+            host_names(&phones),
+            [&*host, "pbx.example", "192.0.2.10"],
+            "behind all others, because some clients look no further"
+        );
+        for server in ["192.0.2.10", "2001:db8::10", "pbx.example"] {
+            assert!(is_proved(&ours, &phones, server), "{server}");
+        }
+        assert!(!is_proved(&ours, &phones, "192.0.2.11"));
+        let programs = Certificate::of(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
+        assert_eq!(host_names(&programs), [&*host]);
+    }
+
+    /// The host names in the certificate that is served, in their order.
+    fn host_names(certificate: &Certificate) -> Vec<String> {
+        let key = key(certificate);
+        let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
+        let names = own.subject_alternative_name().expect("read").expect("some");
+        let names = names.value.general_names.iter();
+        let hosts = names.filter_map(|name| match name {
+            GeneralName::DNSName(host) => Some((*host).to_owned()),
+            _ => None,
+        });
+        hosts.collect()
+    }
+
+    /// True if a program of ours that trusts this authority takes the certificate for that of `server`.
+    fn is_proved(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
+        let mut roots = RootCertStore::empty();
+        let authority = authority.authority_certificate().to_vec();
+        roots.add(authority.into()).expect("an authority");
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let judge = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
+        let judge = judge.build().expect("it has an authority");
+        let server = ServerName::try_from(server).expect("a name");
+        let shown = key(certificate);
+        judge
+            .verify_server_cert(
+                &shown.cert[0],
+                &shown.cert[1..],
+                &server,
+                &[],
+                UnixTime::now(),
+            )
+            .is_ok()
+    }
+
+    #[test]
+    fn a_connection_need_not_wait_for_a_new_name() {
+        let ours = identity();
+        let authority = ours.authority_certificate().to_vec();
+        let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
+        let known = Arc::new(Mutex::new(String::new()));
+        let read = Arc::clone(&known);
+        let certificate = Certificate::for_sip(ours, move || read.lock().clone(), None);
+        let certificate = certificate.expect("made");
+        known.lock().push_str("pbx.example");
+        let trusted = [authority.subject().as_raw()];
+        let shown = ResolvesClientCert::resolve(&*certificate, &trusted, &[]);
+        assert!(shown.is_some_and(|shown| Arc::ptr_eq(&shown, &key(&certificate))));
+        assert!(names(&certificate).contains("pbx.example"));
+    }
+
+    #[test]
+    fn own_authority_is_shown_only_to_those_who_know_it() {
+        let ours = identity();
+        let authority = ours.authority_certificate().to_vec();
+        let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
+        let certificate = Certificate::for_sip(ours, String::new, None).expect("made");
+        let shown = |authorities: &[&[u8]]| {
+            ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some()
+        };
+        assert!(shown(&[b"another", authority.subject().as_raw()]));
+        assert!(!shown(&[b"another"]) && !shown(&[]));
+    }
+
+    #[test]
+    fn an_operators_certificate_is_served_once_its_files_are_right() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let tls = Tls {
+            certificate: folder.path().join("sip.pem"),
+            key: folder.path().join("sip.key"),
+        };
+        let write = |name: &str, cluster: &Identity| {
+            let valid = 0..wall().0 / 1_000 + 90 * 86_400;
+            let (own, key) = cluster
+                .certificate_at(&[name.to_owned()], Addresses::Usual, &valid)
+                .expect("made");
+            std::fs::write(&tls.certificate, crate::bootstrap::pem(&own)).expect("written");
+            let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
+            std::fs::write(&tls.key, key).expect("written");
+        };
+        let ours = || "192.0.2.10".to_owned();
+        let certificate = Certificate::for_sip(identity(), ours, Some(tls.clone()));
+        let certificate = certificate.expect("one of the cluster until then");
+        let conditions = Conditions::default();
+        certificate.look(wall(), &conditions);
+        let told = conditions.list();
+        assert!(told[0].what.contains("sip.pem"), "{told:?}");
+        write("pbx.example", &identity());
+        certificate.look(wall(), &conditions);
+        assert!(names(&certificate).contains("pbx.example"));
+        assert!(conditions.list().is_empty());
+        certificate.look(wall().plus(80 * DAY_MS), &conditions);
+        let told = conditions.list();
+        assert!(told[0].what.ends_with("has no successor yet"), "{told:?}");
+    }
+}

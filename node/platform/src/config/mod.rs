@@ -1,0 +1,556 @@
+//! The node file: identity, addresses, paths and limits of one daemon.
+//!
+//! People write it; it is read once at start. Environment variables named
+//! `STROWGER__SECTION__KEY` override it. Paths are relative to the file. It is not replicated:
+//! settings common to all nodes are in the site.
+
+mod archive;
+mod environment;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use crate::fault::{Fault, code};
+use crate::object_store::Archive;
+use crate::toml_reader::{At, Codes, Section, Source};
+use crate::{limits, mail_server};
+
+const CODES: Codes = Codes {
+    syntax: code::NODE_FILE_SYNTAX,
+    unknown: code::NODE_FILE_UNKNOWN_KEY,
+    value: code::NODE_FILE_VALUE,
+    foreign: ours,
+};
+
+/// How something is written here that other servers call `key` in such a section.
+fn ours(section: &str, key: &str) -> Option<&'static str> {
+    match (section, key) {
+        ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("write `data`"),
+        ("[node]", "number" | "node" | "name") => Some("write `id`, a number"),
+        ("[listen]", "port" | "sip" | "sip_port" | "bindport") => {
+            Some("write `sip_udp` and `sip_tcp`")
+        }
+        ("[listen]", "host" | "ip" | "bind" | "bindaddr" | "interface") => Some("write `address`"),
+        ("[listen]", "http" | "https" | "http_port" | "web") => Some("write `api`"),
+        ("[listen]", "rtpstart" | "rtpend" | "rtp_start" | "rtp_end" | "rtp_ports") => {
+            Some("write `rtp = \"20000-29999\"`")
+        }
+        ("[log]", "path" | "filename" | "logfile") => Some("write `file`"),
+        ("[log]", "verbosity" | "debug" | "verbose") => Some("write `level`"),
+        _ => None,
+    }
+}
+
+/// Highest node number. Numbers are part of ids and certificates, and a cluster has a handful
+/// of nodes in its whole life.
+const NODE_NUMBER_MAX: u64 = 9_999;
+
+/// The node file, checked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeConfig {
+    /// The file itself.
+    pub file: PathBuf,
+    /// Number of the node, from 1.
+    pub id: u64,
+    /// Folder of the node's data.
+    pub data: PathBuf,
+    /// The node votes, but carries no calls or recordings.
+    pub witness: bool,
+    /// New addresses of the nodes' machines, by the old ones.
+    pub moved: BTreeMap<IpAddr, IpAddr>,
+    /// Name servers that are asked for the hosts of trunks; none = those of the machine.
+    pub name_servers: Vec<SocketAddr>,
+    /// Command line of the program that speaks texts.
+    pub voice: String,
+    /// Addresses and ports it listens on.
+    pub listen: Listen,
+    /// Limits for outsiders.
+    pub limits: Limits,
+    /// Where and how much it logs.
+    pub log: Log,
+    /// The mail server for messages in mailboxes; `None` = there is none.
+    pub mail: Option<Mail>,
+    /// The operator's certificate for SIP over TLS; `None` = one of the cluster's CA.
+    pub tls: Option<Tls>,
+    /// The archive of recordings, if there is one.
+    pub archive: Option<Archive>,
+}
+
+/// Addresses and ports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listen {
+    /// The node's own address: API and cluster. SIP is served on service addresses.
+    pub address: IpAddr,
+    /// SIP over UDP on every service address held.
+    pub sip_udp: u16,
+    /// SIP over TCP on every service address held.
+    pub sip_tcp: u16,
+    /// SIP over TLS on every service address held.
+    pub sip_tls: u16,
+    /// SIP over WebSocket, in the clear: on service addresses of this machine alone (127.0.0.0/8), or
+    /// on all with `ws_open`.
+    pub ws: u16,
+    /// SIP over secure WebSocket on every service address held.
+    pub wss: u16,
+    /// True if others may reach `ws`: a web server that ends the encryption and passes browsers on.
+    pub ws_open: bool,
+    /// HTTP interface.
+    pub api: u16,
+    /// Cluster: QUIC on UDP, death watch on TCP.
+    pub cluster: u16,
+    /// Settings for phones over HTTP, on every service address held and on the node's own.
+    pub provisioning: u16,
+    /// RTP and RTCP ports of every service address.
+    pub rtp: RangeInclusive<u16>,
+    /// The kernel relays the sound of ordinary talks, where the daemon may ask it to.
+    pub rtp_in_kernel: bool,
+}
+
+/// Files with a certificate, both PEM.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tls {
+    /// The certificate, and then those between it and its authority.
+    pub certificate: PathBuf,
+    /// Its private key.
+    pub key: PathBuf,
+}
+
+/// Limits for outsiders.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// SIP requests per second from one source address.
+    pub per_source_rps: u32,
+    /// Sources that skip rate limits and bans, never authentication.
+    pub trusted_sources: Vec<ipnet::IpNet>,
+}
+
+/// The way of e-mail.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Mail {
+    /// The server that takes it, such as `smtps://mail.example`.
+    pub server: String,
+    /// The address of the sender.
+    pub from: String,
+    /// User and password at the server, if it wants them.
+    pub login: Option<(String, String)>,
+    /// Recipients of alarm notifications.
+    pub alarms_to: Vec<String>,
+}
+
+impl std::fmt::Debug for Mail {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // Without the password.
+        write!(out, "Mail from {}", self.from)
+    }
+}
+
+/// Logging.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Log {
+    /// The log file, JSON lines; `None` = standard error only.
+    pub file: Option<PathBuf>,
+    /// `error`, `warn`, `info`, `debug`, `trace`.
+    pub level: Level,
+    /// Size at which the file becomes an old one, MB.
+    pub size_mb: u64,
+    /// Old files kept beside it.
+    pub keep: u32,
+    /// The SIP messages of the last calls are kept in memory, for `strowger call ladder`.
+    pub ladder: bool,
+    /// Numbers are logged whole, and not only their last four digits.
+    pub numbers: bool,
+}
+
+/// How much is logged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Level {
+    /// Defects and loss of data.
+    Error,
+    /// Things an operator should look into.
+    Warn,
+    /// Events.
+    Info,
+    /// Details of events.
+    Debug,
+    /// Everything.
+    Trace,
+}
+
+impl Level {
+    const NAMES: [(&'static str, Self); 5] = [
+        ("error", Self::Error),
+        ("warn", Self::Warn),
+        ("info", Self::Info),
+        ("debug", Self::Debug),
+        ("trace", Self::Trace),
+    ];
+
+    /// The word in the node file.
+    pub fn as_str(self) -> &'static str {
+        Self::NAMES
+            .iter()
+            .find(|(_, level)| *level == self)
+            .map_or("info", |(name, _)| name)
+    }
+}
+
+impl NodeConfig {
+    /// The node file of the package's service.
+    pub const OF_SERVICE: &str = "/etc/strowger/node.toml";
+    /// The data folder of the package's service.
+    pub const SERVICE_DATA: &str = "/var/lib/strowger/data";
+
+    /// True for the node file of the package's service.
+    pub fn is_of_service(&self) -> bool {
+        self.file == Path::new(Self::OF_SERVICE)
+    }
+
+    /// Reads the node file and the environment.
+    ///
+    /// # Errors
+    /// A [`Fault`] with file and line, or with the name of the variable.
+    pub fn load(file: &Path) -> Result<Self, Fault> {
+        let unreadable = |why: String| {
+            let next = "name a node file with --config; `strowgerd init` writes one";
+            Fault::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
+        };
+        let length = std::fs::metadata(file)
+            .map_err(|error| unreadable(error.to_string()))?
+            .len();
+        if length > limits::NODE_FILE_BYTES_MAX {
+            return Err(unreadable(format!(
+                "{length} bytes are too many for a node file"
+            )));
+        }
+        let text = std::fs::read_to_string(file).map_err(|error| unreadable(error.to_string()))?;
+        Self::parse(file, &text, std::env::vars())
+    }
+
+    /// The same from a text and given variables.
+    ///
+    /// # Errors
+    /// As [`NodeConfig::load`].
+    pub fn parse(
+        file: &Path,
+        text: &str,
+        variables: impl Iterator<Item = (String, String)>,
+    ) -> Result<Self, Fault> {
+        let name = file.display().to_string();
+        let folder = file
+            .parent()
+            .filter(|parent| !parent.as_os_str().is_empty());
+        let folder = folder.unwrap_or(Path::new("."));
+        let variables = environment::relevant(variables);
+        let overrides = environment::overrides(&variables)?;
+        let source = Source::new(&name, text, CODES, &overrides);
+        let parsed = source.parse()?;
+        let mut root = Section::new(&source, "the node file", Some(parsed.get_ref()), 0);
+        let config = read(&mut root, file, folder, &source)?;
+        root.finish()?;
+        source.finish()?;
+        Ok(config)
+    }
+}
+
+fn read(
+    root: &mut Section<'_, '_>,
+    file: &Path,
+    folder: &Path,
+    source: &Source<'_>,
+) -> Result<NodeConfig, Fault> {
+    let empty = |name: &str| Section::new(source, name, None, 0);
+    let mut node = root.section("node")?.unwrap_or_else(|| empty("[node]"));
+    let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
+    let id = id.ok_or_else(|| {
+        Fault::new(code::NODE_FILE_VALUE, "[node] lacks `id`", "add id = 1").at(node.place())
+    })?;
+    let data = folder.join(
+        node.text("data")?
+            .map_or_else(|| "data".to_owned(), |data| data.value),
+    );
+    let witness = node.flag("witness")?.unwrap_or(false);
+    let moved = read_moved(&mut node)?;
+    let name_servers = read_name_servers(&mut node)?;
+    let voice = read_voice(&mut node)?;
+    node.finish()?;
+    let mut listen = root.section("listen")?.unwrap_or_else(|| empty("[listen]"));
+    let mut limits = root.section("limits")?.unwrap_or_else(|| empty("[limits]"));
+    let mut log = root.section("log")?.unwrap_or_else(|| empty("[log]"));
+    let mut mail = root.section("mail")?.unwrap_or_else(|| empty("[mail]"));
+    let mut tls = root.section("tls")?.unwrap_or_else(|| empty("[tls]"));
+    let mut archive = root
+        .section("archive")?
+        .unwrap_or_else(|| empty("[archive]"));
+    let config = NodeConfig {
+        file: file.to_owned(),
+        id,
+        data,
+        witness,
+        moved,
+        name_servers,
+        voice,
+        listen: read_listen(&mut listen)?,
+        limits: read_limits(&mut limits)?,
+        log: read_log(&mut log, folder)?,
+        mail: read_mail(&mut mail, folder)?,
+        tls: read_tls(&mut tls, folder)?,
+        archive: archive::read(&mut archive, folder)?,
+    };
+    listen.finish()?;
+    limits.finish()?;
+    log.finish()?;
+    mail.finish()?;
+    tls.finish()?;
+    archive.finish()?;
+    Ok(config)
+}
+
+fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>, Fault> {
+    let texts = section.texts("moved")?.unwrap_or_default();
+    let pairs = texts.iter().map(|text| {
+        moved_pair(&text.value).ok_or_else(|| {
+            let what = format!("`moved` has \"{}\"", text.value);
+            let next = "write OLD=NEW, such as \"192.0.2.12=198.51.100.12\"";
+            Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+        })
+    });
+    pairs.collect()
+}
+
+/// Old and new address of a machine, written `OLD=NEW`.
+pub fn moved_pair(text: &str) -> Option<(IpAddr, IpAddr)> {
+    let (old, new) = text.split_once('=')?;
+    Some((old.trim().parse().ok()?, new.trim().parse().ok()?))
+}
+
+fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, Fault> {
+    let texts = section.texts("name_servers")?.unwrap_or_default();
+    if let Some(text) = texts.get(limits::NAME_SERVERS_MAX) {
+        let next = format!("name at most {}", limits::NAME_SERVERS_MAX);
+        let fault = Fault::new(code::NODE_FILE_VALUE, "too many name servers", next);
+        return Err(fault.at(text.place.clone()));
+    }
+    let servers = texts.iter().map(|text| {
+        // An address alone means the usual port.
+        let address = text.value.parse::<IpAddr>();
+        match address {
+            Ok(address) => Ok(SocketAddr::new(address, 53)),
+            Err(_) => parsed(text, "the address of a name server such as \"192.0.2.53\""),
+        }
+    });
+    servers.collect()
+}
+
+fn read_voice(section: &mut Section<'_, '_>) -> Result<String, Fault> {
+    match section.text("voice")? {
+        None => Ok(USUAL_PROGRAM.to_owned()),
+        Some(command) if command.value.trim().is_empty() => {
+            let next = format!("write \"{USUAL_PROGRAM}\", or remove the line");
+            let fault = Fault::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
+            Err(fault.at(command.place))
+        }
+        Some(command) => Ok(command.value),
+    }
+}
+
+fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
+    let address = section.required("address")?;
+    let mut port = |key: &'static str, default: u16| -> Result<u16, Fault> {
+        let port = section.number(key, 1..=u64::from(u16::MAX))?;
+        Ok(port
+            .and_then(|port| u16::try_from(port.value).ok())
+            .unwrap_or(default))
+    };
+    let own: IpAddr = parsed(&address, "an IP address such as \"192.0.2.1\"")?;
+    if own.is_unspecified() || own.is_multicast() {
+        let what = format!("\"{own}\" is no address that other nodes can reach");
+        let next = "write this machine's own address, such as \"192.0.2.1\"";
+        return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(address.place));
+    }
+    let listen = Listen {
+        address: own,
+        sip_udp: port("sip_udp", 5060)?,
+        sip_tcp: port("sip_tcp", 5060)?,
+        sip_tls: port("sip_tls", 5061)?,
+        ws: port("ws", 5080)?,
+        wss: port("wss", 5443)?,
+        ws_open: false,
+        api: port("api", 8080)?,
+        cluster: port("cluster", 7400)?,
+        provisioning: port("provisioning", 8088)?,
+        rtp: 20_000..=29_999,
+        rtp_in_kernel: true,
+    };
+    let listen = Listen {
+        ws_open: section.flag("ws_open")?.unwrap_or(false),
+        rtp_in_kernel: section.flag("rtp_in_kernel")?.unwrap_or(true),
+        ..listen
+    };
+    let Some(rtp) = section.text("rtp")? else {
+        return Ok(listen);
+    };
+    Ok(Listen {
+        rtp: port_range(&rtp)?,
+        ..listen
+    })
+}
+
+fn port_range(text: &At<String>) -> Result<RangeInclusive<u16>, Fault> {
+    let range = text.value.split_once('-').and_then(|(first, last)| {
+        let (first, last) = (first.trim().parse().ok()?, last.trim().parse().ok()?);
+        (first >= 1_024u16 && first < last).then_some(first..=last)
+    });
+    range.ok_or_else(|| {
+        let what = format!("`rtp` is \"{}\"", text.value);
+        let next = "write first-last above 1023, such as \"20000-29999\"";
+        Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+    })
+}
+
+fn read_limits(section: &mut Section<'_, '_>) -> Result<Limits, Fault> {
+    let per_source_rps = section.number("per_source_rps", 1..=1_000_000)?;
+    let trusted = section.texts("trusted_sources")?.unwrap_or_default();
+    let wanted = "a network such as \"192.0.2.0/24\"";
+    Ok(Limits {
+        per_source_rps: per_source_rps
+            .and_then(|rate| u32::try_from(rate.value).ok())
+            .unwrap_or(200),
+        trusted_sources: trusted
+            .iter()
+            .map(|text| parsed(text, wanted))
+            .collect::<Result<_, _>>()?,
+    })
+}
+
+fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<Log, Fault> {
+    let file = section.text("file")?.filter(|file| !file.value.is_empty());
+    let level = match section.text("level")? {
+        None => Level::Info,
+        Some(text) => {
+            let known = Level::NAMES.iter().find(|(name, _)| *name == text.value);
+            known.map(|(_, level)| *level).ok_or_else(|| {
+                let what = format!("`level` is \"{}\"", text.value);
+                let next = "use error, warn, info, debug or trace";
+                Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place)
+            })?
+        }
+    };
+    let size_mb = section.number("size_mb", 1..=limits::LOG_MB_MAX)?;
+    let keep = section.number("keep", 0..=limits::LOGS_KEPT_MAX)?;
+    Ok(Log {
+        file: file.map(|file| folder.join(file.value)),
+        level,
+        size_mb: size_mb.map_or(limits::LOG_MB, |size| size.value),
+        keep: keep
+            .and_then(|keep| u32::try_from(keep.value).ok())
+            .unwrap_or(limits::LOGS_KEPT),
+        ladder: section.flag("ladder")?.unwrap_or(true),
+        numbers: section.flag("numbers")?.unwrap_or(false),
+    })
+}
+
+fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail>, Fault> {
+    let mut written = |key: &'static str| -> Result<Option<At<String>>, Fault> {
+        Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
+    };
+    let (server, from) = (written("server")?, written("from")?);
+    let (user, file) = (written("user")?, written("password_file")?);
+    let alarms_to = written("alarms_to")?
+        .map(|list| read_recipients(list, server.is_some()))
+        .transpose()?;
+    let Some(server) = server else {
+        return Ok(None);
+    };
+    let wrong = |what: String, next: &str, place: String| {
+        Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place))
+    };
+    if !mail_server::is_server(&server.value) {
+        let what = "`server` in [mail] is no mail server".to_owned();
+        let next = "write such as \"smtps://mail.example\"";
+        return wrong(what, next, server.place);
+    }
+    let Some(from) = from.filter(|from| mail_server::is_address(&from.value)) else {
+        let next = "write such as from = \"exchange@example.com\"";
+        return wrong("e-mail needs a sender".to_owned(), next, server.place);
+    };
+    let login = match (user, file) {
+        (None, None) => None,
+        (Some(user), Some(_)) if !mail_server::may_have_password(&server.value) => {
+            let what = "the password would go to the mail server unencrypted".to_owned();
+            let next =
+                "write such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
+            return wrong(what, next, user.place);
+        }
+        (Some(user), Some(file)) => match std::fs::read_to_string(folder.join(&file.value)) {
+            Ok(password) => Some((user.value, password.trim_end().to_owned())),
+            Err(error) => {
+                let what = format!("`password_file` cannot be read: {error}");
+                return wrong(what, "let the daemon's user read it", file.place);
+            }
+        },
+        (Some(one), None) | (None, Some(one)) => {
+            let what = "a login needs `user` and `password_file`".to_owned();
+            return wrong(what, "write both, or none", one.place);
+        }
+    };
+    Ok(Some(Mail {
+        server: server.value,
+        from: from.value,
+        login,
+        alarms_to: alarms_to.unwrap_or_default(),
+    }))
+}
+
+fn read_recipients(list: At<String>, has_server: bool) -> Result<Vec<String>, Fault> {
+    let recipients: Vec<String> = list
+        .value
+        .split(',')
+        .map(|one| one.trim().to_owned())
+        .collect();
+    let (what, next) = match recipients.iter().find(|one| !mail_server::is_address(one)) {
+        Some(invalid) => (
+            format!("invalid e-mail address \"{invalid}\" in `alarms_to`"),
+            "separate addresses with commas",
+        ),
+        None if !has_server => (
+            "`alarms_to` needs a mail server".to_owned(),
+            "set `server` and `from` in [mail]",
+        ),
+        None => return Ok(recipients),
+    };
+    Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(list.place))
+}
+
+fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Tls>, Fault> {
+    let mut written = |key: &'static str| -> Result<Option<At<String>>, Fault> {
+        Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
+    };
+    match (written("certificate")?, written("key")?) {
+        (None, None) => Ok(None),
+        // Files that cannot be used are an alarm: phones in the clear need none of them.
+        (Some(certificate), Some(key)) => Ok(Some(Tls {
+            certificate: folder.join(certificate.value),
+            key: folder.join(key.value),
+        })),
+        (Some(one), None) | (None, Some(one)) => {
+            let what = "[tls] needs `certificate` and `key`";
+            let fault = Fault::new(code::NODE_FILE_VALUE, what, "write both, or none");
+            Err(fault.at(one.place))
+        }
+    }
+}
+
+fn parsed<T: std::str::FromStr>(text: &At<String>, wanted: &str) -> Result<T, Fault> {
+    text.value.parse().map_err(|_| {
+        let what = format!("\"{}\" is not {wanted}", text.value);
+        Fault::new(code::NODE_FILE_VALUE, what, "correct it").at(text.place.clone())
+    })
+}
+
+#[cfg(test)]
+mod tests;
+
+/// The program unless the node file names another.
+pub const USUAL_PROGRAM: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";

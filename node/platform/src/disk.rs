@@ -1,0 +1,295 @@
+//! The disk of a node's data: how much room is left, and what the node does about it.
+//!
+//! If the store cannot write, the node can do nothing any more. So new work is refused while
+//! there is still room to finish what has begun. A reserve file is deleted when other programs
+//! fill the disk completely, and is made again later.
+//!
+//! Invariant: nothing here waits for the store.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::statvfs::statvfs;
+use parking_lot::Mutex;
+use strowger_core::cluster::host::Disk;
+
+use crate::fault::code;
+
+const MIB: u64 = 1 << 20;
+/// The reserve, in the data folder.
+const RESERVE: &str = "reserve";
+/// A file written to test whether the disk takes anything at all.
+const TRIAL: &str = "trial";
+/// Its size.
+const TRIAL_BYTES: usize = 1 << 20;
+/// With less than this an operator has to act at once, however small the disk is: the store writes
+/// its log and new files before it removes old ones.
+pub const STORE_NEEDS: u64 = 96 * MIB;
+/// How often a node checks that waits for room.
+const WAIT: Duration = Duration::from_secs(1);
+/// It logs this again after this many checks.
+const SAY_AGAIN: u32 = 60;
+
+/// The size of a file system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Room {
+    /// Bytes that a node may still write.
+    pub free: u64,
+    /// All bytes.
+    pub size: u64,
+}
+
+impl Room {
+    /// The room where `folder` is.
+    ///
+    /// # Errors
+    /// If the system does not say.
+    pub fn of(folder: &Path) -> io::Result<Self> {
+        let told = statvfs(folder)?;
+        let bytes = |blocks: u64| blocks.saturating_mul(told.fragment_size());
+        Ok(Self {
+            free: bytes(told.blocks_available()),
+            size: bytes(told.blocks()),
+        })
+    }
+
+    /// Below this, new work is refused: the store writes new files before it removes old ones, and
+    /// calls that have begun must be finished.
+    fn full_mark(self) -> u64 {
+        (self.size / 8).clamp(8 * MIB, 256 * MIB)
+    }
+
+    /// Below this, operators are warned.
+    fn low_mark(self) -> u64 {
+        (self.size / 4).clamp(16 * MIB, 2_048 * MIB)
+    }
+
+    /// Below this, a node does not start: the store has to write what was in memory.
+    fn start_mark(self) -> u64 {
+        self.full_mark() / 4
+    }
+
+    fn reserve(self) -> u64 {
+        (self.size / 64).clamp(2 * MIB, 64 * MIB)
+    }
+
+    /// The state of the disk, if it was `before`. Leaving a state needs some more room than
+    /// entering it, so that it does not keep changing.
+    pub fn judge(self, before: Disk) -> Disk {
+        let more = |mark: u64, passed: bool| if passed { mark + mark / 4 } else { mark };
+        if self.free < more(self.full_mark(), before == Disk::Full) {
+            Disk::Full
+        } else if self.free < more(self.low_mark(), before != Disk::Fine) {
+            Disk::Low
+        } else {
+            Disk::Fine
+        }
+    }
+}
+
+/// Watches the disk of a data folder.
+#[derive(Debug)]
+pub struct DiskWatch {
+    folder: PathBuf,
+    seen: Mutex<(Disk, Option<Room>)>,
+}
+
+impl DiskWatch {
+    /// Watches this folder. Nothing is known before the first check.
+    pub fn new(folder: &Path) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            seen: Mutex::new((Disk::Fine, None)),
+        }
+    }
+
+    /// The folder.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// The result of the last check.
+    pub fn state(&self) -> Disk {
+        self.seen.lock().0
+    }
+
+    /// Free bytes at the last check.
+    pub fn free(&self) -> Option<u64> {
+        self.seen.lock().1.map(|room| room.free)
+    }
+
+    /// Checks the disk, and deletes or renews the reserve. May block as long as the disk does.
+    pub fn look(&self) -> Disk {
+        let Ok(room) = Room::of(&self.folder) else {
+            return self.state();
+        };
+        let before = self.state();
+        let now = room.judge(before);
+        *self.seen.lock() = (now, Some(room));
+        let free_mb = room.free / MIB;
+        let reserve = self.folder.join(RESERVE);
+        if room.free < room.reserve() / 2 {
+            if std::fs::remove_file(&reserve).is_ok() {
+                tracing::warn!(free_mb, "the reserve on the disk is given up");
+            }
+        } else if now == Disk::Fine && !reserve.exists() {
+            // If this fails, the node merely has no reserve.
+            let _ = keep_back(&reserve, room.reserve());
+        }
+        now
+    }
+}
+
+/// Makes a file that takes up room without content.
+fn keep_back(path: &Path, bytes: u64) -> io::Result<()> {
+    let made = write_only(path).and_then(|file| {
+        let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
+        fallocate(&file, FallocateFlags::empty(), 0, bytes).map_err(io::Error::from)
+    });
+    if made.is_err() {
+        let _ = std::fs::remove_file(path);
+    }
+    made
+}
+
+fn write_only(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    options.open(path)
+}
+
+/// Tests whether the disk of a data folder takes what a node writes when it starts. A folder
+/// that is missing or not readable is not the disk's fault: the part that opens it reports
+/// that.
+///
+/// # Errors
+/// The reason, as a text for an operator.
+pub fn takes_writes(folder: &Path) -> Result<(), String> {
+    let Ok(room) = Room::of(folder) else {
+        return Ok(());
+    };
+    let reserve = folder.join(RESERVE);
+    // Data that came from a larger disk brought a reserve that may leave no room on this one.
+    let is_too_large = std::fs::metadata(&reserve).is_ok_and(|file| file.len() > room.reserve());
+    if is_too_large || room.free < room.start_mark() {
+        // Perhaps the reserve takes up the room that is missing. It is made again when there is room.
+        let _ = std::fs::remove_file(&reserve);
+    }
+    let room = Room::of(folder).unwrap_or(room);
+    if room.free < room.start_mark() {
+        return Err(format!(
+            "{}: {} MB are free on the disk, {} MB are needed",
+            folder.display(),
+            room.free / MIB,
+            room.start_mark() / MIB
+        ));
+    }
+    let trial = folder.join(TRIAL);
+    let written = write_only(&trial).and_then(|mut file| {
+        file.write_all(&vec![0; TRIAL_BYTES])?;
+        file.sync_all()
+    });
+    let _ = std::fs::remove_file(&trial);
+    match written {
+        Err(error) if is_of_disk(&error) => Err(format!("{}: {error}", folder.display())),
+        _ => Ok(()),
+    }
+}
+
+fn is_of_disk(error: &io::Error) -> bool {
+    use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    let kind = matches!(
+        error.kind(),
+        StorageFull | QuotaExceeded | ReadOnlyFilesystem
+    );
+    kind || error.raw_os_error() == Some(libc::EIO)
+}
+
+/// Waits until the disk takes writes. If the process ended instead, it would be restarted again
+/// and again, and report the error each time.
+pub async fn wait_for_room(folder: &Path) {
+    let mut looked = 0;
+    loop {
+        let path = folder.to_owned();
+        let found = tokio::task::spawn_blocking(move || takes_writes(&path)).await;
+        let Ok(Err(why)) = found else {
+            if looked > 0 {
+                tracing::info!("the disk takes writes again");
+            }
+            return;
+        };
+        if looked % SAY_AGAIN == 0 {
+            let next = "make room on the disk; this node starts by itself then";
+            tracing::error!(code = code::DISK_WAIT, why, next, "this node waits");
+            let said = format!("{} {why}; {next}", code::DISK_WAIT);
+            crate::systemd::status(&said);
+            eprintln!("{said}");
+        }
+        looked += 1;
+        tokio::time::sleep(WAIT).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn room(free_mb: u64, size_mb: u64) -> Room {
+        Room {
+            free: free_mb * MIB,
+            size: size_mb * MIB,
+        }
+    }
+
+    #[test]
+    fn marks_fit_small_disks_and_large_ones() {
+        let table = [
+            (room(300, 700), Disk::Fine),
+            (room(170, 700), Disk::Low),
+            (room(80, 700), Disk::Full),
+            (room(3_000, 500_000), Disk::Fine),
+            (room(2_000, 500_000), Disk::Low),
+            (room(255, 500_000), Disk::Full),
+            (room(20, 24), Disk::Fine),
+        ];
+        for (room, disk) in table {
+            assert_eq!(room.judge(Disk::Fine), disk, "{room:?}");
+        }
+    }
+
+    #[test]
+    fn a_mark_is_left_with_some_more_room() {
+        assert_eq!(room(90, 700).judge(Disk::Full), Disk::Full);
+        assert_eq!(room(120, 700).judge(Disk::Full), Disk::Low);
+        assert_eq!(room(180, 700).judge(Disk::Low), Disk::Low);
+        assert_eq!(room(230, 700).judge(Disk::Low), Disk::Fine);
+    }
+
+    #[test]
+    fn folder_is_tested_and_missing_one_is_no_disk_fault() {
+        let folder = tempfile::tempdir().expect("a folder");
+        assert_eq!(takes_writes(folder.path()), Ok(()));
+        assert!(!folder.path().join(TRIAL).exists());
+        assert_eq!(takes_writes(&folder.path().join("gone")), Ok(()));
+        let full = io::Error::from_raw_os_error(libc::ENOSPC);
+        assert!(is_of_disk(&full) && is_of_disk(&io::Error::from_raw_os_error(libc::EIO)));
+        assert!(!is_of_disk(&io::Error::from_raw_os_error(libc::EACCES)));
+    }
+
+    #[test]
+    fn reserve_of_a_larger_disk_is_given_up_at_the_start() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let reserve = folder.path().join(RESERVE);
+        // No disk has a reserve of more than 64 MiB. These files take up no room.
+        for (mib, stays) in [(1, true), (65, false)] {
+            let file = File::create(&reserve).expect("a writable folder");
+            file.set_len(mib * MIB).expect("a file may have holes");
+            assert_eq!(takes_writes(folder.path()), Ok(()));
+            assert_eq!(reserve.exists(), stays, "{mib} MiB");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Marks of erased people: keyed hashes of ids and numbers.
+//!
+//! By them a person is found again where the exchange could not look when somebody asked for the erasure: in an older
+//! backup, in files of a node that was down. The key is sealed like any secret. Without it nobody can tell whose marks
+//! these are, also not by trying all numbers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use strowger_core::crm::person::without_numbers;
+use strowger_core::crm::{ErasureRow, Mark};
+use strowger_core::ids::{CustomerId, TenantId};
+use strowger_core::number::E164;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_dialplan::numbering;
+
+use crate::secrets::Vault;
+
+/// The key of a tenant's marks.
+#[derive(Clone)]
+pub struct MarksKey(pub [u8; 32]);
+
+impl MarksKey {
+    /// A new one.
+    pub fn draw() -> Self {
+        Self(rand::random())
+    }
+
+    fn mark(&self, kind: &str, text: &str) -> Mark {
+        let hash = blake3::keyed_hash(&self.0, format!("{kind} {text}").as_bytes());
+        let mut mark = Mark::default();
+        for (to, from) in mark.iter_mut().zip(hash.as_bytes()) {
+            *to = *from;
+        }
+        mark
+    }
+
+    /// The mark of a customer.
+    pub fn of_customer(&self, id: &CustomerId) -> Mark {
+        self.mark("customer", id.as_str())
+    }
+
+    /// The mark of a number.
+    pub fn of_number(&self, number: E164) -> Mark {
+        self.mark("number", &number.to_string())
+    }
+}
+
+/// The people of some erasures, as far as their marks tell.
+pub struct Erased {
+    tenants: Vec<Known>,
+}
+
+struct Known {
+    key: MarksKey,
+    site: Arc<Site>,
+    marks: BTreeSet<Mark>,
+}
+
+impl Erased {
+    /// The people of these erasures. Tenants without a site or a key are left out: nobody can know their people.
+    pub fn of<'a>(
+        erasures: impl Iterator<Item = &'a ErasureRow>,
+        (rows, vault): (&dyn RowsRead, &Vault),
+        site: impl Fn(&TenantId) -> Option<Arc<Site>>,
+    ) -> Self {
+        let mut marks: BTreeMap<&TenantId, BTreeSet<Mark>> = BTreeMap::new();
+        for row in erasures {
+            marks.entry(&row.tenant).or_default().extend(&row.marks);
+        }
+        let known = marks.into_iter().filter_map(|(tenant, marks)| {
+            Some(Known {
+                key: vault.marks_key(rows, tenant)?,
+                site: site(tenant)?,
+                marks,
+            })
+        });
+        Self {
+            tenants: known.collect(),
+        }
+    }
+
+    /// True for a number of one of them, as people write or dial it.
+    pub fn has(&self, number: &str) -> bool {
+        let digits = number.trim_start_matches('+');
+        self.tenants.iter().any(|known| {
+            let written = numbering::e164(&known.site.numbering, number);
+            let mut meant = written.into_iter().chain(E164::from_digits(digits));
+            meant.any(|one| known.marks.contains(&known.key.of_number(one)))
+        })
+    }
+
+    /// True for a text in which such a number is written.
+    pub fn is_in(&self, text: &str) -> bool {
+        without_numbers(text, |number| self.has(number)).is_some()
+    }
+
+    /// True for the id of a customer who is one of them.
+    pub fn is_customer(&self, id: &str) -> bool {
+        let id = CustomerId::from(id);
+        let mut tenants = self.tenants.iter();
+        tenants.any(|known| known.marks.contains(&known.key.of_customer(&id)))
+    }
+}
+
+impl Erased {
+    /// A single person in China, for tests.
+    #[doc(hidden)]
+    pub fn for_test(id: &str, number: &str) -> Self {
+        let key = MarksKey([7; 32]);
+        let number: E164 = number.parse().expect("a number");
+        let mut site = Site::default();
+        site.numbering.country = "86".to_owned();
+        let known = Known {
+            marks: [key.of_customer(&id.into()), key.of_number(number)].into(),
+            key,
+            site: Arc::new(site),
+        };
+        Self {
+            tenants: vec![known],
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_person_is_known_by_marks_however_the_number_is_written() {
+        let erased = Erased::for_test("C-7", "+8613912345678");
+        for number in ["+8613912345678", "8613912345678", "13912345678"] {
+            assert!(erased.has(number), "{number}");
+        }
+        assert!(!erased.has("+8613912345679") && !erased.has("C-7"));
+        assert!(erased.is_customer("C-7") && !erased.is_customer("+8613912345678"));
+    }
+}

@@ -1,0 +1,414 @@
+//! The log: JSON lines in the file that the node file names, and on standard error when the
+//! daemon is run by hand. The file has a maximum size and is opened again at SIGHUP. A panic is
+//! an error-level event whose `event` is `panic`. Of telephone numbers only the last digits are written, unless
+//! the node file says otherwise.
+
+use std::backtrace::Backtrace;
+use std::fs::{File, OpenOptions};
+use std::io::{self, BufRead, BufReader, IsTerminal, Write};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use strowger_core::crm::person::{TAKEN_OUT, without_numbers};
+use strowger_core::site::Shows;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
+
+use crate::config::{Level, Log};
+use crate::fault::{Fault, code};
+use crate::masking::Mask;
+
+/// Opens the log and takes over panics. Call it once.
+///
+/// # Errors
+/// `SW0108` when the file cannot be opened.
+pub fn start(log: &Log) -> Result<(), Fault> {
+    let file = log.file.as_ref().map(|path| {
+        LogFile::new(log, path).map_err(|error| {
+            let next = "correct [log] file, or make the folder writable";
+            Fault::new(code::LOG_FILE, error.to_string(), next).at(path.display().to_string())
+        })
+    });
+    let file = file.transpose()?;
+    if let Some(file) = &file {
+        // Tests in one process call this several times: the first log stays.
+        let _ = CURRENT.set(file.clone());
+    }
+    let by_hand = std::io::stderr().is_terminal() || file.is_none();
+    let shows = match log.numbers {
+        true => Shows::Full,
+        false => Shows::LastFour,
+    };
+    let to_file = file.map(|file| {
+        let writer = Discreet::new(file, shows);
+        tracing_subscriber::fmt::layer().json().with_writer(writer)
+    });
+    let to_stderr = by_hand.then(|| {
+        let writer = Discreet::new(std::io::stderr, shows);
+        tracing_subscriber::fmt::layer().json().with_writer(writer)
+    });
+    let level = match log.level {
+        Level::Error => LevelFilter::ERROR,
+        Level::Warn => LevelFilter::WARN,
+        Level::Info => LevelFilter::INFO,
+        Level::Debug => LevelFilter::DEBUG,
+        Level::Trace => LevelFilter::TRACE,
+    };
+    let subscriber = tracing_subscriber::registry()
+        .with(targets(level))
+        .with(to_file)
+        .with(to_stderr);
+    // Tests in one process call this several times: the first log stays.
+    if subscriber.try_init().is_ok() {
+        log_panics();
+    }
+    Ok(())
+}
+
+/// The parts of the program that are logged at this level.
+fn targets(level: LevelFilter) -> Targets {
+    // Libraries warn of things that our crates handle, such as a dead peer. So their errors are
+    // logged, and everything at debug and trace.
+    let others = if level > LevelFilter::INFO {
+        level
+    } else {
+        LevelFilter::ERROR
+    };
+    Targets::new()
+        .with_default(others)
+        // At trace it writes down whole requests, with tokens and the secret digits of callers.
+        .with_target("ureq_proto", others.min(LevelFilter::DEBUG))
+        // The names of all our crates begin like this.
+        .with_target("strowger", level)
+}
+
+fn log_panics() {
+    let before = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        let message = panic.payload_as_str().unwrap_or("without a message");
+        let place = panic
+            .location()
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let backtrace = Backtrace::force_capture().to_string();
+        tracing::error!(name: "panic", event = "panic", message, place, backtrace);
+        before(panic);
+    }));
+}
+
+/// Writes lines of JSON without what they are not to show.
+struct Discreet<W> {
+    inner: W,
+    mask: Mask,
+}
+
+impl<W> Discreet<W> {
+    fn new(inner: W, shows: Shows) -> Self {
+        // The log is older than the site, so numbers of the house are cut as well.
+        let mask = Mask::new(shows, None);
+        Self { inner, mask }
+    }
+}
+
+impl<W: Write> Write for Discreet<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // A line comes in one piece, and goes on in one: two threads may write at once.
+        if self.mask.is_open() {
+            self.inner.write_all(bytes)?;
+        } else {
+            let line = String::from_utf8_lossy(bytes).into_owned();
+            self.inner.write_all(self.mask.json(line).as_bytes())?;
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for Discreet<M> {
+    type Writer = Discreet<M::Writer>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        Discreet {
+            inner: self.inner.make_writer(),
+            mask: self.mask.clone(),
+        }
+    }
+}
+
+/// The log file: one writer at a time, each line in one write. When the file has its maximum
+/// size, it becomes the first of the old files, and the last of those is deleted.
+#[derive(Clone)]
+struct LogFile(Arc<Mutex<Open>>);
+
+struct Open {
+    path: PathBuf,
+    file: File,
+    bytes: u64,
+    bytes_max: u64,
+    keep: u32,
+}
+
+/// The log of this process, for [`reopen`].
+static CURRENT: OnceLock<LogFile> = OnceLock::new();
+
+/// Opens the log file again after another program has moved it away. If that fails, the old
+/// file is used further.
+pub fn reopen() {
+    if let Some(log) = CURRENT.get() {
+        let done = log.lock().reopen();
+        match done {
+            Ok(()) => tracing::info!("the log file was opened anew"),
+            Err(error) => tracing::warn!(%error, "the log file cannot be opened anew"),
+        }
+    }
+}
+
+/// Takes telephone numbers out of what was logged so far. `is_meant` says which ones. The rest of each line stays.
+/// Older files may have whole numbers although this process writes none.
+///
+/// # Errors
+/// When a file cannot be read or written.
+pub fn take_out(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
+    let Some(log) = CURRENT.get() else {
+        return Ok(());
+    };
+    log.files().iter().try_for_each(|file| {
+        let mut read = BufReader::new(file);
+        let (mut line, mut at) = (Vec::new(), 0);
+        // The last line may not be complete yet. There will be another look at it.
+        while read.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+            if let Some(changed) = without(&line, &is_meant) {
+                // Others may write behind it, or give the file another name.
+                file.write_all_at(&changed, at)?;
+            }
+            at += u64::try_from(line.len()).unwrap_or(u64::MAX);
+            line.clear();
+        }
+        Ok(())
+    })
+}
+
+/// A line of the log without these numbers, and as long as before. `None` if it has none of them.
+fn without(line: &[u8], is_meant: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
+    let text = std::str::from_utf8(line).ok()?.trim_end();
+    let mut changed = without_numbers(text, is_meant)?;
+    let length = line.len() - 1;
+    if changed.len() > length {
+        // The number was shorter than these words.
+        changed = changed.replace(TAKEN_OUT, "-");
+    }
+    let mut changed = changed.into_bytes();
+    changed.resize(length, b' ');
+    changed.push(b'\n');
+    Some(changed)
+}
+
+fn open(path: &Path) -> io::Result<File> {
+    if let Some(folder) = path.parent() {
+        std::fs::create_dir_all(folder)?;
+    }
+    let mut options = OpenOptions::new();
+    // The log names people and numbers: only the owner and the group may read it.
+    options.create(true).append(true).mode(0o640).open(path)
+}
+
+impl Open {
+    fn reopen(&mut self) -> io::Result<()> {
+        let file = open(&self.path)?;
+        self.bytes = file.metadata().map_or(0, |about| about.len());
+        self.file = file;
+        Ok(())
+    }
+
+    /// The name of an old file; 0 is the log itself.
+    fn name(&self, age: u32) -> PathBuf {
+        if age == 0 {
+            return self.path.clone();
+        }
+        let mut name = self.path.clone().into_os_string();
+        name.push(format!(".{age}"));
+        name.into()
+    }
+
+    fn rotate(&mut self) -> io::Result<()> {
+        if self.keep == 0 {
+            return self.file.set_len(0);
+        }
+        for age in (0..self.keep).rev() {
+            match std::fs::rename(self.name(age), self.name(age + 1)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        self.reopen()
+    }
+}
+
+impl LogFile {
+    fn new(log: &Log, path: &Path) -> io::Result<Self> {
+        let file = open(path)?;
+        Ok(Self(Arc::new(Mutex::new(Open {
+            path: path.to_owned(),
+            bytes: file.metadata().map_or(0, |about| about.len()),
+            file,
+            bytes_max: log.size_mb << 20,
+            keep: log.keep,
+        }))))
+    }
+
+    /// All its files.
+    fn files(&self) -> Vec<File> {
+        let log = self.lock();
+        let open = |age| {
+            let mut options = OpenOptions::new();
+            options.read(true).write(true).open(log.name(age)).ok()
+        };
+        (0..=log.keep).filter_map(open).collect()
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, Open> {
+        // If a writer panicked, at worst half a line was written.
+        self.0
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}
+
+impl Write for LogFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut log = self.lock();
+        let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        if log.bytes > 0 && log.bytes.saturating_add(length) > log.bytes_max {
+            // If the file cannot be moved, start counting again, so that not every line tries.
+            log.bytes = 0;
+            let _ = log.rotate();
+        }
+        log.bytes = log.bytes.saturating_add(length);
+        log.file.write_all(bytes)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl<'a> MakeWriter<'a> for LogFile {
+    type Writer = Self;
+
+    fn make_writer(&'a self) -> Self {
+        self.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+    use crate::config::Level;
+
+    fn log(path: &Path, keep: u32) -> LogFile {
+        let log = Log {
+            file: Some(path.to_owned()),
+            level: Level::Info,
+            size_mb: 1,
+            keep,
+            ladder: true,
+            numbers: false,
+        };
+        LogFile::new(&log, path).expect("a writable folder")
+    }
+
+    fn sizes(folder: &Path) -> Vec<(String, u64)> {
+        let files = std::fs::read_dir(folder).expect("a folder").flatten();
+        let mut sizes: Vec<_> = files
+            .map(|file| {
+                let name = file.file_name().to_string_lossy().into_owned();
+                (name, file.metadata().expect("a file").len())
+            })
+            .collect();
+        sizes.sort();
+        sizes
+    }
+
+    #[test]
+    fn the_log_is_bounded_in_size_and_number() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut file = log(&folder.path().join("node.log"), 2);
+        let line = vec![b'x'; 300 << 10];
+        for _ in 0..20 {
+            file.write_all(&line).expect("written");
+        }
+        let sizes = sizes(folder.path());
+        let names: Vec<&str> = sizes.iter().map(|(name, _)| name.as_str()).collect();
+        assert_eq!(names, ["node.log", "node.log.1", "node.log.2"]);
+        assert!(sizes.iter().all(|(_, size)| *size <= 1 << 20), "{sizes:?}");
+    }
+
+    #[test]
+    fn a_number_leaves_a_line_that_stays_as_long() {
+        let line = b"{\"what\":\"no sound came from +8613800138000\",\"index\":1}\n";
+        let is_meant = |number: &str| number.ends_with("13800138000");
+        let changed = without(line, is_meant).expect("it is there");
+        let text = String::from_utf8(changed.clone()).expect("text");
+        assert!(!text.contains("138001") && text.contains("no sound came from"));
+        assert_eq!((changed.len(), changed.last()), (line.len(), Some(&b'\n')));
+        assert!(serde_json::from_str::<serde_json::Value>(&text).is_ok());
+        assert_eq!(without(line, |_| false), None);
+        let short = without(b"{\"from\":\"2345678\"}\n", |_| true);
+        assert_eq!(short.as_deref(), Some(&b"{\"from\":\"-\"}      \n"[..]));
+    }
+
+    #[test]
+    fn requests_to_other_systems_are_never_logged_whole() {
+        let (all, trace) = (targets(LevelFilter::TRACE), tracing::Level::TRACE);
+        assert!(all.would_enable("ureq::run", &trace));
+        assert!(!all.would_enable("ureq_proto::util", &trace));
+    }
+
+    #[test]
+    fn all_our_crates_are_logged_at_the_wanted_level() {
+        let (usual, info) = (targets(LevelFilter::INFO), tracing::Level::INFO);
+        for target in ["strowgerd", module_path!(), "strowger_telephony::legs"] {
+            assert!(usual.would_enable(target, &info), "{target}");
+        }
+        assert!(!usual.would_enable("ureq::run", &info));
+    }
+
+    #[test]
+    fn numbers_are_logged_by_their_last_digits() {
+        let line = "{\"timestamp\":\"2026-11-22T09:14:02.113456Z\",\"level\":\"INFO\",\"fields\":\
+                    {\"what\":\"no sound came from +8613800138000\",\"index\":12345678}}\n";
+        for (shows, wanted) in [(Shows::LastFour, "from ****8000"), (Shows::Full, line)] {
+            let mut log = Discreet::new(Vec::<u8>::new(), shows);
+            log.write_all(line.as_bytes()).expect("written");
+            let written = String::from_utf8(log.inner).expect("text");
+            assert!(written.contains(wanted), "{written}");
+            assert!(written.contains("02.113456Z") && written.contains("12345678"));
+        }
+    }
+
+    #[test]
+    fn moved_log_is_reopened_and_readable_by_group_only() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("node.log");
+        let mut file = log(&path, 2);
+        file.write_all(b"one\n").expect("written");
+        std::fs::rename(&path, folder.path().join("moved")).expect("moved");
+        file.lock().reopen().expect("opened");
+        file.write_all(b"two\n").expect("written");
+        assert_eq!(std::fs::read_to_string(&path).expect("there"), "two\n");
+        let mode = std::fs::metadata(&path)
+            .expect("there")
+            .permissions()
+            .mode();
+        assert_eq!(mode & 0o137, 0, "{mode:o}");
+    }
+}

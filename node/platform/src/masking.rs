@@ -1,0 +1,611 @@
+//! Hides people outside from those who are not to see them: in answers, events, webhooks, on displays of
+//! phones and in the log.
+//!
+//! Texts are looked through for everything that can be a telephone number, whatever field they stand in. So
+//! a field that is added later is covered too. Numbers and agents of the site stay, and so do ids, by which
+//! requests name things, and answers that are marked as [`Impersonal`]. Names are hidden where they are read
+//! from the rows of customers.
+//!
+//! Invariant: whatever somebody sends back as it was shown changes nothing ([`Mask::restored`]).
+
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes, HttpBody, to_bytes};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt;
+use strowger_api as api;
+use strowger_core::call::{CallRow, LegRole};
+use strowger_core::ids::{AgentId, Extension, QueueName};
+use strowger_core::number::DIGITS_MIN;
+use strowger_core::security::access::Role;
+use strowger_core::site::{Shows, Site};
+use strowger_core::state::State;
+use strowger_dialplan::directory::called;
+
+/// Stands for what is hidden. Nobody can dial it, and no code begins with it.
+pub const HIDDEN: &str = "****";
+/// Digits that stay visible.
+const SHOWN_DIGITS: usize = 4;
+/// Digits of the longest number that is hidden: those of payment cards are longer than any telephone number.
+const DIGITS_MAX: usize = 19;
+/// Digits of the shortest number that is recognised in groups such as `138 0013 8000`, unless it begins with
+/// `+` or 0.
+const GROUPED_MIN: usize = 10;
+/// Letters that may stand right before a number, as in `tel13800138000`.
+const LETTERS_MAX: usize = 5;
+/// Fields by which requests name things, and amounts that are texts. None of them has a telephone number of
+/// somebody outside.
+const HANDLES: [&str; 18] = [
+    "id",
+    "cursor",
+    "customer",
+    "entity",
+    "mac",
+    "path",
+    "timestamp",
+    "agent",
+    "agents",
+    "queue",
+    "queues",
+    "trunk",
+    "client",
+    "of",
+    "into",
+    "merged",
+    "used",
+    "most",
+];
+
+/// Fields with a customer id, an agent's note or IVR digits.
+const CONTENT: [&str; 3] = ["customer", "note", "keys"];
+
+/// Marks an answer that has nothing of people outside, but amounts of money that look like their numbers.
+#[derive(Clone, Copy, Debug)]
+pub struct Impersonal;
+
+/// The things that somebody is not to see.
+#[derive(Clone, Default)]
+pub struct Mask {
+    shows: Shows,
+    /// Its numbers, extensions, agents and queues are no people outside.
+    site: Option<Arc<Site>>,
+    /// Customer ids, agents' notes and IVR digits are hidden too.
+    hides_content: bool,
+}
+
+impl fmt::Debug for Mask {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "Mask({})", self.shows.as_str())
+    }
+}
+
+/// A number in a text.
+struct Found {
+    from: usize,
+    to: usize,
+}
+
+impl Mask {
+    /// A mask that shows so much of people outside the site.
+    pub fn new(shows: Shows, site: Option<Arc<Site>>) -> Self {
+        Self {
+            shows,
+            site,
+            hides_content: false,
+        }
+    }
+
+    /// The mask of a role, as the site says.
+    pub fn of_role(state: &State, role: Role) -> Self {
+        let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
+        let shows = match &site {
+            Some(site) => site.privacy.of(role),
+            None => Shows::Full,
+        };
+        Self::new(shows, site)
+    }
+
+    /// The mask of the phone at a leg. That of an agent shows no more of a caller than the screen: when a queue
+    /// rings it, when it calls the last caller again, and when it calls for a campaign.
+    pub fn of_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
+        let mask = Self::of_role(state, Role::Agent);
+        let is_agents = match role {
+            _ if mask.is_open() => false,
+            LegRole::Agent(_) => true,
+            LegRole::Caller | LegRole::Extension(_) => {
+                let is_shown = call.task.is_some() || call.case.is_some();
+                is_shown || is_called_again(state, call)
+            }
+            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        };
+        match is_agents {
+            true => mask,
+            false => Self::default(),
+        }
+    }
+
+    /// The same for somebody who wants to be shown no more than this.
+    pub fn at_most(mut self, shows: Shows) -> Self {
+        self.shows = self.shows.max(shows);
+        self
+    }
+
+    /// The same mask, which also hides customer ids, agents' notes and IVR digits in JSON if `hides`.
+    pub fn hiding_content(mut self, hides: bool) -> Self {
+        self.hides_content = hides;
+        self
+    }
+
+    /// True if it hides those.
+    pub fn hides_content(&self) -> bool {
+        self.hides_content
+    }
+
+    /// True if no number is hidden.
+    pub fn is_open(&self) -> bool {
+        self.shows == Shows::Full
+    }
+
+    /// True if names of people outside are hidden as well.
+    pub fn hides_names(&self) -> bool {
+        self.shows == Shows::Nothing
+    }
+
+    /// A text without the numbers in it.
+    pub fn text<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        if self.is_open() {
+            return text.into();
+        }
+        let mut out = String::with_capacity(text.len());
+        self.hide(text, &mut out);
+        out.into()
+    }
+
+    /// The same for a text in JSON. Names of fields, ids and numbers without quotation marks stay.
+    pub fn json(&self, text: String) -> String {
+        if self.is_open() && !self.hides_content {
+            return text;
+        }
+        let mut out = String::with_capacity(text.len());
+        let (mut rest, mut field) = (text.as_str(), "");
+        let mut is_in_notes = false;
+        while let Some(begin) = rest.find('"') {
+            let (before, quoted) = rest.split_at(begin + 1);
+            // A note has no nested list, so the next bracket ends the notes.
+            is_in_notes = (is_in_notes || field == "notes") && !before.contains(']');
+            let is_content = CONTENT.contains(&field) || is_in_notes && field == "text";
+            out.push_str(before);
+            let (inside, after) = quoted.split_at(end_of_text(quoted));
+            if after
+                .get(1..)
+                .is_some_and(|after| after.trim_start().starts_with(':'))
+            {
+                field = inside;
+                out.push_str(inside);
+            } else if is_content && self.hides_content {
+                out.push_str(HIDDEN);
+            } else if is_handle(field, inside) {
+                out.push_str(inside);
+            } else {
+                self.hide(inside, &mut out);
+            }
+            let quote = after.len().min(1);
+            out.push_str(&after[..quote]);
+            rest = &after[quote..];
+        }
+        out.push_str(rest);
+        out
+    }
+
+    /// A customer without the name and the fields, if names are hidden.
+    pub fn customer(&self, mut customer: api::Customer) -> api::Customer {
+        if self.hides_names() {
+            let fields = customer.fields.values_mut();
+            for text in fields.chain([&mut customer.name]) {
+                HIDDEN.clone_into(text);
+            }
+        }
+        customer
+    }
+
+    /// The standing of a customer without the values, if names are hidden: they may be texts of the customer.
+    pub fn standing(&self, standing: &mut api::CustomerStanding) {
+        if self.hides_names() {
+            let values = standing.values.iter_mut().map(|one| &mut one.value);
+            let known = standing.unconfirmed.iter_mut();
+            let known = known.filter_map(|one| one.value.as_mut());
+            values.chain(known).for_each(|text| HIDDEN.clone_into(text));
+        }
+    }
+
+    /// A record without its values, if names are hidden and it belongs to a customer.
+    pub fn record(&self, mut record: api::Record) -> api::Record {
+        if self.hides_names() && record.customer.is_some() {
+            let values = record.fields.values_mut();
+            values.for_each(|text| HIDDEN.clone_into(text));
+        }
+        record
+    }
+
+    /// A case without the customer's name and all that people have written, if names are hidden.
+    pub fn case(&self, mut case: api::Case) -> api::Case {
+        if self.hides_names() {
+            let notes = case.notes.iter_mut().map(|note| &mut note.text);
+            let texts = case.fields.values_mut().chain(notes).chain(&mut case.name);
+            for text in texts.chain([&mut case.subject]) {
+                HIDDEN.clone_into(text);
+            }
+        }
+        case
+    }
+
+    /// A task without the customer's name and all that people have written about it, if names are hidden. It may be
+    /// the subject of a case.
+    pub fn task(&self, mut task: api::Task) -> api::Task {
+        if self.hides_names() {
+            let texts = [&mut task.why, &mut task.note].into_iter();
+            let texts = texts.chain(&mut task.name);
+            for text in texts.filter(|text| !text.is_empty()) {
+                HIDDEN.clone_into(text);
+            }
+        }
+        task
+    }
+
+    /// A version of a customer, record or case without its texts, if names are hidden.
+    pub fn version(&self, mut version: api::PastVersion) -> api::PastVersion {
+        if self.hides_names() {
+            let changed = version.changes.iter_mut();
+            let changed = changed.flat_map(|one| [&mut one.before, &mut one.since]);
+            let texts = version.texts.values_mut().chain(changed.flatten());
+            texts.for_each(|text| HIDDEN.clone_into(text));
+        }
+        version
+    }
+
+    /// A text as it was meant that somebody has changed: where it has something hidden, the same of the text
+    /// before is put back.
+    pub fn restored(&self, written: &str, before: &str) -> String {
+        if self.is_open() || !written.contains(HIDDEN) {
+            return written.to_owned();
+        }
+        let is_hidden_name = written == HIDDEN && self.hides_names();
+        if is_hidden_name || written == before || written == self.text(before) {
+            return before.to_owned();
+        }
+        let (mut out, mut rest) = (String::with_capacity(before.len()), written);
+        let mut put_back = Vec::new();
+        for Found { from, to } in self.numbers_in(before) {
+            let number = &before[from..to];
+            let shown = self.shown(number);
+            if let Some((head, tail)) = rest.split_once(&*shown) {
+                out.push_str(head);
+                put_back.push((out.len(), out.len() + number.len()));
+                out.push_str(number);
+                // With a letter right behind it, it would not be taken for a number any more.
+                if tail.bytes().next().is_some_and(is_word) {
+                    out.push(' ');
+                }
+                rest = tail;
+            }
+        }
+        out.push_str(rest);
+        // Somebody could write so around a hidden number that it is shown from then on.
+        let hidden = self.numbers_in(&out);
+        let is_hidden = |(from, to): &(usize, usize)| {
+            let mut hidden = hidden.iter();
+            hidden.any(|one| one.from <= *from && *to <= one.to)
+        };
+        match put_back.iter().all(is_hidden) {
+            true => out,
+            false => written.to_owned(),
+        }
+    }
+
+    /// An answer without what its reader is not to see.
+    pub async fn answer(&self, response: Response) -> Response {
+        let kind = response.headers().get(header::CONTENT_TYPE);
+        let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+        let is_impersonal = response.extensions().get::<Impersonal>().is_some();
+        if self.is_open() && !self.hides_content
+            || is_impersonal
+            || !kind.starts_with("application/json")
+        {
+            return response;
+        }
+        let (mut parts, body) = response.into_parts();
+        parts.headers.remove(header::CONTENT_LENGTH);
+        if body.size_hint().exact().is_some() {
+            // It is in memory already.
+            return match to_bytes(body, usize::MAX).await {
+                Ok(whole) => Response::from_parts(parts, Body::from(self.bytes(&whole))),
+                Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+            };
+        }
+        // Long lists are sent in parts, each with whole records.
+        let mask = self.clone();
+        let hidden = body
+            .into_data_stream()
+            .map(move |part| part.map(|part| mask.bytes(&part)));
+        Response::from_parts(parts, Body::from_stream(hidden))
+    }
+
+    fn bytes(&self, json: &[u8]) -> Bytes {
+        self.json(String::from_utf8_lossy(json).into_owned()).into()
+    }
+
+    /// A number as it is shown.
+    fn shown(&self, number: &str) -> String {
+        let digits = number.chars().filter(char::is_ascii_digit);
+        let digits: Vec<char> = digits.collect();
+        let last = match self.shows {
+            Shows::Full => return number.to_owned(),
+            Shows::LastFour => digits.len().saturating_sub(SHOWN_DIGITS),
+            Shows::Nothing => digits.len(),
+        };
+        let last = digits.iter().skip(last);
+        HIDDEN.chars().chain(last.copied()).collect()
+    }
+
+    fn hide(&self, text: &str, out: &mut String) {
+        let mut done = 0;
+        for Found { from, to } in self.numbers_in(text) {
+            out.push_str(&text[done..from]);
+            out.push_str(&self.shown(&text[from..to]));
+            done = to;
+        }
+        out.push_str(&text[done..]);
+    }
+
+    /// The numbers outside in a text, in order. They consist of ASCII, so the text can be cut there.
+    fn numbers_in(&self, text: &str) -> Vec<Found> {
+        let bytes = text.as_bytes();
+        let (mut found, mut at) = (Vec::new(), 0);
+        while let Some(byte) = bytes.get(at) {
+            // A new line in JSON, or a sign in an address of the web, is no part of a number.
+            let escaped = match byte {
+                b'\\' if bytes.get(at + 1) == Some(&b'u') => 6,
+                b'\\' => 2,
+                b'%' if is_hex(bytes, at + 1) && is_hex(bytes, at + 2) => 3,
+                _ => 0,
+            };
+            if escaped > 0 {
+                at += escaped;
+            } else if !is_word(*byte) {
+                at += 1;
+            } else if let Some(date) = end_of_date(bytes, at) {
+                at = date;
+            } else {
+                let end = end_of_word(bytes, at);
+                match self.number_at(text, (at, end)) {
+                    Some(number) => {
+                        at = number.to;
+                        found.push(number);
+                    }
+                    None => at = end,
+                }
+            }
+        }
+        found
+    }
+
+    /// The number outside that begins with this word.
+    fn number_at(&self, text: &str, (from, end): (usize, usize)) -> Option<Found> {
+        let bytes = text.as_bytes();
+        let word = &bytes[from..end];
+        let letters = word.iter().take_while(|one| one.is_ascii_alphabetic());
+        let letters = letters.count();
+        let is_plain = word[letters..].iter().all(u8::is_ascii_digit);
+        if letters > LETTERS_MAX || !is_plain || letters == word.len() {
+            // An id, a hash or a name.
+            return None;
+        }
+        let from = from + letters;
+        let has_plus = from > 0 && bytes[from - 1] == b'+';
+        let begin = if has_plus { from - 1 } else { from };
+        let is_long = has_plus || bytes[from] == b'0';
+        if self.is_own(&text[begin..end]) || self.is_own(&text[from..end]) {
+            return None;
+        }
+        let (mut to, mut digits, mut last) = (end, end - from, end - from);
+        while last < DIGITS_MIN
+            && letters == 0
+            && let Some((next, next_end)) = next_group(bytes, to)
+            && digits + next_end - next <= DIGITS_MAX
+        {
+            last = next_end - next;
+            (to, digits) = (next_end, digits + last);
+        }
+        let is_grouped = to > end;
+        let least = match is_grouped && !is_long {
+            true => GROUPED_MIN,
+            false => DIGITS_MIN,
+        };
+        // Nobody dials more digits, or pays with them: they are a hash.
+        let is_number = (least..=DIGITS_MAX).contains(&digits);
+        is_number.then_some(Found { from: begin, to })
+    }
+
+    /// True for a number, extension, agent or queue of the site.
+    fn is_own(&self, word: &str) -> bool {
+        self.site.as_ref().is_some_and(|site| {
+            site.numbers.contains_key(word)
+                || site.queues.contains_key(&QueueName::from(word))
+                || site.extensions.contains_key(&Extension::from(word))
+                || site.agents.contains_key(&AgentId::from(word))
+        })
+    }
+}
+
+/// True for a call of an agent to the last caller: the exchange may have put the number in its place, and the
+/// agent never have seen it.
+fn is_called_again(state: &State, call: &CallRow) -> bool {
+    let extension = call.from.extension.as_ref();
+    let Some((site, extension)) = state.site(&call.tenant).zip(extension) else {
+        return false;
+    };
+    let station = (call.tenant.clone(), extension.clone());
+    state.last_caller(&station).is_some_and(|last| {
+        let number = called(site, &call.from, &call.to);
+        last == call.to || number.is_some_and(|number| number.to_string() == last)
+    })
+}
+
+/// True for a value by which a request names a thing. The place of the next page has only digits and letters.
+fn is_handle(field: &str, value: &str) -> bool {
+    HANDLES.contains(&field) || field == "next" && value.bytes().all(|one| one.is_ascii_hexdigit())
+}
+
+/// The place of the quotation mark that ends a text in JSON.
+fn end_of_text(quoted: &str) -> usize {
+    let mut is_escaped = false;
+    let end = quoted.bytes().position(|byte| {
+        let ends = byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        ends
+    });
+    end.unwrap_or(quoted.len())
+}
+
+fn is_hex(bytes: &[u8], at: usize) -> bool {
+    bytes.get(at).is_some_and(u8::is_ascii_hexdigit)
+}
+
+fn is_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_'
+}
+
+fn end_of_word(bytes: &[u8], from: usize) -> usize {
+    let word = bytes[from..].iter().take_while(|byte| is_word(**byte));
+    from + word.count()
+}
+
+/// The end of a date such as `2026-11-22` that begins here.
+fn end_of_date(bytes: &[u8], from: usize) -> Option<usize> {
+    let date = bytes.get(from..from + 10)?;
+    let fits = date.iter().enumerate().all(|(place, byte)| match place {
+        4 | 7 => *byte == b'-',
+        _ => byte.is_ascii_digit(),
+    });
+    let goes_on = bytes.get(from + 10).is_some_and(u8::is_ascii_digit);
+    (fits && !goes_on).then_some(from + 10)
+}
+
+/// The next group of digits, behind one or two signs that people write within numbers.
+fn next_group(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
+    let signs = bytes[from..].iter().take_while(|one| b" -()".contains(one));
+    let begin = from + Some(signs.count()).filter(|signs| (1..=2).contains(signs))?;
+    let end = end_of_word(bytes, begin);
+    let is_group = end > begin && bytes[begin..end].iter().all(u8::is_ascii_digit);
+    (is_group && end_of_date(bytes, begin).is_none()).then_some((begin, end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mask(shows: Shows) -> Mask {
+        let mut site = Site::default();
+        site.agents.insert("10023456".into(), Default::default());
+        Mask::new(shows, Some(Arc::new(site)))
+    }
+
+    #[test]
+    fn content_is_hidden_even_where_numbers_are_shown() {
+        let json = |[customer, digits, note]: [&str; 3]| {
+            format!(
+                r#"{{"customer":"{customer}","keys":["{digits}","{digits}"],"note":"{note}","notes":[{{"by":"a1","text":"{note}"}},{{"text":"{note}"}}],"text":"+8613800138000"}}"#
+            )
+        };
+        let plain = json(["C1", "1234", "leaks [again]"]);
+        assert_eq!(
+            mask(Shows::Full).hiding_content(true).json(plain),
+            json([HIDDEN; 3])
+        );
+    }
+
+    #[test]
+    fn numbers_are_hidden_however_people_write_them() {
+        let mask = mask(Shows::LastFour);
+        for (text, wanted) in [
+            ("+8613800138000", "****8000"),
+            ("13800138000", "****8000"),
+            (
+                "sip:13800138000@10.0.0.1:5060",
+                "sip:****8000@10.0.0.1:5060",
+            ),
+            ("call 138 0013 8000 today", "call ****8000 today"),
+            ("+49 (30) 1234-567, Lee", "****4567, Lee"),
+            ("请拨13800138000吧", "请拨****8000吧"),
+            ("tel13800138000", "tel****8000"),
+            (
+                "https://crm/?n=%2B8613800138000",
+                "https://crm/?n=%2B****8000",
+            ),
+            (r"wants\n13800138000", r"wants\n****8000"),
+            ("4111 1111 1111 1111", "****1111"),
+        ] {
+            assert_eq!(mask.text(text), wanted, "{text}");
+        }
+    }
+
+    #[test]
+    fn what_is_no_number_outside_stays() {
+        let mask = mask(Shows::LastFour);
+        for text in [
+            "4008",
+            "1001 1002",
+            "10023456",
+            "2026-11-22 09:14",
+            "2026-11-22T09:14:02.113Z",
+            "192.168.100.200:5060",
+            "call_0000000001912",
+            "ab12345678cd",
+            "0123456789012345678901234567890123456789",
+        ] {
+            assert_eq!(mask.text(text), text);
+        }
+        assert_eq!(Mask::default().text("+8613800138000"), "+8613800138000");
+    }
+
+    #[test]
+    fn json_keeps_ids_and_the_names_of_fields() {
+        let text = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
+            ["+8613800138000"],"note":"say \"1380013800\"","1380013800" : 1}"#;
+        let wanted = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
+            ["****"],"note":"say \"****\"","1380013800" : 1}"#;
+        assert_eq!(mask(Shows::Nothing).json(text.to_owned()), wanted);
+    }
+
+    #[test]
+    fn what_is_sent_back_as_shown_changes_nothing() {
+        let before = "call 13800138000, or 138 0013 8001";
+        for shows in Shows::ALL {
+            let mask = mask(shows);
+            let written = format!("{}!", mask.text(before));
+            assert_eq!(mask.restored(&written, before), format!("{before}!"));
+        }
+        let mask = mask(Shows::LastFour);
+        assert_eq!(mask.restored("or ****8001", before), "or 138 0013 8001");
+        assert_eq!(mask.restored("****9999", before), "****9999");
+    }
+
+    #[test]
+    fn nothing_written_around_a_hidden_number_reveals_it() {
+        let (mask, before) = (mask(Shows::LastFour), "13800138000");
+        for (written, wanted) in [
+            ("****8000x", "13800138000 x"),
+            ("****80001", "13800138000 1"),
+            ("tel****8000", "tel13800138000"),
+            ("telephone****8000", "telephone****8000"),
+            ("x_****8000", "x_****8000"),
+        ] {
+            let restored = mask.restored(written, before);
+            assert_eq!(restored, wanted);
+            assert!(!mask.text(&restored).contains("138001"), "{written}");
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! The archive of recordings: a directory or an S3 bucket of Ogg Opus files, shared by all nodes.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls_pki_types::CertificateDer;
+use rusty_s3::{Bucket, Credentials, S3Action};
+use strowger_core::recording::archive::ArchiveObject;
+use ureq::http::{Method, Request};
+
+use crate::durable;
+
+/// Limit of one transfer, and lifetime of its signature.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(900);
+/// Limit for connecting, and for the response to begin.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Limit of a response body that is not an object.
+const ERROR_BYTES: u64 = 64 * 1_024;
+
+/// An archive, as the node file configures it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Archive {
+    /// The destination.
+    pub backend: Backend,
+    /// Days after the end of a call at which its recording moves.
+    pub after_days: u64,
+}
+
+/// The type of store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Backend {
+    /// An existing directory.
+    Directory(PathBuf),
+    /// An existing bucket.
+    S3(Box<S3>),
+}
+
+/// An S3-compatible store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct S3 {
+    pub(crate) bucket: Bucket,
+    pub(crate) credentials: Credentials,
+    /// Empty for the public CAs.
+    pub(crate) roots: Vec<CertificateDer<'static>>,
+}
+
+impl S3 {
+    /// Returns the response body. Errors omit the URL, which has the signature.
+    fn request<'a>(
+        &self,
+        method: Method,
+        action: &impl S3Action<'a>,
+        body: &[u8],
+        limit: u64,
+    ) -> io::Result<Vec<u8>> {
+        let failed = |why: ureq::Error| io::Error::other(crate::http_client::words(&why));
+        let request = Request::builder()
+            .method(method)
+            .uri(action.sign(TRANSFER_TIMEOUT).as_str());
+        let agent = crate::http_client::agent(&self.roots);
+        let request = agent
+            .configure_request(request.body(body).map_err(io::Error::other)?)
+            .timeout_connect(Some(RESPONSE_TIMEOUT))
+            .timeout_recv_response(Some(RESPONSE_TIMEOUT))
+            .timeout_global(Some(TRANSFER_TIMEOUT));
+        let mut response = agent.run(request.build()).map_err(failed)?;
+        let body = response
+            .body_mut()
+            .with_config()
+            .limit(limit + ERROR_BYTES)
+            .read_to_vec()
+            .map_err(failed)?;
+        if response.status().is_success() {
+            return Ok(body);
+        }
+        let text = String::from_utf8_lossy(&body);
+        let code = text.split_once("<Code>").map_or("", |(_, rest)| rest);
+        let code: String = code
+            .chars()
+            .take_while(char::is_ascii_alphanumeric)
+            .collect();
+        let kind = if code == "NoSuchKey" {
+            io::ErrorKind::NotFound
+        } else {
+            io::ErrorKind::Other
+        };
+        Err(io::Error::new(
+            kind,
+            format!("HTTP {} {code}", response.status().as_u16()),
+        ))
+    }
+}
+
+/// The path of an object. The root is never created, so that a share that is not mounted is an error.
+fn path(root: &Path, name: &str) -> io::Result<PathBuf> {
+    if !root.is_dir() {
+        return Err(io::Error::other(format!(
+            "the directory {} does not exist",
+            root.display()
+        )));
+    }
+    Ok(root.join(name))
+}
+
+impl Archive {
+    async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        name: &str,
+        work: impl FnOnce(&Backend, &str) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let (archive, name) = (Arc::clone(self), name.to_owned());
+        tokio::task::spawn_blocking(move || work(&archive.backend, &name)).await?
+    }
+
+    /// Stores an object durably.
+    ///
+    /// # Errors
+    /// The store is unavailable, or refuses it.
+    pub async fn put(self: &Arc<Self>, name: &str, content: Vec<u8>) -> io::Result<()> {
+        self.blocking(name, move |backend, name| match backend {
+            Backend::Directory(root) => {
+                durable::write(&path(root, name)?, &content)?;
+                std::fs::File::open(root)?.sync_all()
+            }
+            Backend::S3(s3) => s3
+                .request(
+                    Method::PUT,
+                    &s3.bucket.put_object(Some(&s3.credentials), name),
+                    &content,
+                    0,
+                )
+                .map(drop),
+        })
+        .await
+    }
+
+    /// Reads an object and verifies its checksum.
+    ///
+    /// # Errors
+    /// The store is unavailable, or the object is missing or corrupt.
+    pub async fn get(self: &Arc<Self>, object: &ArchiveObject) -> io::Result<Vec<u8>> {
+        let (bytes, checksum) = (object.bytes, object.blake3.clone());
+        self.blocking(&object.name, move |backend, name| {
+            let content = match backend {
+                Backend::Directory(root) => std::fs::read(path(root, name)?)?,
+                Backend::S3(s3) => s3.request(
+                    Method::GET,
+                    &s3.bucket.get_object(Some(&s3.credentials), name),
+                    &[],
+                    bytes,
+                )?,
+            };
+            if blake3::hash(&content).to_hex().as_str() != checksum {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("{name} fails its checksum"),
+                ));
+            }
+            Ok(content)
+        })
+        .await
+    }
+
+    /// Deletes an object, if it exists.
+    ///
+    /// # Errors
+    /// The store is unavailable, or refuses it.
+    pub async fn delete(self: &Arc<Self>, name: &str) -> io::Result<()> {
+        let unless_missing = |why: io::Error| {
+            if why.kind() == io::ErrorKind::NotFound {
+                Ok(())
+            } else {
+                Err(why)
+            }
+        };
+        self.blocking(name, move |backend, name| match backend {
+            Backend::Directory(root) => {
+                let path = path(root, name)?;
+                // An interrupted write leaves this file.
+                std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
+                std::fs::remove_file(path).or_else(unless_missing)
+            }
+            Backend::S3(s3) => s3
+                .request(
+                    Method::DELETE,
+                    &s3.bucket.delete_object(Some(&s3.credentials), name),
+                    &[],
+                    0,
+                )
+                .map(drop)
+                .or_else(unless_missing),
+        })
+        .await
+    }
+}

@@ -1,0 +1,771 @@
+//! Secrets: sealed before they are proposed, opened only in memory.
+//!
+//! All keys are derived from the key of the cluster's authority, which every member has and
+//! which never enters the log. The secret of an extension is its digest HA1 for each algorithm
+//! (RFC 7616 §3.4.2, RFC 8760), not its password. Passwords are stored of our accounts at carriers,
+//! because the carrier's realm is not known before it asks, and of phones that set themselves up,
+//! because a phone gets its password again if the answer was lost.
+//!
+//! Each recording has a random key for its sound. It is sealed like a secret, and goes with the row of the
+//! recording ([`SoundKey`]).
+//!
+//! Sealed form: a version byte, a nonce of 24 bytes, and the value encrypted with
+//! XChaCha20-Poly1305. Tenant and name are authenticated with it, so that no row can be
+//! exchanged for another.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chacha20poly1305::aead::{Aead, KeyInit, Payload};
+use chacha20poly1305::{XChaCha20Poly1305, XNonce};
+use parking_lot::RwLock;
+use serde::{Deserialize, Serialize};
+use sha2::Digest;
+use strowger_core::encoding;
+use strowger_core::ids::{
+    Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName, WebhookName,
+};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{AnswersFrom, DigestAlgorithm};
+use strowger_core::state::Of;
+use strowger_core::state::engine::store::{
+    account_secret, earlier_secrets, look_up_secret, marks_secret, phone_secret, secret_key,
+    webhook_secret,
+};
+use subtle::ConstantTimeEq;
+
+use crate::erasure_marks::MarksKey;
+use crate::limits;
+
+const VERSION: u8 = 1;
+const NONCE_BYTES: usize = 24;
+/// Stands in the place of a row's name for a checkpoint: that of a new call has no name yet.
+const CHECKPOINT: &[u8] = b"checkpoint of a leg";
+/// Contexts of key derivation, one for each use.
+const SEAL_CONTEXT: &str = "strowger 2026 seal of secrets";
+const TOKEN_CONTEXT: &str = "strowger 2026 admin token";
+const RENEWED_CONTEXT: &str = "strowger 2026 renewed admin tokens";
+const SIP_CONTEXT: &str = "strowger 2026 sip tokens";
+
+/// The digest secret of an extension.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// The realm that the hashes were made for.
+    pub realm: String,
+    /// HA1 = hash of `user:realm:password`, lower case hexadecimal, by algorithm.
+    pub ha1: BTreeMap<DigestAlgorithm, String>,
+}
+
+/// The same, as it is sealed: hashes as bytes, since a site has thousands of them.
+#[derive(Serialize, Deserialize)]
+pub struct Hashes {
+    realm: String,
+    md5: [u8; 16],
+    sha256: [u8; 32],
+}
+
+impl Hashes {
+    fn of(user: &str, realm: &str, password: &str) -> Self {
+        let text = format!("{user}:{realm}:{password}");
+        Self {
+            realm: realm.to_owned(),
+            md5: md5::Md5::digest(&text).into(),
+            sha256: sha2::Sha256::digest(&text).into(),
+        }
+    }
+}
+
+impl From<Hashes> for Credentials {
+    fn from(hashes: Hashes) -> Self {
+        let ha1 = BTreeMap::from([
+            (DigestAlgorithm::Md5, hex::encode(hashes.md5)),
+            (DigestAlgorithm::Sha256, hex::encode(hashes.sha256)),
+        ]);
+        Self {
+            realm: hashes.realm,
+            ha1,
+        }
+    }
+}
+
+impl Credentials {
+    /// Makes the hashes for every known algorithm, so that a site may change its list.
+    pub fn of(user: &str, realm: &str, password: &str) -> Self {
+        Hashes::of(user, realm, password).into()
+    }
+}
+
+/// The key that opens the sealed secrets of a cluster, as an operator stores it. It opens no
+/// connection and signs nothing.
+pub struct SealKey(XChaCha20Poly1305);
+
+/// The beginning of a [`SealKey`]'s text.
+const SEAL_KEY_PREFIX: &str = "swk1.";
+
+impl SealKey {
+    /// Reads the text of a key: `swk1.` and 64 hexadecimal digits.
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut key = [0; 32];
+        hex::decode_to_slice(text.strip_prefix(SEAL_KEY_PREFIX)?, &mut key).ok()?;
+        Some(Self(XChaCha20Poly1305::new(&key.into())))
+    }
+
+    /// True if it opens the secret that stands in [`Table::Secret`] under this key.
+    pub fn opens_secret(&self, key: &[u8], sealed: &[u8]) -> bool {
+        self.open_secret(key, sealed).is_some()
+    }
+
+    /// Decrypts the secret that is stored under `key`.
+    pub fn open_secret(&self, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.0, key, sealed)
+    }
+
+    /// Encrypts a secret to be stored under `key`.
+    pub fn seal_secret(&self, key: &[u8], plain: &[u8]) -> Vec<u8> {
+        seal_with(&self.0, key, plain)
+    }
+
+    /// True if it opens the key of this recording.
+    pub fn opens_recording(&self, recording: RecordingId, sealed: &[u8]) -> bool {
+        open_with(&self.0, recording.to_string().as_bytes(), sealed).is_some()
+    }
+}
+
+/// The key of the sound of one recording.
+pub struct SoundKey(XChaCha20Poly1305);
+
+impl SoundKey {
+    /// Bytes that a sealed value has more than the value itself: version, nonce and authentication code.
+    pub const MORE: usize = 1 + NONCE_BYTES + 16;
+
+    /// Seals sound for its place in the recording.
+    ///
+    /// The nonce is drawn anew each time: 24 random bytes never come twice. A counter could, after a
+    /// takeover, a restart or a leap of the clock.
+    pub fn seal(&self, place: &[u8], sound: &[u8]) -> Vec<u8> {
+        seal_with(&self.0, place, sound)
+    }
+
+    /// Opens sealed sound. `None` if it was sealed with another key or for another place, or is damaged.
+    pub fn open(&self, place: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.0, place, sealed)
+    }
+}
+
+/// The keys of a cluster. None of them is stored anywhere.
+pub struct Vault {
+    seal: XChaCha20Poly1305,
+    seal_text: String,
+    /// The admin token before the first renewal.
+    token: String,
+    /// Key of the later ones.
+    renewed: [u8; 32],
+    sip: [u8; 32],
+    opened: RwLock<Opened>,
+    nobody: Arc<Credentials>,
+}
+
+/// The credentials that were read since the sealed secrets last changed.
+#[derive(Default)]
+struct Opened {
+    /// See [`RowsRead::secrets_version`].
+    version: u64,
+    credentials: BTreeMap<Of<Extension>, Arc<Credentials>>,
+}
+
+impl Vault {
+    /// The keys made by `derive` from a context. `derive` belongs to the cluster's identity.
+    pub fn new(derive: impl Fn(&str) -> [u8; 32]) -> Self {
+        let seal = derive(SEAL_CONTEXT);
+        Self {
+            seal_text: format!("{SEAL_KEY_PREFIX}{}", hex::encode(seal)),
+            seal: XChaCha20Poly1305::new(&seal.into()),
+            token: letters(&derive(TOKEN_CONTEXT)),
+            renewed: derive(RENEWED_CONTEXT),
+            sip: derive(SIP_CONTEXT),
+            opened: RwLock::default(),
+            nobody: Arc::new(Credentials::of("", "", &password())),
+        }
+    }
+
+    /// Credentials that match no password. They are compared when an account does not exist.
+    pub fn nobody(&self) -> Arc<Credentials> {
+        Arc::clone(&self.nobody)
+    }
+
+    /// The admin token of the cluster after so many renewals. Nobody can tell it from earlier ones.
+    pub fn admin_token(&self, renewals: u64) -> String {
+        if renewals == 0 {
+            return self.token.clone();
+        }
+        let hash = blake3::keyed_hash(&self.renewed, &renewals.to_be_bytes());
+        letters(hash.as_bytes())
+    }
+
+    /// The key that opens this cluster's secrets, as [`SealKey`] reads it.
+    pub fn export_key(&self) -> String {
+        self.seal_text.clone()
+    }
+
+    /// Seals a secret again that was sealed under `old`; `None` if it cannot be opened.
+    pub fn reseal(
+        &self,
+        old: &SealKey,
+        tenant: &TenantId,
+        extension: &Extension,
+        sealed: &[u8],
+    ) -> Option<Vec<u8>> {
+        self.reseal_as(old, &secret_key(tenant, extension), sealed)
+    }
+
+    /// Seals a secret that is kept under the name `from` again for the name `to`; `None` if it cannot be opened.
+    pub fn rename(
+        &self,
+        tenant: &TenantId,
+        (from, to): (&Extension, &Extension),
+        sealed: &[u8],
+    ) -> Option<Vec<u8>> {
+        let plain = open_with(&self.seal, &secret_key(tenant, from), sealed)?;
+        Some(seal_with(&self.seal, &secret_key(tenant, to), &plain))
+    }
+
+    /// True if two sealed secrets, each with the name under which it is kept, are the same.
+    pub fn is_same(
+        &self,
+        tenant: &TenantId,
+        one: (&Extension, &[u8]),
+        other: (&Extension, &[u8]),
+    ) -> bool {
+        let open = |(name, sealed)| open_with(&self.seal, &secret_key(tenant, name), sealed);
+        open(one).is_some_and(|plain| open(other) == Some(plain))
+    }
+
+    fn reseal_as(&self, old: &SealKey, name: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        let plain = open_with(&old.0, name, sealed)?;
+        Some(seal_with(&self.seal, name, &plain))
+    }
+
+    /// Draws a key for the sound of a recording, and seals it for the log.
+    pub fn new_sound_key(&self, recording: RecordingId) -> Vec<u8> {
+        let key: [u8; 32] = rand::random();
+        seal_with(&self.seal, recording.to_string().as_bytes(), &key)
+    }
+
+    /// Opens the key of a recording, as its row has it.
+    pub fn sound_key(&self, recording: RecordingId, sealed: &[u8]) -> Option<SoundKey> {
+        let key = open_with(&self.seal, recording.to_string().as_bytes(), sealed)?;
+        let key: [u8; 32] = key.try_into().ok()?;
+        Some(SoundKey(XChaCha20Poly1305::new(&key.into())))
+    }
+
+    /// Seals the key of a recording again that was sealed under `old`; `None` if it cannot be opened.
+    pub fn reseal_sound_key(
+        &self,
+        old: &SealKey,
+        recording: RecordingId,
+        sealed: &[u8],
+    ) -> Option<Vec<u8>> {
+        self.reseal_as(old, recording.to_string().as_bytes(), sealed)
+    }
+
+    /// Seals the checkpoint of a leg that has keys for encrypted sound.
+    pub fn seal_checkpoint(&self, plain: &[u8]) -> Vec<u8> {
+        seal_with(&self.seal, CHECKPOINT, plain)
+    }
+
+    /// Opens such a checkpoint. `None` for one that was not sealed.
+    pub fn open_checkpoint(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.seal, CHECKPOINT, sealed)
+    }
+
+    /// Compares `presented` with the admin token after so many renewals, in constant time.
+    pub fn is_admin(&self, presented: &str, renewals: u64) -> bool {
+        let ours = blake3::hash(self.admin_token(renewals).as_bytes());
+        is_secret(presented, ours.as_bytes())
+    }
+
+    /// Key of the authentication codes in SIP tags, Call-IDs and branches.
+    pub fn sip_key(&self) -> [u8; 32] {
+        self.sip
+    }
+
+    /// A name made for one purpose: the same on every node of the cluster, and not to be guessed by
+    /// anybody else.
+    pub fn alias(&self, purpose: &str) -> String {
+        let hash = blake3::keyed_hash(&self.sip, purpose.as_bytes());
+        let bytes = hash.as_bytes().get(..limits::PASSWORD_LETTERS);
+        letters(bytes.unwrap_or_default())
+    }
+
+    /// Seals the password of a trunk's account at its carrier for the log.
+    pub fn seal_account(&self, tenant: &TenantId, trunk: &TrunkName, password: &str) -> Vec<u8> {
+        let name = secret_key(tenant, &account_secret(trunk));
+        seal_with(&self.seal, &name, password.as_bytes())
+    }
+
+    /// Seals the password of a phone that sets itself up.
+    pub fn seal_phone(&self, tenant: &TenantId, phone: Mac, password: &str) -> Vec<u8> {
+        let name = secret_key(tenant, &phone_secret(phone));
+        seal_with(&self.seal, &name, password.as_bytes())
+    }
+
+    /// Opens the sealed password of such a phone.
+    pub fn open_phone(&self, tenant: &TenantId, phone: Mac, sealed: &[u8]) -> Option<String> {
+        let name = secret_key(tenant, &phone_secret(phone));
+        String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()
+    }
+
+    /// The committed password of such a phone.
+    pub fn phone_password(
+        &self,
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        phone: Mac,
+    ) -> Option<String> {
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, &phone_secret(phone)))?;
+        self.open_phone(tenant, phone, &sealed)
+    }
+
+    /// The credentials of such a phone that logs in as `login`.
+    pub fn phone_credentials(
+        &self,
+        rows: &dyn RowsRead,
+        (tenant, phone): (&TenantId, Mac),
+        login: &str,
+        realm: &str,
+    ) -> Option<Credentials> {
+        let password = self.phone_password(rows, tenant, phone)?;
+        Some(Credentials::of(login, realm, &password))
+    }
+
+    /// The committed password of a trunk's account at its carrier.
+    pub fn account_password(
+        &self,
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        trunk: &TrunkName,
+    ) -> Option<String> {
+        let name = secret_key(tenant, &account_secret(trunk));
+        let sealed = rows.get(Table::Secret, &name)?;
+        String::from_utf8(open_with(&self.seal, &name, &sealed)?).ok()
+    }
+
+    /// Seals the secret of a place where flows look something up, together with its address.
+    pub fn seal_look_up(
+        &self,
+        tenant: &TenantId,
+        (look_up, from): (&LookUpName, &AnswersFrom),
+        secret: &str,
+    ) -> Vec<u8> {
+        let name = secret_key(tenant, &look_up_secret(look_up));
+        let plain = format!("{}\n{secret}", from.address());
+        seal_with(&self.seal, &name, plain.as_bytes())
+    }
+
+    /// Opens such a sealed secret. `None` also if it was sealed for another address: a site that returns
+    /// must not send it to a host of the past.
+    pub fn open_look_up(
+        &self,
+        tenant: &TenantId,
+        (look_up, from): (&LookUpName, &AnswersFrom),
+        sealed: &[u8],
+    ) -> Option<String> {
+        let name = secret_key(tenant, &look_up_secret(look_up));
+        let plain = String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()?;
+        let secret = plain.strip_prefix(from.address())?.strip_prefix('\n')?;
+        Some(secret.to_owned())
+    }
+
+    /// Seals the secret with which events for a webhook are signed, together with its address.
+    pub fn seal_webhook(
+        &self,
+        tenant: &TenantId,
+        (webhook, url): (&WebhookName, &str),
+        secret: &str,
+    ) -> Vec<u8> {
+        let name = secret_key(tenant, &webhook_secret(webhook));
+        seal_with(&self.seal, &name, format!("{url}\n{secret}").as_bytes())
+    }
+
+    /// The committed secret of a webhook. `None` also if it was meant for another address.
+    pub fn webhook_secret(
+        &self,
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        (webhook, url): (&WebhookName, &str),
+    ) -> Option<String> {
+        let name = secret_key(tenant, &webhook_secret(webhook));
+        let sealed = rows.get(Table::Secret, &name)?;
+        let plain = String::from_utf8(open_with(&self.seal, &name, &sealed)?).ok()?;
+        let secret = plain.strip_prefix(url)?.strip_prefix('\n')?;
+        Some(secret.to_owned())
+    }
+
+    /// Seals the key with which the marks of a tenant's erased people are made.
+    pub fn seal_marks_key(&self, tenant: &TenantId, key: &MarksKey) -> Vec<u8> {
+        let name = secret_key(tenant, &marks_secret());
+        seal_with(&self.seal, &name, &key.0)
+    }
+
+    /// Opens such a sealed key.
+    pub fn open_marks_key(&self, tenant: &TenantId, sealed: &[u8]) -> Option<MarksKey> {
+        let key = open_with(&self.seal, &secret_key(tenant, &marks_secret()), sealed)?;
+        Some(MarksKey(key.try_into().ok()?))
+    }
+
+    /// The committed key of a tenant's marks; `None` if nobody was erased there yet.
+    pub fn marks_key(&self, rows: &dyn RowsRead, tenant: &TenantId) -> Option<MarksKey> {
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, &marks_secret()))?;
+        self.open_marks_key(tenant, &sealed)
+    }
+
+    /// Makes the credentials of an extension and seals them for the log.
+    pub fn seal(
+        &self,
+        tenant: &TenantId,
+        extension: &Extension,
+        realm: &str,
+        password: &str,
+    ) -> Vec<u8> {
+        let name = secret_key(tenant, extension);
+        let plain = encoding::encode(&Hashes::of(extension.as_str(), realm, password));
+        seal_with(&self.seal, &name, &plain)
+    }
+
+    /// Opens sealed credentials. `None` if they were sealed by another cluster, or are damaged.
+    pub fn open(
+        &self,
+        tenant: &TenantId,
+        extension: &Extension,
+        sealed: &[u8],
+    ) -> Option<Credentials> {
+        let plain = open_with(&self.seal, &secret_key(tenant, extension), sealed)?;
+        let hashes: Hashes = encoding::decode(&plain).ok()?;
+        Some(Credentials::from(hashes))
+    }
+
+    /// The committed credentials of an extension. They are opened once and kept until any secret changes.
+    pub fn credentials(
+        &self,
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        extension: &Extension,
+    ) -> Option<Arc<Credentials>> {
+        // Asked before the row is read: if that changes in between, the version that is kept with it is the old one.
+        let version = rows.secrets_version();
+        let key = (tenant.clone(), extension.clone());
+        {
+            let opened = self.opened.read();
+            if version == Some(opened.version)
+                && let Some(known) = opened.credentials.get(&key)
+            {
+                return Some(Arc::clone(known));
+            }
+        }
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, extension))?;
+        let credentials = Arc::new(self.open(tenant, extension, &sealed)?);
+        let mut opened = self.opened.write();
+        if let Some(version) = version.filter(|version| *version >= opened.version) {
+            if version > opened.version || opened.credentials.len() >= limits::EXTENSIONS_MAX {
+                opened.version = version;
+                opened.credentials.clear();
+            }
+            opened.credentials.insert(key, Arc::clone(&credentials));
+        }
+        Some(credentials)
+    }
+
+    /// The credentials that an extension had with earlier versions of the site, at most
+    /// [`limits::FORMER_PASSWORDS`]. They let nobody in.
+    pub fn former_credentials(
+        &self,
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        extension: &Extension,
+    ) -> Vec<Credentials> {
+        let names = secret_key(tenant, &earlier_secrets(extension));
+        let kept = rows.scan(Table::Secret, &names, None, limits::FORMER_PASSWORDS);
+        let opened = kept.iter().filter_map(|(name, sealed)| {
+            let plain = open_with(&self.seal, name, sealed)?;
+            let hashes: Hashes = encoding::decode(&plain).ok()?;
+            Some(Credentials::from(hashes))
+        });
+        opened.collect()
+    }
+}
+
+/// The secret of an access token.
+pub fn token_secret() -> String {
+    letters(&rand::random::<[u8; limits::TOKEN_LETTERS]>())
+}
+
+/// The hash by which the secret of an access token is stored.
+pub fn secret_hash(secret: &str) -> [u8; 32] {
+    *blake3::hash(secret.as_bytes()).as_bytes()
+}
+
+/// Compares `presented` with the secret that has this hash, in constant time.
+pub fn is_secret(presented: &str, hash: &[u8; 32]) -> bool {
+    secret_hash(presented).ct_eq(hash).into()
+}
+
+/// Seals `plain` for the row `name`.
+fn seal_with(cipher: &XChaCha20Poly1305, name: &[u8], plain: &[u8]) -> Vec<u8> {
+    let nonce: [u8; NONCE_BYTES] = rand::random();
+    let payload = Payload {
+        msg: plain,
+        aad: name,
+    };
+    let sealed = cipher
+        .encrypt(&XNonce::from(nonce), payload)
+        .expect("secrets and sound are far below the cipher's limit of 256 GiB");
+    [[VERSION].as_slice(), &nonce, &sealed].concat()
+}
+
+/// Opens a value that was sealed for the row `name`.
+fn open_with(cipher: &XChaCha20Poly1305, name: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+    let (version, rest) = sealed.split_first()?;
+    let (nonce, body) = rest.split_first_chunk::<NONCE_BYTES>()?;
+    let payload = Payload {
+        msg: body,
+        aad: name,
+    };
+    (*version == VERSION)
+        .then(|| cipher.decrypt(&XNonce::from(*nonce), payload).ok())
+        .flatten()
+}
+
+/// A password of 100 random bits, in letters that are not easily confused.
+pub fn password() -> String {
+    letters(&rand::random::<[u8; limits::PASSWORD_LETTERS]>())
+}
+
+/// One letter for each byte: its low five bits.
+fn letters(bytes: &[u8]) -> String {
+    const ALPHABET: &[u8; 32] = b"abcdefghjkmnpqrstuvwxyz023456789";
+    bytes
+        .iter()
+        .filter_map(|byte| ALPHABET.get(usize::from(byte & 31)))
+        .map(|letter| char::from(*letter))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::ports::Row;
+    use strowger_core::state::engine::store::earlier_secret;
+
+    use super::*;
+
+    fn vault(seed: u8) -> Vault {
+        Vault::new(move |context| blake3::derive_key(context, &[seed; 32]))
+    }
+
+    #[test]
+    fn ha1_is_the_hash_of_user_realm_password() {
+        let made = Credentials::of("Mufasa", "http-auth@example.org", "Circle of Life");
+        // RFC 7616 §3.9.1 has the final answers; these are the HA1 values behind them.
+        let md5 = made.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
+        assert_eq!(md5, Some("3d78807defe7de2157e2b0b6573a855f"));
+        let sha = made.ha1.get(&DigestAlgorithm::Sha256).map(String::as_str);
+        assert_eq!(
+            sha,
+            Some("7987c64c30e25f1b74be53f966b49b90f2808aa92faf9a00262392d7b4794232")
+        );
+    }
+
+    #[test]
+    fn sealed_secret_opens_only_under_its_name_and_key() {
+        let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
+        let secret = Credentials::of("1001", "r", "p");
+        let sealed = vault(1).seal(&tenant, &extension, "r", "p");
+        assert!(vault(1).open(&tenant, &extension, &sealed) == Some(secret));
+        assert!(vault(2).open(&tenant, &extension, &sealed).is_none());
+        assert!(
+            vault(1)
+                .open(&tenant, &Extension::from("1002"), &sealed)
+                .is_none()
+        );
+        for place in 0..sealed.len() {
+            let mut broken = sealed.clone();
+            if let Some(byte) = broken.get_mut(place) {
+                *byte ^= 1;
+            }
+            assert!(
+                vault(1).open(&tenant, &extension, &broken).is_none(),
+                "byte {place}"
+            );
+        }
+    }
+
+    /// Sealed secrets, and their version.
+    struct Rows(BTreeMap<Vec<u8>, Vec<u8>>, Option<u64>);
+
+    impl RowsRead for Rows {
+        fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
+            self.0.get(key).cloned()
+        }
+
+        fn scan(&self, _: Table, prefix: &[u8], _: Option<&[u8]>, limit: usize) -> Vec<Row> {
+            let own = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
+            let own = own.map(|(key, value)| (key.clone(), value.clone()));
+            own.take(limit).collect()
+        }
+
+        fn secrets_version(&self) -> Option<u64> {
+            self.1
+        }
+    }
+
+    #[test]
+    fn credentials_are_kept_until_the_secrets_change() {
+        let (vault, tenant, own) = (vault(1), TenantId::from("t"), Extension::from("1001"));
+        for (stored, version, found) in [
+            (Some("first"), Some(0), Some("first")),
+            (Some("not read"), Some(0), Some("first")),
+            (Some("second"), Some(1), Some("second")),
+            // A reader that began before the change comes late.
+            (Some("first"), Some(0), Some("first")),
+            (Some("not read"), Some(1), Some("second")),
+            (Some("uncounted"), None, Some("uncounted")),
+            (None, Some(2), None),
+        ] {
+            let sealed = stored.map(|password| vault.seal(&tenant, &own, "r", password));
+            let row = sealed.map(|sealed| (secret_key(&tenant, &own), sealed));
+            let rows = Rows(row.into_iter().collect(), version);
+            let wanted = found.map(|password| Arc::new(Credentials::of("1001", "r", password)));
+            assert!(
+                vault.credentials(&rows, &tenant, &own) == wanted,
+                "{stored:?} {version:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn earlier_passwords_of_an_extension_are_known() {
+        let (vault, tenant) = (vault(1), TenantId::from("t"));
+        let [own, other] = ["1001", "10012"].map(Extension::from);
+        let row = |name: &Extension, version, password| {
+            let sealed = vault.seal(&tenant, name, "r", password);
+            let aside = earlier_secret(name, version);
+            let sealed = vault.rename(&tenant, (name, &aside), &sealed);
+            (secret_key(&tenant, &aside), sealed.expect("it opens"))
+        };
+        let present = (
+            secret_key(&tenant, &own),
+            vault.seal(&tenant, &own, "r", "new"),
+        );
+        let rows = [
+            row(&own, 1, "first"),
+            row(&own, 12, "second"),
+            row(&other, 1, "x"),
+            present,
+        ];
+        let known = vault.former_credentials(&Rows(rows.into(), None), &tenant, &own);
+        let wanted = ["first", "second"].map(|password| Credentials::of("1001", "r", password));
+        assert!(known == wanted);
+    }
+
+    #[test]
+    fn secret_is_resealed_only_with_key_of_its_cluster() {
+        let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
+        let sealed = vault(1).seal(&tenant, &extension, "r", "p");
+        let key = SealKey::parse(&vault(1).export_key()).expect("a key");
+        let anew = vault(2).reseal(&key, &tenant, &extension, &sealed);
+        let anew = anew.expect("opened");
+        let opened = vault(2).open(&tenant, &extension, &anew);
+        assert!(opened == Some(Credentials::of("1001", "r", "p")));
+        let wrong = SealKey::parse(&vault(3).export_key()).expect("a key");
+        let name = secret_key(&tenant, &extension);
+        assert!(key.opens_secret(&name, &sealed) && !wrong.opens_secret(&name, &sealed));
+        assert!(
+            vault(2)
+                .reseal(&wrong, &tenant, &extension, &sealed)
+                .is_none()
+        );
+        assert!(SealKey::parse("swk1.00").is_none());
+    }
+
+    #[test]
+    fn a_phones_password_opens_only_for_that_phone() {
+        let (tenant, phone) = (TenantId::from("t"), Mac([2, 0, 0, 0, 0, 1]));
+        let sealed = vault(1).seal_phone(&tenant, phone, "p");
+        let open = |phone| vault(1).open_phone(&tenant, phone, &sealed);
+        assert_eq!(open(phone).as_deref(), Some("p"));
+        assert_eq!(open(Mac([2, 0, 0, 0, 0, 2])), None);
+        let trunk = TrunkName::from("phone 020000000001");
+        assert_ne!(account_secret(&trunk), phone_secret(phone));
+    }
+
+    #[test]
+    fn secret_of_a_look_up_opens_only_for_its_host() {
+        let (tenant, look_up) = (TenantId::from("t"), LookUpName::from("orders"));
+        let url = |host: &str| AnswersFrom::Url(format!("https://{host}/{{key}}"));
+        let sealed = vault(1).seal_look_up(&tenant, (&look_up, &url("crm.example")), "p");
+        let open = |from: &AnswersFrom| vault(1).open_look_up(&tenant, (&look_up, from), &sealed);
+        assert_eq!(open(&url("crm.example")).as_deref(), Some("p"));
+        assert_eq!(open(&url("old.example")), None);
+        assert_eq!(open(&AnswersFrom::Customers), None);
+    }
+
+    #[test]
+    fn sound_opens_only_with_the_key_of_its_recording() {
+        let (own, other) = (RecordingId(7), RecordingId(8));
+        let sealed_key = vault(1).new_sound_key(own);
+        let key = |seed, id| vault(seed).sound_key(id, &sealed_key);
+        assert!(key(2, own).is_none() && key(1, other).is_none());
+        let key = key(1, own).expect("every node of the cluster opens it");
+        let [sealed, again] = [0, 1].map(|_| key.seal(b"place", b"sound"));
+        assert_ne!(sealed, again, "no nonce comes twice");
+        assert_eq!(sealed.len(), b"sound".len() + SoundKey::MORE);
+        assert_eq!(key.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
+        assert_eq!(key.open(b"elsewhere", &sealed), None);
+        let new_key = vault(1).new_sound_key(own);
+        let new_key = vault(1).sound_key(own, &new_key).expect("a key");
+        assert_eq!(new_key.open(b"place", &sealed), None);
+
+        let old = SealKey::parse(&vault(1).export_key()).expect("a key");
+        let resealed = vault(2).reseal_sound_key(&old, own, &sealed_key);
+        let resealed = resealed.expect("the old key opens it");
+        let restored = vault(2).sound_key(own, &resealed).expect("a key");
+        assert_eq!(
+            restored.open(b"place", &sealed).as_deref(),
+            Some(&b"sound"[..])
+        );
+    }
+
+    #[test]
+    fn an_alias_is_the_same_on_every_node_of_a_cluster() {
+        let alias = vault(1).alias("line telco");
+        assert_eq!(alias.len(), limits::PASSWORD_LETTERS);
+        assert_eq!(vault(1).alias("line telco"), alias);
+        assert_ne!(vault(1).alias("line other"), alias);
+        assert_ne!(vault(2).alias("line telco"), alias);
+    }
+
+    #[test]
+    fn every_node_derives_the_same_token() {
+        let (one, other) = (vault(1), vault(1));
+        let tokens = [0, 1, 2].map(|renewals| one.admin_token(renewals));
+        for (renewals, token) in (0..).zip(&tokens) {
+            assert!(other.is_admin(token, renewals));
+            assert!(!other.is_admin(token, renewals + 1), "a renewal ends it");
+            assert!(!vault(2).is_admin(token, renewals));
+        }
+        assert!(!one.is_admin("", 0));
+    }
+
+    #[test]
+    fn secrets_of_tokens_are_compared_by_hash() {
+        let (one, other) = (token_secret(), token_secret());
+        assert_eq!(one.len(), limits::TOKEN_LETTERS);
+        let hash = secret_hash(&one);
+        assert!(is_secret(&one, &hash) && !is_secret(&other, &hash));
+    }
+
+    #[test]
+    fn passwords_differ_and_have_their_length() {
+        assert_eq!(password().len(), limits::PASSWORD_LETTERS);
+        assert_ne!(password(), password());
+    }
+}

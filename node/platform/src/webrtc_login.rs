@@ -1,0 +1,150 @@
+//! The login of an agent's page that is a phone.
+//!
+//! It is stored nowhere. The name says whose access token it belongs to and until when it holds, and every
+//! node derives the password from that name with a key of the cluster. So it works at all nodes at once,
+//! and ends with the access token. A page that lives gets a new one in time.
+
+use std::fmt;
+
+use strowger_core::ids::{Extension, TokenId};
+use strowger_core::security::access::TokenRow;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+
+use crate::alarms::wall;
+use crate::secrets::Vault;
+
+/// The beginning of all these names.
+const PREFIX: &str = "page-";
+
+/// How long a login holds. The page asks for the next one after half of it.
+pub const LASTS_MS: u64 = 600_000;
+
+/// The login of one page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageLogin {
+    token: TokenId,
+    ends_at: TimeMs,
+}
+
+impl fmt::Display for PageLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{}-{}", self.token, self.ends_at.0)
+    }
+}
+
+impl PageLogin {
+    /// A login for the bearer of an access token, from now on.
+    pub fn new(token: TokenId, now: TimeMs) -> Self {
+        let ends_at = now.plus(LASTS_MS);
+        Self { token, ends_at }
+    }
+
+    /// Reads the name of a login; `None` if it is not that of a page.
+    pub fn read(name: &str) -> Option<Self> {
+        let (token, ends_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
+        let login = Self {
+            token: token.parse().ok()?,
+            ends_at: TimeMs(ends_at.parse().ok()?),
+        };
+        (login.to_string() == name).then_some(login)
+    }
+
+    /// When it ends.
+    pub fn ends_at(&self) -> TimeMs {
+        self.ends_at
+    }
+
+    /// The password to it.
+    pub fn password(&self, vault: &Vault) -> String {
+        vault.alias(&format!("password of {self}"))
+    }
+
+    /// The extension that the page may be a phone of: that of the agent whose token it has. `None` once the
+    /// login or the token has ended, and for an agent without an extension where phones can register.
+    pub fn line(&self, state: &State, site: &Site) -> Option<Extension> {
+        let row = state.tokens.get(&self.token)?;
+        self.line_of(row, site, state.meta.now.max(wall()))
+    }
+
+    fn line_of(&self, token: &TokenRow, site: &Site, now: TimeMs) -> Option<Extension> {
+        if !token.is_valid(now) || now >= self.ends_at || token.spec.tenant != site.tenant {
+            return None;
+        }
+        let agent = token.spec.agent.as_ref()?;
+        let extension = site.agents.get(agent)?.extension.as_ref()?;
+        let spec = site.extensions.get(extension)?;
+        spec.contact.is_none().then(|| extension.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::security::access::{Role, TokenSpec};
+    use strowger_core::site::{AgentSpec, ExtensionSpec};
+
+    use super::*;
+
+    #[test]
+    fn name_of_a_login_reads_back_and_others_do_not() {
+        let login = PageLogin::new(TokenId(77), TimeMs(1_000));
+        let name = login.to_string();
+        assert_eq!(PageLogin::read(&name), Some(login));
+        let longer = name.replace("601000", "0601000");
+        for other in ["1001", "page-", "page-x-1", "phone-001565abcdef", &longer] {
+            assert_eq!(PageLogin::read(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn password_is_the_same_on_all_nodes_and_of_one_login() {
+        let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
+        let [one, later] = [1, 2].map(|now| PageLogin::new(TokenId(77), TimeMs(now)));
+        assert_eq!(one.password(&vault(1)), one.password(&vault(1)));
+        assert_ne!(one.password(&vault(1)), one.password(&vault(2)));
+        assert_ne!(one.password(&vault(1)), later.password(&vault(1)));
+    }
+
+    #[test]
+    fn page_is_a_phone_of_its_agent_until_login_or_token_end() {
+        let spec = TokenSpec {
+            tenant: "t".into(),
+            name: String::new(),
+            role: Role::Agent,
+            agent: Some("a1".into()),
+            queues: Default::default(),
+            hash: [0; 32],
+            client: None,
+        };
+        let mut site = Site {
+            tenant: "t".into(),
+            ..Site::default()
+        };
+        let agent = AgentSpec {
+            extension: Some("1001".into()),
+            ..AgentSpec::default()
+        };
+        site.agents.insert("a1".into(), agent);
+        site.extensions
+            .insert("1001".into(), ExtensionSpec::default());
+        let token = |ends_at: u64| TokenRow {
+            id: TokenId(77),
+            spec: spec.clone(),
+            created_at: TimeMs(0),
+            created_by: String::new(),
+            ends_at: Some(TimeMs(ends_at)),
+        };
+        let login = PageLogin::new(TokenId(77), TimeMs(1_000));
+        let at = |site: &Site, ends_at, now| login.line_of(&token(ends_at), site, TimeMs(now));
+        assert_eq!(at(&site, 500_000, 2_000), Some("1001".into()));
+        assert_eq!(at(&site, 500_000, 500_000), None, "the token has ended");
+        assert_eq!(at(&site, 900_000, 601_000), None, "the login has ended");
+        let fixed = ExtensionSpec {
+            contact: Some("sip:1001@192.0.2.9".to_owned()),
+            ..ExtensionSpec::default()
+        };
+        site.extensions.insert("1001".into(), fixed);
+        assert_eq!(at(&site, 500_000, 2_000), None, "it does not register");
+    }
+}

@@ -1,0 +1,5 @@
+//! Scheduled reports and billing statements.
+
+pub mod limits;
+pub mod reports;
+pub mod statements;

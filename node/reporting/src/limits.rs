@@ -1,0 +1,30 @@
+//! The limits of this crate, each with its reason, beside those that the daemon shares.
+
+use std::time::Duration;
+
+pub use strowger_platform::limits::*;
+
+/// How often the leader looks for reports that are to be written.
+pub const REPORT_LOOK: Duration = Duration::from_secs(30);
+
+/// How long after the end of its period a report is written, ms. By then its last calls are over, or
+/// nearly so.
+pub const REPORT_AFTER_MS: u64 = 300_000;
+
+/// Reports of periods that ended longer ago are not written any more, ms: 35 days.
+pub const REPORTS_LATE_MS: u64 = 35 * 86_400_000;
+
+/// Files of one report in its folder; older ones are removed. That is more than a year of days.
+pub const REPORT_FILES_KEPT: usize = 400;
+
+/// Rows of a report; further ones are left out. A sheet of Excel has no more.
+pub const REPORT_ROWS_MAX: usize = 1_000_000;
+
+/// Bytes of a report that is sent by e-mail; mail servers refuse larger ones.
+pub const REPORT_MAIL_BYTES: u64 = 20 << 20;
+
+/// Monthly statements that are made at once; further ones wait. Each reads the records of a month.
+pub const STATEMENTS_AT_ONCE: usize = 2;
+
+/// Calls that the link behind a figure of a statement lists at most.
+pub const STATEMENT_CALLS_LISTED: usize = 1_000_000;

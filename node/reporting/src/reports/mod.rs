@@ -1,0 +1,560 @@
+//! Figures and call records in files: for one reader who asks, and as the reports that the site wants after
+//! each day or month.
+//!
+//! The leader writes those, one after the other. Once a report is in its folder and with its readers, that
+//! is committed. If the leader dies in between, the next one writes it again.
+
+mod environment;
+mod statement;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use jiff::tz::TimeZone;
+use strowger_core::ids::{ReportName, TenantId};
+use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
+use strowger_delivery::email::{Enclosed, Letter, Way};
+use strowger_delivery::report_columns;
+use strowger_delivery::report_files::{Made, UNFINISHED, folder};
+use strowger_delivery::spreadsheet::Sheet;
+use strowger_platform::alarms::Severity;
+use strowger_platform::config::Mail;
+use strowger_platform::fault::code;
+use strowger_platform::masking::Mask;
+use strowger_service::access_scope::AccessScope;
+use strowger_service::cdr_search::{Filter, Order, Search};
+use strowger_service::{NodeContext, view};
+use strowger_statistics::{By, Of, Wanted};
+use tokio::time::{Instant, MissedTickBehavior};
+
+use self::environment::{Here, House};
+use crate::limits;
+
+/// The contents of a file.
+#[derive(Clone, Debug)]
+pub enum Contents {
+    /// Figures of intervals.
+    Figures(Wanted),
+    /// The records of calls that began from the first time on, and before the second.
+    Calls(TimeMs, TimeMs),
+}
+
+/// A file that is to be written.
+#[derive(Clone, Debug)]
+pub struct Table {
+    /// Its contents.
+    pub contents: Contents,
+    /// The things that its reader sees.
+    pub scope: AccessScope,
+    /// How much of callers the records of calls tell.
+    pub mask: Mask,
+    /// Its form.
+    pub format: ReportFormat,
+    /// The time zone of its times.
+    pub zone: TimeZone,
+}
+
+impl Table {
+    /// Writes the file. Blocks for as long as the disk takes.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn write(&self, context: &NodeContext, path: &Path) -> Result<(), String> {
+        match &self.contents {
+            Contents::Figures(wanted) => self.write_figures(context, wanted, path),
+            Contents::Calls(from, to) => {
+                let rows = context.cluster.rows();
+                self.write_calls(&*rows, (*from, *to), path)
+            }
+        }
+    }
+
+    fn write_figures(
+        &self,
+        context: &NodeContext,
+        wanted: &Wanted,
+        path: &Path,
+    ) -> Result<(), String> {
+        let now = context.now();
+        let sources = strowger_statistics::sources(&context.state.read(), wanted, now);
+        let list = strowger_statistics::intervals(&*context.cluster.rows(), sources, wanted);
+        let mut list = list.map_err(|why| why.to_string())?;
+        let state = context.state.read();
+        list.retain(|one| self.scope.sees_figures(&state, wanted.of, &one.name));
+        drop(state);
+        let columns = ("Figures", report_columns::figures(&list));
+        let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;
+        for one in &list {
+            let row = report_columns::row(one).map_err(|why| why.to_string())?;
+            sheet.add(&row)?;
+        }
+        sheet.finish(path, &report_columns::meanings())
+    }
+
+    fn write_calls(
+        &self,
+        rows: &dyn RowsRead,
+        (from, to): (TimeMs, TimeMs),
+        path: &Path,
+    ) -> Result<(), String> {
+        let filter = Filter {
+            scope: self.scope.clone(),
+            from: Some(from),
+            to: Some(to),
+            ..Filter::default()
+        };
+        let mut sheet = Sheet::create(
+            path,
+            self.format,
+            ("Calls", report_columns::calls()),
+            &self.zone,
+        )?;
+        let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
+        let mut left = limits::REPORT_ROWS_MAX;
+        while left > 0 {
+            let found = search.portion(rows, left.min(limits::PAGE_MAX));
+            left -= found.len();
+            for (key, row) in &found {
+                let record = serde_json::to_string(&view::cdr(key, row));
+                let record = record.map(|record| self.mask.json(record));
+                let record =
+                    record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));
+                sheet.add(&record.map_err(|why| why.to_string())?)?;
+            }
+            if search.next().is_none() {
+                break;
+            }
+        }
+        sheet.finish(path, &[])
+    }
+}
+
+/// Writes a table into a file.
+///
+/// # Errors
+/// Why it cannot be written.
+pub async fn make(context: Arc<NodeContext>, table: Table) -> Result<Made, String> {
+    written(context, move |context, path| table.write(context, path)).await
+}
+
+/// A file that `write` has written. It may block for as long as the disk takes.
+///
+/// # Errors
+/// Why it cannot be written.
+pub async fn written(
+    context: Arc<NodeContext>,
+    write: impl FnOnce(&NodeContext, &Path) -> Result<(), String> + Send + 'static,
+) -> Result<Made, String> {
+    if !context.gauges.has_room() {
+        return Err("the disk is full".to_owned());
+    }
+    let making = tokio::task::spawn_blocking(move || {
+        let folder = folder(&context);
+        std::fs::create_dir_all(&folder).map_err(|why| why.to_string())?;
+        let made = Made(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
+        write(&context, made.path()).map(|()| made)
+    });
+    making.await.unwrap_or_else(|why| Err(why.to_string()))
+}
+
+/// The type of a file, as browsers and mail programs name it.
+pub fn kind(format: ReportFormat) -> &'static str {
+    match format {
+        ReportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+        ReportFormat::Csv => "text/csv; charset=utf-8",
+    }
+}
+
+/// A report that is to be written now.
+#[derive(Clone, Debug)]
+struct Due {
+    tenant: TenantId,
+    name: ReportName,
+    spec: ReportSpec,
+    zone: TimeZone,
+    /// The period of which it tells.
+    from: TimeMs,
+    to: TimeMs,
+}
+
+impl Due {
+    /// Its period as people write it: `2026-11-22`, or `2026-11`.
+    fn period(&self) -> String {
+        let form = match self.spec.every {
+            ReportEvery::Day => "%Y-%m-%d",
+            ReportEvery::Month => "%Y-%m",
+        };
+        strowger_statistics::written(self.from, &self.zone, form)
+    }
+
+    fn file(&self) -> String {
+        let ending = self.spec.format.as_str();
+        format!("{} {}.{ending}", self.name, self.period())
+    }
+
+    fn table(&self, scope: AccessScope, mask: Mask) -> Table {
+        let of = match self.spec.of {
+            ReportOf::Queue => Some(Of::Queue),
+            ReportOf::Agent => Some(Of::Agent),
+            ReportOf::Team => Some(Of::Team),
+            ReportOf::Client => Some(Of::Client),
+            ReportOf::Tenant => Some(Of::Tenant),
+            // Statements have files of their own.
+            ReportOf::Calls | ReportOf::Statement => None,
+        };
+        let figures = of.map(|of| Wanted {
+            of,
+            name: None,
+            by: match self.spec.by {
+                ReportBy::Quarter => By::Quarter,
+                ReportBy::Hour => By::Hour,
+                ReportBy::Day => By::Day,
+                ReportBy::Whole => By::Whole,
+            },
+            from: self.from,
+            to: self.to,
+        });
+        Table {
+            contents: figures.map_or(Contents::Calls(self.from, self.to), Contents::Figures),
+            scope,
+            mask,
+            format: self.spec.format,
+            zone: self.zone.clone(),
+        }
+    }
+}
+
+/// A file of a report, with the name and the type that its readers see.
+struct Ready {
+    made: Made,
+    name: String,
+    kind: &'static str,
+}
+
+/// A report that was tried before.
+struct Tried {
+    failed: u32,
+    next: Instant,
+    /// The end of the period of which its readers have it. That may not be committed yet.
+    mailed: Option<TimeMs>,
+}
+
+type AllTried = BTreeMap<(TenantId, ReportName), Tried>;
+
+/// Writes the reports of the site for ever, as long as this node leads.
+pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
+    let way = mail.as_ref().and_then(Way::of);
+    keep_at(&Here { context, way }).await;
+}
+
+async fn keep_at(house: &dyn House) {
+    clear(&house.folder());
+    let clerk = Clerk { house };
+    let mut tried = AllTried::new();
+    let mut every = tokio::time::interval(limits::REPORT_LOOK);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        every.tick().await;
+        while let Some(due) = clerk.next_due(&mut tried) {
+            if !clerk.deliver(&due, &mut tried).await {
+                // The others have their turn at the next look.
+                break;
+            }
+        }
+    }
+}
+
+/// Removes files that were not completed when the node ended.
+fn clear(folder: &Path) {
+    let entries = std::fs::read_dir(folder);
+    for entry in entries.into_iter().flatten().flatten() {
+        if entry.file_name().to_string_lossy().starts_with(UNFINISHED) {
+            // One that stays does no harm.
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+}
+
+struct Clerk<'h> {
+    house: &'h dyn House,
+}
+
+impl Clerk<'_> {
+    /// The next report that is to be written now. Only the leader has any, and only once it knows what
+    /// earlier leaders have written.
+    fn next_due(&self, tried: &mut AllTried) -> Option<Due> {
+        if !self.house.leads_up_to_date() {
+            tried.clear();
+            return None;
+        }
+        if !self.house.lease_valid() {
+            return None;
+        }
+        let (now, clock) = (self.house.now(), Instant::now());
+        let state = self.house.state().read();
+        state.progress.iter().find_map(|((tenant, duty), row)| {
+            let Duty::Report(name) = duty else {
+                return None;
+            };
+            let spec = state.site(tenant)?.reports.get(name)?;
+            let zone = strowger_statistics::zone_of(&state, tenant);
+            let by = match spec.every {
+                ReportEvery::Day => By::Day,
+                ReportEvery::Month => By::Month,
+            };
+            // After a long outage the oldest ones are left out.
+            let since = TimeMs(row.done).max(now.before(limits::REPORTS_LATE_MS));
+            let (from, to) = strowger_statistics::period_of(since, by, &zone);
+            let before = tried.get(&(tenant.clone(), name.clone()));
+            let rests = before.is_some_and(|before| before.next > clock);
+            let is_due = now >= to.plus(limits::REPORT_AFTER_MS) && !rests;
+            is_due.then(|| Due {
+                tenant: tenant.clone(),
+                name: name.clone(),
+                spec: spec.clone(),
+                zone,
+                from,
+                to,
+            })
+        })
+    }
+
+    /// Writes a report, and notes that for all nodes. False if one of the two is to be tried again.
+    async fn deliver(&self, due: &Due, tried: &mut AllTried) -> bool {
+        let key = (due.tenant.clone(), due.name.clone());
+        let before = tried.remove(&key);
+        let mailed = before.as_ref().and_then(|before| before.mailed);
+        let mut is_mailed = mailed == Some(due.to);
+        let failed = before.map_or(0, |before| before.failed);
+        let written = self.write(due, &mut is_mailed).await;
+        let result = match written {
+            Ok(()) => self.note_written(due).await,
+            Err(why) => {
+                self.tell(due, &why);
+                Err(why)
+            }
+        };
+        if result.is_ok() {
+            let conditions = self.house.conditions();
+            conditions.clear(code::REPORT_UNWRITTEN, due.name.as_str());
+            return true;
+        }
+        let pause = limits::MAIL_REST.saturating_mul(2u32.saturating_pow(failed));
+        let one = Tried {
+            failed: failed.saturating_add(1),
+            next: Instant::now() + pause.min(limits::MAIL_REST_MAX),
+            mailed: is_mailed.then_some(due.to),
+        };
+        tried.insert(key, one);
+        false
+    }
+
+    async fn write(&self, due: &Due, is_mailed: &mut bool) -> Result<(), String> {
+        let files = self.house.files(due).await?;
+        if !due.spec.email.is_empty() && !*is_mailed {
+            self.mail(due, &files).await?;
+            *is_mailed = true;
+        }
+        let Some(own) = &due.spec.folder else {
+            return Ok(());
+        };
+        let (folder, begins) = (self.house.folder().join(own), format!("{} ", due.name));
+        let placing = tokio::task::spawn_blocking(move || {
+            let mut files = files.iter();
+            files.try_for_each(|file| place(file.made.path(), &folder, &file.name, &begins))
+        });
+        let placed = placing.await.map_err(|why| why.to_string())?;
+        placed.map_err(|why| why.to_string())
+    }
+
+    async fn mail(&self, due: &Due, files: &[Ready]) -> Result<(), String> {
+        let mut size = 0;
+        for file in files {
+            let own = std::fs::metadata(file.made.path()).map_err(|why| why.to_string())?;
+            size += own.len();
+        }
+        if size > limits::REPORT_MAIL_BYTES {
+            return Err(
+                "it is too large for an e-mail; use `folder`, or longer intervals".to_owned(),
+            );
+        }
+        let (mut enclosed, mut names) = (Vec::new(), String::new());
+        for file in files {
+            let bytes = tokio::fs::read(file.made.path()).await;
+            enclosed.push(Enclosed {
+                name: file.name.clone(),
+                kind: file.kind,
+                bytes: bytes.map_err(|why| why.to_string())?,
+            });
+            names.push_str(&format!("{}\n", file.name));
+        }
+        let (name, period) = (&due.name, due.period());
+        // Names may have letters that an id cannot have.
+        let id = blake3::hash(format!("{} {name} {period}", due.tenant).as_bytes());
+        let letter = Letter {
+            to: &due.spec.email,
+            id: format!("report.{}", id.to_hex()),
+            subject: format!("{name} {period}"),
+            text: names,
+        };
+        self.house.send(letter, enclosed).await
+    }
+
+    async fn note_written(&self, due: &Due) -> Result<(), String> {
+        let command = Command::Progress(ProgressRow {
+            tenant: due.tenant.clone(),
+            duty: Duty::Report(due.name.clone()),
+            done: due.to.0,
+            part: 0,
+            node: self.house.node(),
+        });
+        self.house.commit(&command).await
+    }
+
+    fn tell(&self, due: &Due, why: &str) {
+        // The mail server may have written anything into it.
+        let why = why.replace(char::is_control, " ");
+        let what = format!(
+            "the report {} of {} is missing: {why}",
+            due.name,
+            due.period()
+        );
+        let next = "see the page of this code; it is written again by itself";
+        let (conditions, key) = (self.house.conditions(), due.name.as_str());
+        conditions.raise(code::REPORT_UNWRITTEN, key, Severity::Warning, what, next);
+    }
+}
+
+/// Gives a file its name in its folder, and removes the oldest files of the same report beyond those kept.
+fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()> {
+    std::fs::create_dir_all(folder)?;
+    std::fs::rename(from, folder.join(file))?;
+    let entries = std::fs::read_dir(folder)?.flatten();
+    let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
+    // Their names end with the period, so that the oldest come first.
+    let mut own: Vec<String> = names.filter(|name| name.starts_with(begins)).collect();
+    own.sort();
+    let gone = own.len().saturating_sub(limits::REPORT_FILES_KEPT);
+    for name in own.iter().take(gone) {
+        std::fs::remove_file(folder.join(name))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests_over_days;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use strowger_core::ports::{self, Row};
+    use strowger_core::site::Shows;
+    use strowger_core::state::encode_row;
+
+    use super::*;
+
+    /// The record of one call.
+    struct OneCall;
+
+    impl RowsRead for OneCall {
+        fn get(&self, _: ports::Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: ports::Table, _: &[u8], after: Option<&[u8]>, _: usize) -> Vec<Row> {
+            let key = 7_u64.to_be_bytes().to_vec();
+            if after.is_some_and(|after| after >= key.as_slice()) {
+                return Vec::new();
+            }
+            let row = encode_row(&json!({
+                "id": 7, "call": 7, "tenant": "t", "from": "+4915112345678", "to": "4008",
+                "direction": "In", "started_at": 1_000, "ended_at": 2_000, "talk_ms": 0, "node": 1,
+                "disposition": "Abandoned", "cause": { "status": 200, "q850": 16 },
+                "exits": [], "transfers": [], "legs": [],
+            }));
+            vec![(key, row)]
+        }
+    }
+
+    #[test]
+    fn records_tell_no_more_of_callers_than_the_report_may() {
+        let root = tempfile::tempdir().expect("a folder");
+        let path = root.path().join("calls.csv");
+        let period = (TimeMs(1), TimeMs(60_000));
+        for (shows, number) in [
+            (Shows::Full, "+4915112345678"),
+            (Shows::LastFour, "****5678"),
+        ] {
+            let table = Table {
+                contents: Contents::Calls(period.0, period.1),
+                scope: AccessScope::Everything,
+                mask: Mask::new(shows, None),
+                format: ReportFormat::Csv,
+                zone: TimeZone::UTC,
+            };
+            table
+                .write_calls(&OneCall, period, &path)
+                .expect("it is written");
+            let text = std::fs::read_to_string(&path).expect("a file");
+            assert!(text.contains(number), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_file_is_named_by_report_and_period() {
+        let zone = TimeZone::get("Asia/Shanghai").expect("known");
+        let due = |every| Due {
+            tenant: "t".into(),
+            name: "acme".into(),
+            spec: ReportSpec {
+                every,
+                ..ReportSpec::default()
+            },
+            zone: zone.clone(),
+            // Midnight there.
+            from: TimeMs(1_793_462_400_000),
+            to: TimeMs(1_793_548_800_000),
+        };
+        assert_eq!(due(ReportEvery::Day).file(), "acme 2026-11-01.xlsx");
+        assert_eq!(due(ReportEvery::Month).file(), "acme 2026-11.xlsx");
+    }
+
+    #[test]
+    fn a_file_stays_only_if_it_gets_a_name() {
+        let root = tempfile::tempdir().expect("a folder");
+        let made = |name: &str| {
+            let made = Made(root.path().join(name));
+            std::fs::write(made.path(), "x").expect("written");
+            made
+        };
+        drop(made("left"));
+        place(made("read").path(), root.path(), "daily 1.csv", "daily ").expect("placed");
+        let files = std::fs::read_dir(root.path()).expect("there").flatten();
+        let names: Vec<_> = files.map(|file| file.file_name()).collect();
+        assert_eq!(names, ["daily 1.csv"]);
+    }
+
+    #[test]
+    fn the_oldest_files_of_a_report_make_room() {
+        let root = tempfile::tempdir().expect("a folder");
+        let folder = root.path().join("acme");
+        for day in 0..limits::REPORT_FILES_KEPT + 3 {
+            let from = root.path().join("made");
+            std::fs::write(&from, "x").expect("written");
+            place(&from, &folder, &format!("daily {day:05}.csv"), "daily ").expect("placed");
+        }
+        std::fs::write(folder.join("other 00000.csv"), "x").expect("written");
+        let files = std::fs::read_dir(&folder).expect("there").flatten();
+        let names: Vec<String> = files
+            .map(|file| file.file_name().to_string_lossy().into_owned())
+            .collect();
+        assert_eq!(names.len(), limits::REPORT_FILES_KEPT + 1);
+        assert!(!names.contains(&"daily 00002.csv".to_owned()));
+    }
+}

@@ -1,0 +1,39 @@
+//! The monthly statement of a client company as a report: a page to print, and a sheet for Excel.
+
+use std::sync::Arc;
+
+use strowger_service::NodeContext;
+use strowger_service::billing::Month;
+
+use super::{Due, Ready, written};
+use crate::statements::{self, Form, Reader};
+
+/// Makes the files. Their readers are outside the house, so they do not tell what calls cost it.
+///
+/// # Errors
+/// Why they cannot be written.
+pub(super) async fn files(context: &Arc<NodeContext>, due: &Due) -> Result<Vec<Ready>, String> {
+    let client = due.spec.client.as_ref();
+    let client = client.ok_or("it names no client company")?;
+    let (month, reader) = {
+        let state = context.state.read();
+        let reader = Reader {
+            language: statements::language_of(&state),
+            sees_costs: false,
+        };
+        (Month::at(&state, client, due.from), reader)
+    };
+    let month = month.ok_or("there is no site")?;
+    let statement = statements::keep(context, month).await?;
+    let mut files = Vec::new();
+    for form in Form::ALL {
+        let own = statement.clone();
+        let write = move |_: &NodeContext, path: &std::path::Path| own.write(form, reader, path);
+        files.push(Ready {
+            made: written(Arc::clone(context), write).await?,
+            name: format!("{} {}.{}", due.name, due.period(), form.as_str()),
+            kind: form.kind(),
+        });
+    }
+    Ok(files)
+}

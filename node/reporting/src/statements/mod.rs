@@ -1,0 +1,237 @@
+//! The monthly statements of client companies: what an outsourcer's agents have done for each, and what that
+//! costs.
+//!
+//! The sums come from the records of calls that ended in the month, by the prices that were in force when each
+//! ended. `strowger_core::statistics::statement` says how a record counts, for the sums as well as for the lists of calls
+//! behind them. A statement that is sent is kept first: another node that goes on after a death sends the same,
+//! and differences that come later can be told.
+
+mod page;
+mod sheet;
+mod shown;
+mod words;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use strowger_api as api;
+use strowger_core::ids::NodeId;
+use strowger_core::ivr::speech::Language;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::ReportFormat;
+use strowger_core::state::command::Command;
+use strowger_core::state::{State, decode_row};
+use strowger_core::statistics::statement::{
+    Reckoning, Statement, StatementRow, Terms, statement_key,
+};
+use strowger_core::time::TimeMs;
+use strowger_service::NodeContext;
+use strowger_service::billing::{Excerpt, Month};
+use strowger_service::cdr_search::{Filter, Order, Search};
+use tokio::sync::Semaphore;
+
+pub use self::shown::Reader;
+use crate::limits;
+use crate::reports;
+
+/// Statements are made from many records, so only a few are made at a time.
+static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);
+
+/// Adds up the calls of an excerpt. There are none if the site did not have the client company then.
+fn reckon(rows: &dyn RowsRead, excerpt: Excerpt) -> Statement {
+    let excerpt = Arc::new(excerpt);
+    let Some(last) = excerpt.terms.last() else {
+        return Statement::default();
+    };
+    let filter = Filter {
+        statement: Some(Arc::clone(&excerpt)),
+        ..Filter::default()
+    };
+    let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
+    let mut sums = Reckoning::default();
+    loop {
+        for (_, row) in search.portion(rows, limits::PAGE_MAX) {
+            if let Some(terms) = Terms::at(&excerpt.terms, row.ended_at) {
+                sums.add(&row, terms);
+            }
+        }
+        if search.next().is_none() {
+            return sums.finish(last);
+        }
+    }
+}
+
+/// A statement as it is now, with the one that was sent.
+#[derive(Clone, Debug)]
+pub struct Made {
+    month: Month,
+    /// The client company as people read it.
+    title: String,
+    /// The sums, and when they were made; `None` if records of the month were deleted.
+    now: Option<(TimeMs, Statement)>,
+    /// The last of the records that were deleted, if that concerns the month.
+    deleted_to: Option<TimeMs>,
+    sent: Option<StatementRow>,
+}
+
+impl Made {
+    /// The sums that the records give, and when they were made.
+    ///
+    /// # Errors
+    /// If records of the month were deleted: a client company is not to get a bill of the rest.
+    fn counted(&self) -> Result<(TimeMs, Statement), String> {
+        let gone = "call records of this month were deleted because of their age";
+        self.now.clone().ok_or_else(|| gone.to_owned())
+    }
+
+    /// The statement for a reader.
+    pub fn shown(&self, reader: Reader) -> api::Statement {
+        shown::statement(self, reader)
+    }
+
+    /// Writes it into a file. Blocks for as long as the disk takes.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn write(&self, form: Form, reader: Reader, path: &Path) -> Result<(), String> {
+        let (statement, zone) = (self.shown(reader), &self.month.zone);
+        match form {
+            Form::Page => {
+                let page = page::page(&statement, reader.language, zone);
+                let page = page.map_err(|why| why.to_string())?;
+                std::fs::write(path, page).map_err(|why| why.to_string())
+            }
+            Form::Sheet => {
+                let written = sheet::write(&statement, reader.language, zone, path);
+                written.map_err(|why| why.to_string())
+            }
+        }
+    }
+}
+
+/// Makes the statement of a month.
+///
+/// # Errors
+/// The defect because of which it cannot be made.
+pub async fn make(context: &Arc<NodeContext>, month: Month) -> Result<Made, String> {
+    let permit = MAKING.acquire().await.map_err(|why| why.to_string())?;
+    let context = Arc::clone(context);
+    let making = tokio::task::spawn_blocking(move || {
+        let made = make_now(&context, month);
+        drop(permit);
+        made
+    });
+    making.await.map_err(|why| why.to_string())
+}
+
+fn make_now(context: &NodeContext, month: Month) -> Made {
+    let (rows, made_at) = (context.cluster.rows(), context.now());
+    let excerpt = Excerpt::read(&*rows, &month, None);
+    let sums = reckon(&*rows, excerpt);
+    let sent = kept(&*rows, &month);
+    // Asked last, so that no record can have been deleted while they were read.
+    let state = context.state.read();
+    let deleted_to = state.meta.records_deleted_to;
+    let deleted_to = Some(deleted_to).filter(|deleted_to| *deleted_to >= month.from);
+    Made {
+        title: month.title(&state),
+        now: deleted_to.is_none().then_some((made_at, sums)),
+        deleted_to,
+        sent,
+        month,
+    }
+}
+
+/// The statement of a month that was sent.
+fn kept(rows: &dyn RowsRead, month: &Month) -> Option<StatementRow> {
+    let key = statement_key(&month.tenant, &month.client, month.from);
+    decode_row(&rows.get(Table::Statement, &key)?)
+}
+
+/// The statement that is sent again, without counting its calls anew.
+fn again(context: &NodeContext, month: &Month) -> Option<Made> {
+    let sent = kept(&*context.cluster.rows(), month)?;
+    Some(Made {
+        title: month.title(&context.state.read()),
+        now: Some((sent.made_at, sent.statement.clone())),
+        deleted_to: None,
+        sent: Some(sent),
+        month: month.clone(),
+    })
+}
+
+/// Makes the statement that is to be sent, and keeps it for all nodes. If one was kept before, that is the one.
+///
+/// # Errors
+/// Why it cannot be made or kept: for example, records of the month may be gone.
+pub async fn keep(context: &Arc<NodeContext>, month: Month) -> Result<Made, String> {
+    // While a mail server takes no letters, this comes again and again.
+    if let Some(made) = again(context, &month) {
+        return Ok(made);
+    }
+    let mut made = make(context, month).await?;
+    if made.sent.is_none() {
+        let (made_at, mut statement) = made.counted()?;
+        statement
+            .inbound
+            .take_if(|_| !context.state.read().has_level(2));
+        let row = StatementRow {
+            tenant: made.month.tenant.clone(),
+            client: made.month.client.clone(),
+            from: made.month.from,
+            made_at,
+            node: NodeId(context.cluster.node()),
+            statement,
+        };
+        let command = Command::Statement(row.clone());
+        let keeping = context.commands.propose(&command, limits::COMMIT_DEADLINE);
+        keeping.await.map_err(|why| why.to_string())?;
+        // Another node may have been faster.
+        made.sent = kept(&*context.cluster.rows(), &made.month).or(Some(row));
+    }
+    let sent = made.sent.as_ref();
+    made.now = sent.map(|sent| (sent.made_at, sent.statement.clone()));
+    Ok(made)
+}
+
+/// The form of a file with a statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// A page to print (HTML).
+    Page,
+    /// A sheet for Excel.
+    Sheet,
+}
+
+impl Form {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Page, Self::Sheet];
+
+    /// The ending of its files, and its name in the interface.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Page => "html",
+            Self::Sheet => "xlsx",
+        }
+    }
+
+    /// The type of its files, as browsers and mail programs name it.
+    pub fn kind(self) -> &'static str {
+        match self {
+            Self::Page => "text/html; charset=utf-8",
+            Self::Sheet => reports::kind(ReportFormat::Xlsx),
+        }
+    }
+}
+
+/// The language of a house: that of its country.
+pub fn language_of(state: &State) -> Language {
+    let mut sites = state.sites.values();
+    match sites.next() {
+        Some(row) if row.site.numbering.country == "86" => Language::Zh,
+        _ => Language::En,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,237 @@
+//! A statement as the interface, the page and the sheet show it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use jiff::tz::TimeZone;
+use strowger_api::{self as api, StatementChange, StatementCharge, StatementFigure};
+use strowger_core::desktop::notes::NONE_GIVEN;
+use strowger_core::ivr::speech::Language;
+use strowger_core::site::PricedUnit;
+use strowger_core::statistics::statement::{Charge, Statement, StatementFigure as Figure};
+use strowger_service::billing::Month;
+use strowger_service::view::call_summary::clock;
+use strowger_site::limit::amount;
+use strowger_site::screen_pop_url::escape;
+
+use super::Made;
+use super::words::{LINES, label, unit};
+use crate::limits;
+
+/// Hundredths of the currency, in millionths.
+const HUNDREDTH: u64 = 10_000;
+
+/// The reader of a statement.
+#[derive(Clone, Copy, Debug)]
+pub struct Reader {
+    /// The language of titles and explanations.
+    pub language: Language,
+    /// True for the house itself, which sees what calls cost it.
+    pub sees_costs: bool,
+}
+
+/// An amount of money, rounded to the hundredth; a half is rounded up.
+fn rounded(millionths: u64) -> String {
+    let hundredths = millionths.saturating_add(HUNDREDTH / 2) / HUNDREDTH;
+    amount(hundredths.saturating_mul(HUNDREDTH))
+}
+
+/// A number as people read it.
+pub(super) fn told(value: Option<u64>, unit: &str) -> String {
+    match (value, unit) {
+        (None, _) => "–".to_owned(),
+        (Some(ms), "ms") => clock(ms),
+        (Some(share), "permille") => format!("{}.{} %", share / 10, share % 10),
+        (Some(count), _) => count.to_string(),
+    }
+}
+
+/// Where exactly the calls of a figure are listed.
+fn list(month: &Month, figure: Figure, outcome: Option<&str>) -> String {
+    let mut path = "/v1/cdrs?client=".to_owned();
+    escape(month.client.as_str(), &mut path);
+    let (month, figure, most) = (
+        month.name(),
+        figure.as_str(),
+        limits::STATEMENT_CALLS_LISTED,
+    );
+    path.push_str(&format!("&month={month}&statement={figure}&limit={most}"));
+    if let Some(outcome) = outcome {
+        path.push_str("&outcome=");
+        escape(outcome, &mut path);
+    }
+    path
+}
+
+/// The statement for a reader.
+pub(super) fn statement(made: &Made, reader: Reader) -> api::Statement {
+    let (month, language) = (&made.month, reader.language);
+    let sent = made.sent.as_ref();
+    let kept = sent.map(|sent| (sent.made_at, &sent.statement));
+    let now = made.now.as_ref().map(|(at, sums)| (*at, sums));
+    let (made_at, sums) = now.or(kept).unzip();
+    let mut shown = api::Statement {
+        client: month.client.to_string(),
+        title: made.title.clone(),
+        month: month.name(),
+        from_at: month.from.rfc3339(),
+        to_at: month.to.rfc3339(),
+        // Numbers that were made later are those of the whole month.
+        is_over: made_at.is_none_or(|at| at >= month.to),
+        made_at: made_at.map(|at| at.rfc3339()).unwrap_or_default(),
+        deleted_to_at: made.deleted_to.map(|at| at.min(month.to).rfc3339()),
+        rounding: label("rounding", language),
+        sent_at: sent.map(|sent| sent.made_at.rfc3339()),
+        ..api::Statement::default()
+    };
+    let Some(sums) = sums else {
+        return shown;
+    };
+    // Without records there is nothing to open.
+    let has_records = made.deleted_to.is_none();
+    let calls =
+        |figure: Figure, outcome: Option<&str>| has_records.then(|| list(month, figure, outcome));
+    shown.currency.clone_from(&sums.currency);
+    shown.figures = figures_of(sums, language, calls);
+    shown.outcomes = outcomes_of(sums, language, calls);
+    let charges = |is_cost| {
+        let charges = sums.charges.iter();
+        let charges = charges.filter(|charge| charge.per.is_cost() == is_cost);
+        let charges = charges.map(|charge| charge_of(charge, language, calls));
+        charges.collect::<Vec<StatementCharge>>()
+    };
+    let contacts = sums.count(Figure::Contacts);
+    let total = |is_cost| {
+        let total = sums.total(is_cost);
+        let each = total.checked_div(contacts);
+        (Some(rounded(total)), each.map(rounded))
+    };
+    shown.prices = charges(false);
+    if !shown.prices.is_empty() {
+        (shown.total, shown.total_per_contact) = total(false);
+    }
+    if reader.sees_costs {
+        shown.costs = charges(true);
+    }
+    if !shown.costs.is_empty() {
+        (shown.cost, shown.cost_per_contact) = total(true);
+    }
+    if let Some((_, before)) = kept {
+        shown.changes = changes(before, sums, language);
+    }
+    shown
+}
+
+fn figures_of(
+    sums: &Statement,
+    language: Language,
+    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
+) -> Vec<StatementFigure> {
+    let shown = LINES.iter().map(|line| {
+        let [title, words] = line.texts(language, &sums.agreed);
+        let figure = Figure::named(line.name());
+        StatementFigure {
+            name: line.name().to_owned(),
+            part: line.part.to_owned(),
+            title,
+            words,
+            value: line.number(sums),
+            unit: line.unit().to_owned(),
+            calls: figure.and_then(|figure| calls(figure, None)),
+        }
+    });
+    shown.collect()
+}
+
+/// Outcomes, the most frequent first, and last the contacts without one.
+fn outcomes_of(
+    sums: &Statement,
+    language: Language,
+    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
+) -> Vec<StatementFigure> {
+    let line = |name: &str, title: String, count: u64, calls: Option<String>| StatementFigure {
+        name: name.to_owned(),
+        part: "outcomes".to_owned(),
+        title,
+        words: String::new(),
+        value: Some(count),
+        unit: "calls".to_owned(),
+        calls,
+    };
+    let mut all: Vec<(&String, u64)> = sums.outcomes.iter().map(|(name, n)| (name, *n)).collect();
+    all.sort_by_key(|(_, count)| Reverse(*count));
+    let chosen = all.into_iter().map(|(name, count)| {
+        let title = match language {
+            Language::Zh if name == NONE_GIVEN => label("without_outcome", language),
+            Language::En | Language::Zh => name.clone(),
+        };
+        line(
+            name,
+            title,
+            count,
+            calls(Figure::Contacts, Some(name.as_str())),
+        )
+    });
+    let without = Figure::WithoutOutcome;
+    let last = line(
+        without.as_str(),
+        label(without.as_str(), language),
+        sums.count(without),
+        calls(without, None),
+    );
+    chosen.chain([last]).collect()
+}
+
+fn charge_of(
+    charge: &Charge,
+    language: Language,
+    calls: impl Fn(Figure, Option<&str>) -> Option<String>,
+) -> StatementCharge {
+    let outcome = match &charge.per {
+        PricedUnit::Outcome(name) => Some(name.as_str()),
+        _ => None,
+    };
+    StatementCharge {
+        per: charge.per.as_str().to_owned(),
+        outcome: outcome.map(str::to_owned),
+        title: unit(&charge.per, language),
+        units: charge.units,
+        price: amount(charge.price),
+        sum: amount(charge.sum()),
+        calls: match &charge.per {
+            PricedUnit::Month => None,
+            PricedUnit::TrunkMinute => calls(Figure::Calls, None),
+            _ => calls(Figure::Contacts, outcome),
+        },
+    }
+}
+
+/// The numbers that differ between what was sent and what holds now.
+fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<StatementChange> {
+    let change = |title: String, sent: String, now: String| {
+        let is_other = sent != now;
+        is_other.then_some(StatementChange { title, sent, now })
+    };
+    let lines = LINES.iter().filter_map(|line| {
+        let [title, _] = line.texts(language, &now.agreed);
+        let told = |sums| told(line.number(sums), line.unit());
+        change(title, told(sent), told(now))
+    });
+    let all = sent.outcomes.keys().chain(now.outcomes.keys());
+    let all: BTreeSet<&String> = all.collect();
+    let outcomes = all.into_iter().filter_map(|name| {
+        let count = |sums: &Statement| sums.outcomes.get(name).copied().unwrap_or(0).to_string();
+        change(name.clone(), count(sent), count(now))
+    });
+    let total = |sums: &Statement| rounded(sums.total(false));
+    let total = change(label("total", language), total(sent), total(now));
+    lines.chain(outcomes).chain(total).collect()
+}
+
+/// A time as pages show it: by the clock of the site.
+pub(super) fn moment(time: &str, zone: &TimeZone) -> String {
+    let time = strowger_statistics::moment(time, zone);
+    time.map_or_else(String::new, |time| {
+        strowger_statistics::written(time, zone, "%Y-%m-%d %H:%M")
+    })
+}

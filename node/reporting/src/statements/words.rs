@@ -1,0 +1,241 @@
+//! The lines of a statement, and its words in English and Chinese.
+
+use StatementFigure as Figure;
+use Value::{Calls, Ms, Share};
+use strowger_api::MEANINGS;
+use strowger_core::ivr::speech::Language;
+use strowger_core::site::{Agreed, PricedUnit};
+use strowger_core::statistics::statement::{Statement, StatementFigure};
+use strowger_core::statistics::tally::Formula;
+
+/// The number of a line.
+#[derive(Clone, Copy)]
+pub(super) enum Value {
+    /// As many calls.
+    Calls(StatementFigure),
+    /// A length of time, ms, with its name.
+    Ms(&'static str, fn(&Statement) -> Option<u64>),
+    /// Thousandths, with their name.
+    Share(&'static str, fn(&Statement) -> Option<u64>),
+}
+
+/// A title, and how the number is counted.
+type Texts = [&'static str; 2];
+
+/// A line of a statement.
+pub(super) struct Line {
+    /// The part of the statement in which it stands.
+    pub(super) part: &'static str,
+    pub(super) value: Value,
+    /// `None` for one that has the words of the figures.
+    english: Option<Texts>,
+    chinese: Texts,
+}
+
+const fn line(part: &'static str, value: Value, english: Option<Texts>, chinese: Texts) -> Line {
+    Line {
+        part,
+        value,
+        english,
+        chinese,
+    }
+}
+
+/// All lines, in their order. Outcomes and money have lines of their own.
+#[rustfmt::skip]
+pub(super) const LINES: &[Line] = &[
+    line("volume", Calls(Figure::Calls),
+        Some(["calls", "came for the company, or were made for it"]),
+        ["通话总数", "呼入，以及为该公司呼出的通话"]),
+    line("volume", Calls(Figure::Closed),
+        Some(["after hours", "of these, came while the number was closed"]),
+        ["非工作时间来电", "其中在非工作时间呼入"]),
+    line("volume", Calls(Figure::Offered),
+        Some(["offered", "came into a queue: the sum of the next five lines"]),
+        ["进入排队", "进入技能组，为以下五行之和"]),
+    line("volume", Calls(Figure::Answered), None, ["人工接听", "由座席接听"]),
+    line("volume", Calls(Figure::Abandoned), None, ["排队放弃", "接听前挂机"]),
+    line("volume", Calls(Figure::Overflowed), None, ["溢出", "按技能组的规则转往别处"]),
+    line("volume", Calls(Figure::CallbackTaken), None, ["预约回呼", "不再等待，改为回呼"]),
+    line("volume", Calls(Figure::NodeLost), None, ["故障中断", "等待时因设备故障中断"]),
+    line("volume", Calls(Figure::Shared),
+        Some(["shared calls", "were also in a queue of others; a token of the company does not list them"]),
+        ["共享通话", "还进入过别家的技能组；该公司自己的令牌看不到"]),
+    line("service", Share("sl_permille", Statement::service_level),
+        Some(["service level", ""]), ["服务水平", ""]),
+    line("service", Share("sl_goal_permille", goal),
+        Some(["agreed service level", "the share that was agreed on"]),
+        ["约定服务水平", "合同约定的比例"]),
+    line("service", Calls(Figure::AnsweredInTarget),
+        Some(["answered in time", "answered within the time that was agreed on"]),
+        ["及时接听", "在约定时间内接听"]),
+    line("service", Calls(Figure::AnsweredLate),
+        Some(["answered late", "answered after that time"]),
+        ["超时接听", "超过约定时间后接听"]),
+    line("service", Calls(Figure::ShortAbandoned),
+        Some(["gave up at once", "of those who gave up, so soon that nobody could have answered"]),
+        ["短时放弃", "排队放弃中来不及接听的来电"]),
+    line("service", Ms("asa_ms", |one| one.tally().mean_wait_ms()), None,
+        ["平均等待时长", "已接听来电的等待时间除以其数量"]),
+    line("work", Calls(Figure::Contacts),
+        Some(["contacts", "calls in which somebody has talked for the company"]),
+        ["有效通话", "有人代表该公司与对方通话"]),
+    line("work", Ms("talk_ms", |one| Some(one.talk_ms)),
+        Some(["talk", "of all calls, hold included"]), ["通话时长", "全部通话，含保持"]),
+    line("work", Ms("wrap_ms", |one| Some(one.wrap_ms)),
+        Some(["wrap-up", "work of the agents after these calls"]),
+        ["话后整理", "座席在通话后的整理时间"]),
+    line("work", Ms("aht_ms", Statement::handling_ms),
+        Some(["average handling time", "talk, hold and wrap-up in your queues, divided by the answered calls"]),
+        ["平均处理时长", "队列中的通话、保持和话后整理除以接听数"]),
+    line("quality", Calls(Figure::Surveys), None, ["满意度评价", "通话后给出 1 至 5 分的来电"]),
+    line("quality", Share("satisfied_permille", |one| one.tally().satisfied_share()), None,
+        ["满意度", "其中给出 4 或 5 分的比例"]),
+    line("quality", Calls(Figure::CalledAgain), None,
+        ["重复来电", "接听后 7 天内再次进入同一技能组，计入再次来电之时"]),
+    line("quality", Share("resolved_permille", |one| one.tally().resolved_share()), None,
+        ["首次解决率", "未重复来电的接听数除以全部接听数"]),
+];
+
+fn goal(statement: &Statement) -> Option<u64> {
+    statement.agreed.sl_percent.map(|percent| percent * 10)
+}
+
+impl Line {
+    /// Its name in the interface.
+    pub(super) fn name(&self) -> &'static str {
+        match self.value {
+            Value::Calls(figure) => figure.as_str(),
+            Value::Ms(name, _) | Value::Share(name, _) => name,
+        }
+    }
+
+    /// The unit of its number, as the interface names it.
+    pub(super) fn unit(&self) -> &'static str {
+        match self.value {
+            Value::Calls(_) => "calls",
+            Value::Ms(..) => "ms",
+            Value::Share(..) => "permille",
+        }
+    }
+
+    /// Its number in a statement.
+    pub(super) fn number(&self, statement: &Statement) -> Option<u64> {
+        match self.value {
+            Value::Calls(figure) => Some(statement.count(figure)),
+            Value::Ms(_, worked) | Value::Share(_, worked) => worked(statement),
+        }
+    }
+
+    /// Its title, and how it is counted.
+    pub(super) fn texts(&self, language: Language, agreed: &Agreed) -> [String; 2] {
+        let usual = || {
+            let known = MEANINGS.iter().find(|one| one.field == self.name());
+            known.map_or(["", ""], |one| [one.title, one.words])
+        };
+        let [title, words] = match language {
+            Language::En => self.english.unwrap_or_else(usual),
+            Language::Zh => self.chinese,
+        };
+        let words = match self.name() {
+            "sl_permille" => level(language, agreed),
+            _ => words.to_owned(),
+        };
+        [title.to_owned(), words]
+    }
+}
+
+/// The formula of the service level.
+fn level(language: Language, agreed: &Agreed) -> String {
+    let seconds = agreed.sl_ms / 1_000;
+    match (language, agreed.sl_formula) {
+        (Language::En, formula) => strowger_statistics::level_words(formula, agreed.sl_ms),
+        (Language::Zh, Formula::A) => format!("{seconds} 秒内接听，除以全部接听"),
+        (Language::Zh, Formula::B) => {
+            format!("{seconds} 秒内接听或放弃，除以全部接听和放弃")
+        }
+        (Language::Zh, Formula::C) => {
+            format!("{seconds} 秒内接听，除以进入排队的来电（不含短时放弃）")
+        }
+        (Language::Zh, Formula::D) => format!("{seconds} 秒内接听，除以全部进入排队的来电"),
+    }
+}
+
+/// A unit that has a price.
+pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
+    let words = match per {
+        PricedUnit::Call => ["call with a talk", "有效通话（次）"],
+        PricedUnit::Minute => ["begun minute of talk", "通话（分钟）"],
+        PricedUnit::Outcome(name) => return name.clone(),
+        PricedUnit::Month => ["month", "月"],
+        PricedUnit::AgentMinute => [
+            "minute of an agent, wrap-up included",
+            "座席工时（分钟，含话后整理）",
+        ],
+        PricedUnit::TrunkMinute => ["begun minute of a call outside", "外线呼出（分钟）"],
+    };
+    said(words, language)
+}
+
+/// The words for this language.
+pub(super) fn said([english, chinese]: [&str; 2], language: Language) -> String {
+    match language {
+        Language::En => english.to_owned(),
+        Language::Zh => chinese.to_owned(),
+    }
+}
+
+/// The words of pages and sheets around the numbers, by name.
+#[rustfmt::skip]
+pub(super) const LABELS: &[(&str, [&str; 2])] = &[
+    ("heading", ["Monthly statement", "月度服务账单"]),
+    ("so_far", ["so far: the month goes on", "截至目前：本月尚未结束"]),
+    ("made", ["Made", "生成时间"]),
+    ("deleted", [
+        "Call records of this month were deleted because of their age, so it cannot be counted again.",
+        "本月的通话记录已按保存期限删除，无法重新统计。",
+    ]),
+    ("volume", ["Volume", "业务量"]),
+    ("service", ["Service", "服务水平"]),
+    ("work", ["Work", "工作量"]),
+    ("quality", ["Quality", "服务质量"]),
+    ("outcomes", ["Outcomes", "服务小结"]),
+    ("prices", ["Price", "费用"]),
+    ("costs", ["Cost of the house", "内部成本"]),
+    ("unit", ["Unit", "计费项目"]),
+    ("units", ["Number", "数量"]),
+    ("price", ["Price", "单价"]),
+    ("sum", ["Sum", "金额"]),
+    ("total", ["Total", "合计"]),
+    ("per_contact", ["For each contact", "每次有效通话"]),
+    ("value", ["Value", "数值"]),
+    ("counted", ["How it is counted", "统计口径"]),
+    ("without_outcome", ["no outcome chosen", "未选择服务小结"]),
+    ("rounding", [
+        "A minute counts as soon as it begins. Sums are exact; only totals are rounded, to the hundredth.",
+        "不足一分钟按一分钟计。各项金额为精确值，仅合计四舍五入到小数点后两位。",
+    ]),
+];
+
+/// The label of this name.
+pub(super) fn label(name: &str, language: Language) -> String {
+    let known = LABELS.iter().find(|(own, _)| *own == name);
+    known.map_or_else(|| name.to_owned(), |(_, words)| said(*words, language))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_line_has_words_in_both_languages() {
+        let agreed = Agreed::default();
+        for line in LINES {
+            for language in Language::ALL {
+                let texts = line.texts(language, &agreed);
+                assert!(texts.iter().all(|text| !text.is_empty()), "{}", line.name());
+                assert_ne!(label(line.part, language), line.part);
+            }
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! Which cases an access token sees. An agent sees those for which the agent works, and those of the customer at hand:
+//! in the present talk, and in the wrap-up behind it.
+
+use std::collections::BTreeSet;
+
+use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::crm::case::{CaseList, CaseOwner};
+use strowger_core::crm::{Case, CaseContent};
+use strowger_core::ids::{AgentId, ClientName, CustomerId, QueueName};
+use strowger_core::number::E164;
+use strowger_core::state::State;
+
+use super::{AccessScope, ClientPart, task_call};
+use crate::view::desktop::unknown_caller;
+
+/// The cases that are seen. It needs no state any more, so that rows can be read with it.
+#[derive(Clone, Debug, Default)]
+pub struct CaseSight {
+    /// All of them.
+    is_all: bool,
+    /// Those for this client company.
+    client: Option<ClientPart>,
+    /// Those of these owners.
+    owners: BTreeSet<CaseOwner>,
+    /// Those whose first call came through these queues.
+    queues: BTreeSet<QueueName>,
+    /// Those of this customer, who has called this client company.
+    customer: Option<(CustomerId, Option<ClientName>)>,
+    /// Those of a caller of whom only this number is known.
+    number: Option<(E164, Option<ClientName>)>,
+}
+
+/// The customer with whom an agent talks, or has talked just now, and the client company that was called.
+pub fn customer_at_hand(
+    state: &State,
+    agent: &AgentId,
+) -> Option<(CustomerId, Option<ClientName>)> {
+    let mut agents = state.agents.values().filter(|row| row.id == *agent);
+    agents.find_map(|row: &AgentRow| match &row.activity {
+        Activity::Talking(call) => {
+            let call = state.calls.get(call)?;
+            Some((call.customer.clone()?, call.client.clone()))
+        }
+        Activity::WrapUp(_) => {
+            let last = row.workplace.last.as_ref()?;
+            let site = state.site(&row.tenant)?;
+            let campaign = last.task.as_ref();
+            let campaign = campaign.and_then(|task| site.campaign(&task.campaign));
+            let client = last.queue.as_ref();
+            let client = client.and_then(|queue| site.client_of_queue(queue));
+            let client = client.or_else(|| site.client_of_campaign(campaign?));
+            Some((last.customer.clone()?, client.cloned()))
+        }
+        Activity::Idle => {
+            let call = task_call(state, row)?;
+            Some((call.customer.clone()?, call.client.clone()))
+        }
+        Activity::Offered(_) => None,
+    })
+}
+
+/// The number of the unknown caller with whom an agent talks, or has talked just now, and the client company that was
+/// called.
+fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
+    let mut agents = state.agents.values().filter(|row| row.id == *agent);
+    agents.find_map(|row: &AgentRow| match &row.activity {
+        Activity::Talking(call) => {
+            let call = state.calls.get(call)?;
+            let number = unknown_caller(state.site(&row.tenant)?, call)?;
+            Some((number, call.client.clone()))
+        }
+        Activity::WrapUp(_) => {
+            let last = row.workplace.last.as_ref();
+            let last = last.filter(|last| last.customer.is_none() && last.is_proven)?;
+            let site = state.site(&row.tenant)?;
+            let client = last.queue.as_ref();
+            let client = client.and_then(|queue| site.client_of_queue(queue));
+            Some((last.number.parse().ok()?, client.cloned()))
+        }
+        Activity::Idle | Activity::Offered(_) => None,
+    })
+}
+
+impl AccessScope {
+    /// The cases that are seen.
+    pub fn of_cases(&self, state: &State) -> CaseSight {
+        let site = state.sites.values().next().map(|row| &row.site);
+        let mut seen = CaseSight::default();
+        match self {
+            Self::Everything => seen.is_all = true,
+            Self::Client(part) => seen.client = Some(part.clone()),
+            Self::Agent(own) => {
+                let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
+                seen.owners.extend(owners);
+                seen.customer = customer_at_hand(state, own);
+                seen.number = number_at_hand(state, own);
+            }
+            Self::Queues(queues) => {
+                let agents = site.into_iter().flat_map(|site| &site.agents);
+                let staff = agents.filter(|(_, spec)| self.has_staff(spec));
+                let staff = staff.map(|(id, _)| CaseOwner::Agent(id.clone()));
+                let own = queues.iter().cloned().map(CaseOwner::Queue);
+                seen.owners.extend(own.chain(staff));
+                seen.queues.clone_from(queues);
+            }
+        }
+        seen
+    }
+}
+
+impl CaseSight {
+    /// The lists that have every case which is seen. They may have others too.
+    pub fn lists(&self) -> Vec<CaseList> {
+        let all = self.is_all.then_some(CaseList::All);
+        let client = self.client.as_ref();
+        let client = client.map(|part| CaseList::Client(part.name.clone()));
+        let owners = self.owners.iter().cloned().map(Some).map(CaseList::Owner);
+        let queues = self.queues.iter().cloned().map(CaseList::Queue);
+        let customer = self.customer.clone();
+        let customer = customer.map(|(customer, _)| CaseList::Customer(customer));
+        let number = self.number.as_ref();
+        let number = number.map(|(number, _)| CaseList::Number(*number));
+        let others = owners.chain(queues).chain(customer).chain(number);
+        all.into_iter().chain(client).chain(others).collect()
+    }
+
+    /// True if a case is not hidden.
+    pub fn sees(&self, case: &Case) -> bool {
+        let content = &case.content;
+        let parts = (content.client.as_ref(), case.queue.as_ref());
+        self.sees_parts(parts, content.owner.as_ref()) || self.is_at_hand(content)
+    }
+
+    /// True for a case of the customer or number at hand. What one client company knows is not told to those who answer
+    /// for another.
+    fn is_at_hand(&self, content: &CaseContent) -> bool {
+        let is_open_to = |called: &Option<ClientName>| {
+            let own = content.client.as_ref();
+            own.is_none() || called.is_none() || own == called.as_ref()
+        };
+        let (customer, number) = (content.customer.as_ref(), content.number);
+        let own = self.customer.as_ref();
+        let is_own = own.is_some_and(|(own, called)| customer == Some(own) && is_open_to(called));
+        let theirs = self.number.as_ref().filter(|_| customer.is_none());
+        let is_theirs =
+            theirs.is_some_and(|(theirs, called)| number == Some(*theirs) && is_open_to(called));
+        is_own || is_theirs
+    }
+
+    fn sees_parts(
+        &self,
+        (client, queue): (Option<&ClientName>, Option<&QueueName>),
+        owner: Option<&CaseOwner>,
+    ) -> bool {
+        let part = self.client.as_ref();
+        self.is_all
+            || part.is_some_and(|part| part.has(client, queue.into_iter()))
+            || owner.is_some_and(|owner| self.owners.contains(owner))
+            || queue.is_some_and(|queue| self.queues.contains(queue))
+    }
+
+    /// True if an event about a case is not hidden, by the texts in it.
+    pub(super) fn sees_event<'t>(&self, text: impl Fn(&str) -> Option<&'t str>) -> bool {
+        let owner = text("owner").and_then(CaseOwner::read);
+        let client = text("client").map(ClientName::from);
+        let queue = text("queue").map(QueueName::from);
+        self.sees_parts((client.as_ref(), queue.as_ref()), owner.as_ref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::crm::case::CaseState;
+
+    use super::*;
+
+    const NUMBER: &str = "+4930123456";
+
+    fn case(customer: Option<&str>, client: Option<&str>) -> CaseContent {
+        CaseContent {
+            kind: "complaint".into(),
+            subject: String::new(),
+            state: CaseState::Open,
+            owner: None,
+            step: String::new(),
+            due: None,
+            call_back: None,
+            customer: customer.map(CustomerId::from),
+            client: client.map(ClientName::from),
+            number: NUMBER.parse().ok(),
+            fields: BTreeMap::new(),
+        }
+    }
+
+    #[test]
+    fn customer_at_hand_shows_no_case_of_another_client_company() {
+        for (called, client, is_seen) in [
+            (Some("acme"), Some("acme"), true),
+            (Some("acme"), Some("zeta"), false),
+            (Some("acme"), None, true),
+            (None, Some("zeta"), true),
+        ] {
+            let called = called.map(ClientName::from);
+            let scope = CaseSight {
+                customer: Some(("lee".into(), called)),
+                ..CaseSight::default()
+            };
+            let case = case(Some("lee"), client);
+            assert_eq!(scope.is_at_hand(&case), is_seen, "{client:?}");
+        }
+    }
+
+    #[test]
+    fn number_of_an_unknown_caller_shows_no_case_of_a_customer() {
+        let scope = |number: &str| CaseSight {
+            number: Some((number.parse().expect("a number"), Some("acme".into()))),
+            ..CaseSight::default()
+        };
+        for (number, case, is_seen) in [
+            (NUMBER, case(None, None), true),
+            (NUMBER, case(Some("lee"), None), false),
+            (NUMBER, case(None, Some("zeta")), false),
+            ("+4930123457", case(None, None), false),
+        ] {
+            assert_eq!(scope(number).is_at_hand(&case), is_seen, "{case:?}");
+        }
+    }
+}

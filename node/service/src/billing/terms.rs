@@ -1,0 +1,68 @@
+//! The prices and agreements of the past: sites are stored with each version.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use strowger_core::ids::ClientName;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{ClientSpec, Numbering, Tariff};
+use strowger_core::state::decode_row;
+use strowger_core::state::engine::store::site_key;
+use strowger_core::statistics::statement::Terms;
+use strowger_core::time::TimeMs;
+
+use super::Month;
+
+/// A stored version of a site, as far as statements need it. The rest is passed over, which takes a small part
+/// of the time.
+#[derive(Deserialize)]
+struct Version {
+    applied_at: TimeMs,
+    site: Part,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Part {
+    clients: BTreeMap<ClientName, ClientSpec>,
+    numbering: Numbering,
+    tariff: Tariff,
+}
+
+/// The terms of a client company in a month, oldest first: those that were in force when it began, and those
+/// that came. None if the site did not have the client company.
+pub fn read(rows: &dyn RowsRead, month: &Month) -> Vec<Terms> {
+    let version = |number: u64| -> Option<Version> {
+        decode_row(&rows.get(Table::Site, &site_key(&month.tenant, number))?)
+    };
+    // The last version that had come when the month began, or else the first one.
+    let (mut first, mut end) = (1, month.version.saturating_add(1));
+    while end.saturating_sub(first) > 1 {
+        let middle = first + (end - first) / 2;
+        let had_come = version(middle).is_some_and(|one| one.applied_at <= month.from);
+        (first, end) = if had_come {
+            (middle, end)
+        } else {
+            (first, middle)
+        };
+    }
+    let mut all: Vec<Terms> = Vec::new();
+    for one in (first..=month.version).filter_map(version) {
+        if one.applied_at >= month.to {
+            break;
+        }
+        let Part {
+            mut clients,
+            numbering,
+            tariff,
+        } = one.site;
+        let Some(client) = clients.remove(&month.client) else {
+            continue;
+        };
+        let terms = Terms::new(one.applied_at, client, (numbering, tariff));
+        if all.last().is_none_or(|last| !last.is_like(&terms)) {
+            all.push(terms);
+        }
+    }
+    all
+}

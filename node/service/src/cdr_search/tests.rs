@@ -1,0 +1,399 @@
+//! Searches over records in memory.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use strowger_core::call::cdr::Course;
+use strowger_core::state::engine::store::encode_row;
+
+use super::*;
+
+const MINUTE: u64 = 60_000;
+
+/// Rows in memory that count how many of them are read.
+#[derive(Default)]
+struct Kept {
+    rows: BTreeMap<Vec<u8>, Vec<u8>>,
+    read: Cell<usize>,
+}
+
+impl RowsRead for Kept {
+    fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
+        self.rows.get(key).cloned()
+    }
+
+    fn scan(&self, _: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        let start = after.map_or(std::ops::Bound::Unbounded, |after| {
+            std::ops::Bound::Excluded(after.to_vec())
+        });
+        let rows = self.rows.range((start, std::ops::Bound::Unbounded));
+        let row = |(key, value): (&Vec<u8>, &Vec<u8>)| (key.clone(), value.clone());
+        let page: Vec<Row> = rows.take(limit).map(row).collect();
+        self.read.set(self.read.get() + page.len());
+        page
+    }
+}
+
+/// The record of a call from `from`. A record that gains a field is still read from this.
+fn record(id: u64, from: &str, began: u64, ended: u64, disposition: &str) -> Vec<u8> {
+    encode_row(&json!({
+        "id": id, "call": id, "tenant": "t", "from": from, "to": "4008", "direction": "In",
+        "started_at": began, "ended_at": ended, "talk_ms": 0, "node": 1,
+        "disposition": disposition, "cause": { "status": 200, "q850": 16 },
+        "exits": [], "transfers": [], "legs": [],
+    }))
+}
+
+/// One call a minute, each a minute long. Every tenth caller gave up.
+fn calls(count: u64) -> Kept {
+    let row = |n: u64| {
+        let disposition = if n.is_multiple_of(10) {
+            "Abandoned"
+        } else {
+            "Answered"
+        };
+        let (began, from) = (n * MINUTE, format!("caller{n}"));
+        let value = record(n * 7, &from, began, began + MINUTE, disposition);
+        ((n * 7).to_be_bytes().to_vec(), value)
+    };
+    Kept {
+        rows: (1..=count).map(row).collect(),
+        ..Kept::default()
+    }
+}
+
+/// Everything a search finds in pages of `limit`, as the numbers of the calls, with the number of
+/// pages.
+fn all(kept: &Kept, filter: impl Fn() -> Filter, order: Order, limit: usize) -> (Vec<u64>, usize) {
+    let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
+    loop {
+        let mut search = Search::begin(filter(), order, kept);
+        let page = search.portion(kept, limit);
+        assert!(page.len() <= limit);
+        found.extend(page.iter().map(|(_, row)| row.id.0 / 7));
+        pages += 1;
+        order = match (order, search.next()) {
+            (_, None) => return (found, pages),
+            (Order::OldestFirst(_), Some(next)) => Order::OldestFirst(Some(next)),
+            (Order::NewestFirst(_), Some(next)) => Order::NewestFirst(next),
+        };
+    }
+}
+
+#[test]
+fn records_come_newest_first_wherever_they_lie() {
+    let spread = (0..2_500_u64).map(|n| n * 3 + 1);
+    let heap = (0..2_500_u64).map(|n| (1 << 40) + n);
+    let late = [u64::MAX - 5, u64::MAX - 1];
+    let places = spread.chain(heap).chain(late);
+    let kept = Kept {
+        rows: places
+            .map(|key| (key.to_be_bytes().to_vec(), Vec::new()))
+            .collect(),
+        ..Kept::default()
+    };
+    let order = Order::NewestFirst(u64::MAX);
+    let mut search = Search::begin(Filter::default(), order, &kept);
+    let mut found = Vec::new();
+    while !search.left.is_empty() {
+        let page = search.page(&kept);
+        assert!(page.rows.len() <= limits::PAGE_MAX);
+        found.extend(page.rows.into_iter().map(|(key, _)| key));
+        search.left = page.left;
+    }
+    let wanted: Vec<Vec<u8>> = kept.rows.keys().rev().cloned().collect();
+    assert!(found == wanted, "{} of {}", found.len(), wanted.len());
+}
+
+#[test]
+fn pages_follow_each_other_without_gap_or_repetition() {
+    let kept = calls(3_000);
+    let forward: Vec<u64> = (1..=3_000).collect();
+    let back: Vec<u64> = forward.iter().rev().copied().collect();
+    for limit in [1_000, 999, 700] {
+        let (found, pages) = all(&kept, Filter::default, Order::OldestFirst(None), limit);
+        assert!(found == forward, "{limit}: {}", found.len());
+        assert_eq!(
+            pages,
+            3_000_usize.div_ceil(limit),
+            "no empty page at the end"
+        );
+        let (found, pages) = all(&kept, Filter::default, Order::NewestFirst(u64::MAX), limit);
+        assert!(found == back, "{limit}: {}", found.len());
+        assert_eq!(pages, 3_000_usize.div_ceil(limit));
+    }
+    let nothing = Kept::default();
+    let order = Order::OldestFirst(Some(u64::MAX));
+    assert_eq!(all(&nothing, Filter::default, order, 5), (Vec::new(), 1));
+}
+
+#[test]
+fn a_time_is_found_without_reading_what_lies_before() {
+    let kept = calls(60_000);
+    let filter = || Filter {
+        from: Some(TimeMs(30_000 * MINUTE)),
+        to: Some(TimeMs(30_010 * MINUTE)),
+        ..Filter::default()
+    };
+    let wanted: Vec<u64> = (30_000..30_010).collect();
+    let order = Order::OldestFirst(None);
+    assert_eq!(all(&kept, filter, order, 100).0, wanted);
+    let back: Vec<u64> = wanted.iter().rev().copied().collect();
+    let order = Order::NewestFirst(u64::MAX);
+    assert_eq!(all(&kept, filter, order, 100).0, back);
+    // A day has 1,440 of these calls.
+    assert!(kept.read.get() < 8_000, "{} rows read", kept.read.get());
+}
+
+#[test]
+fn a_rare_record_is_found_in_bounded_portions() {
+    let most = u64::try_from(limits::RECORDS_PER_PORTION).expect("small");
+    let kept = calls(3 * most);
+    let filter = || Filter {
+        number: Some(Number::new(None, "caller5")),
+        ..Filter::default()
+    };
+    // The exchange knows the last key that the log can have made.
+    let order = Order::NewestFirst(3 * most * 7 + 1);
+    let mut search = Search::begin(filter(), order, &kept);
+    assert!(search.portion(&kept, 10).is_empty());
+    let bound = 2 * limits::RECORDS_PER_PORTION;
+    assert!(kept.read.get() <= bound, "{} rows read", kept.read.get());
+    assert!(search.next().is_some(), "there is more to read");
+    let (found, pages) = all(&kept, filter, order, 10);
+    assert_eq!(found, [5]);
+    assert!((3..=4).contains(&pages), "{pages} pages");
+}
+
+/// The record of a call over a trunk, or of an attempt to call somebody back.
+fn over_trunk(n: u64, more: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
+    let began = n * MINUTE;
+    let mut row = json!({
+        "id": n * 7, "call": n, "tenant": "t", "from": "+4930555", "to": "4008", "direction": "In",
+        "started_at": began, "ended_at": began + 1, "talk_ms": 0, "node": 1,
+        "disposition": "Abandoned", "cause": { "status": 487, "q850": 16 },
+        "exits": [], "transfers": [], "legs": [], "trunk": "telco",
+    });
+    let more = more.as_object().expect("fields").clone();
+    row.as_object_mut().expect("fields").extend(more);
+    ((n * 7).to_be_bytes().to_vec(), encode_row(&row))
+}
+
+#[test]
+fn callers_who_gave_up_can_be_listed() {
+    let filter = || Filter {
+        gave_up: true,
+        ..Filter::default()
+    };
+    let (found, _) = all(&calls(45), filter, Order::OldestFirst(None), 100);
+    assert_eq!(found, [10, 20, 30, 40]);
+}
+
+#[test]
+fn calls_over_a_trunk_are_found_in_both_directions() {
+    let out = json!({ "direction": "Out", "callback": 9, "disposition": "NoAnswer" });
+    let rows = [
+        over_trunk(1, &json!({})),
+        over_trunk(2, &out),
+        over_trunk(3, &json!({ "trunk": "other" })),
+    ];
+    let kept = Kept {
+        rows: rows.into(),
+        ..Kept::default()
+    };
+    let filter = || Filter {
+        trunk: Some("telco".to_owned()),
+        ..Filter::default()
+    };
+    let (found, _) = all(&kept, filter, Order::OldestFirst(None), 100);
+    assert_eq!(found, [1, 2]);
+}
+
+#[test]
+fn call_goes_outside_only_if_the_house_does_not_answer() {
+    let course = |disposition: &str, answered_at: Option<u64>| {
+        let mobile = json!([{ "id": 1, "role": { "Trunk": ["mobile", "0171555"] }, "target": null,
+            "want": "Alert", "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null,
+            "held": false, "started_at": 1, "answered_at": answered_at, "ended_at": 2,
+            "cause": null, "late": false, "checkpoint": null, "forwarded": null }]);
+        let more = json!({ "disposition": disposition, "legs": mobile });
+        let (_, row) = over_trunk(1, &more);
+        let row: CdrRow = decode_row(&row).expect("a record");
+        let trunk = row.way_out().or(row.trunk.as_ref());
+        (row.course(), trunk.map(ToString::to_string))
+    };
+    let told = |course, trunk: &str| (course, Some(trunk.to_owned()));
+    // A mobile phone rings beside those on the desks.
+    assert_eq!(course("Answered", None), told(Course::In, "telco"));
+    let through = told(Course::Through, "mobile");
+    assert_eq!(course("Answered", Some(1)), through);
+    assert_eq!(course("Abandoned", None), through);
+}
+
+#[test]
+fn a_number_is_found_however_it_is_written() {
+    let text = r#"[cluster]
+service_addresses = ["192.0.2.1"]
+[tenant]
+name = "t"
+domain = "t.example"
+country = "49"
+area = "30"
+[[extension]]
+range = "1001-1002"
+[[queue]]
+name = "main"
+[[number]]
+number = "4008"
+target = "queue:main"
+[[trunk]]
+name = "carrier"
+destinations = ["sip:192.0.2.50"]
+sources = ["192.0.2.50/32"]
+[[route]]
+prefix = "9"
+strip = 1
+trunk = "carrier"
+"#;
+    let read = strowger_site::read("site.toml", text, &BTreeMap::new());
+    let site = Arc::new(read.expect("a valid site").site);
+    for (own, wanted, same) in [
+        ("1001", "1001", true),
+        ("1001", "001", false),
+        ("+4930123450", "030123450", true),
+        ("004930123450", "+49 30 123450", true),
+        ("030123450", "+4930123450", true),
+        ("030123450", "030123451", false),
+        ("0302270", "+49302270", true),
+        ("0891234567", "1234567", false),
+        ("0301234567", "1234567", true),
+        ("4008", "+49304008", true),
+        ("+49304008", "4008", true),
+        ("anonymous", "1001", false),
+        ("90305550199", "0305550199", true),
+        ("90305550199", "+49305550199", true),
+        ("90305550199", "0305550198", false),
+    ] {
+        let number = Number::new(Some(Arc::clone(&site)), wanted);
+        assert_eq!(number.is(own), same, "{own} {wanted}");
+    }
+}
+
+#[test]
+fn hidden_numbers_are_found_only_by_what_is_shown() {
+    let mask = Mask::new(strowger_core::site::Shows::LastFour, None);
+    for (own, wanted, is_found) in [
+        ("+4930123459106", "****9106", true),
+        ("+4930123459106", "+4930123459106", true),
+        // Nobody learns which of them it is.
+        ("+4930123459106", "+4930999999106", true),
+        ("+4930123459106", "+4930123459107", false),
+        ("1001", "1001", true),
+        ("1001", "1002", false),
+    ] {
+        let number = Number::new(None, wanted).seen_through(mask.clone());
+        assert_eq!(number.is(own), is_found, "{own} {wanted}");
+    }
+}
+
+#[test]
+fn a_figure_leads_to_its_calls() {
+    // Each call began a minute before it was answered.
+    let answered = |id: u64, queue: &str, in_target: bool| {
+        let at = id * MINUTE;
+        let fact = json!({ "Answered": { "wait_ms": MINUTE, "in_target": in_target } });
+        let value = encode_row(&json!({
+            "id": id, "call": id, "tenant": "t", "from": "", "to": "4008", "direction": "In",
+            "started_at": at - MINUTE, "ended_at": at + MINUTE, "talk_ms": 0, "node": 1,
+            "disposition": "Answered", "cause": { "status": 200, "q850": 16 },
+            "exits": [], "transfers": [], "legs": [],
+            "counted": [
+                { "at": at - MINUTE, "queue": queue, "fact": "Entered" },
+                { "at": at, "queue": queue, "agent": "a1", "fact": fact },
+            ],
+        }));
+        (id.to_be_bytes().to_vec(), value)
+    };
+    let rows = [
+        (7, "main", true),
+        (14, "main", false),
+        (21, "main", false),
+        (28, "other", false),
+    ];
+    let kept = Kept {
+        rows: rows
+            .map(|(id, queue, in_target)| answered(id, queue, in_target))
+            .into(),
+        ..Kept::default()
+    };
+    let found = |figure: &str, queue: Option<&str>, from: u64| {
+        let filter = || Filter {
+            counted: Countable::named(figure),
+            queue: queue.map(str::to_owned),
+            from: Some(TimeMs(from * MINUTE)),
+            ..Filter::default()
+        };
+        all(&kept, filter, Order::OldestFirst(None), 10).0
+    };
+    assert_eq!(found("answered", Some("main"), 0), [1, 2, 3]);
+    assert_eq!(found("answered_late", Some("main"), 0), [2, 3]);
+    assert_eq!(found("answered_late", None, 15), [3, 4]);
+    // It came in before, and was answered in the interval.
+    assert_eq!(found("answered", Some("main"), 21), [3]);
+    assert!(found("offered", Some("main"), 21).is_empty());
+    assert!(found("abandoned", None, 0).is_empty());
+}
+
+#[test]
+fn an_outcome_leads_to_the_calls_that_figures_count() {
+    let talk = |id: u64, agent: &str, outcome: &str| {
+        let at = id * MINUTE;
+        let chosen = json!({ "name": outcome, "agent": agent, "by": agent, "at": at });
+        let value = encode_row(&json!({
+            "id": id, "call": id, "tenant": "t", "from": "", "to": "4008", "direction": "In",
+            "started_at": at - MINUTE, "answered_at": at - MINUTE, "ended_at": at, "talk_ms": MINUTE,
+            "node": 1, "queue": "main", "agent": agent, "disposition": "Answered",
+            "cause": { "status": 200, "q850": 16 }, "exits": [], "transfers": [], "legs": [],
+            "summary": { "outcomes": [chosen] },
+        }));
+        (id.to_be_bytes().to_vec(), value)
+    };
+    let kept = Kept {
+        rows: [
+            talk(7, "a1", "complaint/late"),
+            talk(14, "a2", "complaint/broken"),
+            talk(21, "a3", "complaints"),
+            talk(28, "a1", "order"),
+        ]
+        .into(),
+        ..Kept::default()
+    };
+    let found = |outcome: &str, own: fn(&mut Filter)| {
+        let filter = || {
+            let mut filter = Filter {
+                counted: Some(Countable::Outcomes),
+                outcome: Some(outcome.to_owned()),
+                ..Filter::default()
+            };
+            own(&mut filter);
+            filter
+        };
+        all(&kept, filter, Order::OldestFirst(None), 10).0
+    };
+    assert_eq!(found("complaint", |_| {}), [1, 2]);
+    assert_eq!(found("complaint/late", |_| {}), [1]);
+    let of_team = |filter: &mut Filter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
+    assert_eq!(found("complaint", of_team), [2]);
+    assert_eq!(
+        found("order", |filter| filter.queue = Some("main".into())),
+        [4]
+    );
+    assert!(found("order", |filter| filter.agent = Some("a2".into())).is_empty());
+    // It counts when the call is over.
+    assert_eq!(
+        found("order", |filter| filter.from = Some(TimeMs(28 * MINUTE))),
+        [4]
+    );
+    assert!(found("order", |filter| filter.to = Some(TimeMs(28 * MINUTE))).is_empty());
+}

@@ -1,0 +1,7 @@
+//! Things that an agent's screen shows beside the call: the city of a number, the page of another program,
+//! and answers to usual questions.
+//!
+//! Pure functions of the site: no state, no IO.
+
+pub mod cities;
+pub mod faq;

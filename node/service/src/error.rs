@@ -1,0 +1,182 @@
+//! Error responses, as `{"error":{"code","what","where","next"}}`.
+
+use axum::Json;
+use axum::extract::rejection::JsonRejection;
+use axum::extract::{FromRequest, Request};
+use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde::de::DeserializeOwned;
+use strowger_core::state::command::Refusal;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::nearest;
+use strowger_site::range;
+
+use crate::limits;
+use crate::principal::unauthorized;
+
+/// An error response. Its status follows from the code.
+#[derive(Debug)]
+pub struct Refused(pub Fault);
+
+impl From<Fault> for Refused {
+    fn from(fault: Fault) -> Self {
+        Self(fault)
+    }
+}
+
+impl Refused {
+    /// There is nothing of this name.
+    pub fn not_found(what: impl std::fmt::Display) -> Self {
+        let next = "list what there is, or ask another node";
+        Self(Fault::new(code::NOT_FOUND, format!("no such {what}"), next))
+    }
+
+    /// There is nothing of this name, but perhaps others of its kind: the nearest is suggested, or the
+    /// first ones are named.
+    pub fn unknown<'k>(
+        kind: &str,
+        name: &str,
+        known: impl Iterator<Item = &'k str> + Clone,
+    ) -> Self {
+        let next = match nearest(name, known.clone()) {
+            Some(near) => format!("did you mean {near}?"),
+            None => match range::some(known) {
+                Some(there) => format!("there are {there}"),
+                None => "there are none".to_owned(),
+            },
+        };
+        Self(Fault::new(
+            code::NOT_FOUND,
+            format!("no such {kind} {name}"),
+            next,
+        ))
+    }
+
+    /// The request makes no sense.
+    pub fn bad_request(what: impl Into<String>, next: &str) -> Self {
+        Self(Fault::new(code::BAD_REQUEST, what, next))
+    }
+
+    /// The exchange refused.
+    pub fn by_state(refusal: &Refusal) -> Self {
+        match refusal {
+            Refusal::NotFound(what) => Self::not_found(what),
+            Refusal::Stale => {
+                let what = "something else was changed at the same time";
+                Self(Fault::new(
+                    code::REFUSED,
+                    what,
+                    "look at the present state and try again",
+                ))
+            }
+            Refusal::Unauthorized => unauthorized("the token is not valid any more"),
+            Refusal::NobodyDue(_) => {
+                let next = "`strowger campaign list` shows who is left, and from when on";
+                Self(Fault::new(code::NOBODY_DUE, refusal.to_string(), next))
+            }
+            Refusal::CallersWait(_) => {
+                let next = "end wrap-up to get the next caller; the task stays on the list";
+                Self(Fault::new(code::CALLERS_WAIT, refusal.to_string(), next))
+            }
+            other => {
+                let next = "look at the present state";
+                Self(Fault::new(code::REFUSED, other.to_string(), next))
+            }
+        }
+    }
+
+    /// No majority can be reached.
+    pub fn no_quorum() -> Self {
+        let what = "no majority of nodes can be reached, so nothing can be changed";
+        Self(Fault::new(
+            code::NO_QUORUM,
+            what,
+            "start the nodes that are down and try again",
+        ))
+    }
+
+    fn status(&self) -> StatusCode {
+        match &*self.0.code {
+            code::UNAUTHORIZED => StatusCode::UNAUTHORIZED,
+            code::FORBIDDEN => StatusCode::FORBIDDEN,
+            code::NOT_FOUND => StatusCode::NOT_FOUND,
+            code::BAD_REQUEST => StatusCode::BAD_REQUEST,
+            code::REFUSED | code::NOBODY_DUE | code::CALLERS_WAIT | code::ERASURE_OPEN => {
+                StatusCode::CONFLICT
+            }
+            code::NO_QUORUM
+            | code::BLOB_MAJORITY
+            | code::BUSY
+            | code::DISK_FULL
+            | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
+            code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
+            code::OUTCOME_UNKNOWN => StatusCode::GATEWAY_TIMEOUT,
+            site if site.starts_with("SW02") => StatusCode::UNPROCESSABLE_ENTITY,
+            _ => StatusCode::INTERNAL_SERVER_ERROR,
+        }
+    }
+}
+
+impl IntoResponse for Refused {
+    fn into_response(self) -> Response {
+        let status = self.status();
+        let mut response = (status, Json(self.0.body())).into_response();
+        let headers = response.headers_mut();
+        if status == StatusCode::SERVICE_UNAVAILABLE {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        if status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}
+
+/// A JSON body. If it is malformed, the response has our own error format.
+pub struct Body<T>(pub T);
+
+impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
+    type Rejection = Refused;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Refused> {
+        match Json::<T>::from_request(request, state).await {
+            Ok(Json(value)) => Ok(Self(value)),
+            Err(rejection) => {
+                let next = match &rejection {
+                    JsonRejection::MissingJsonContentType(_) => {
+                        "send it with Content-Type: application/json"
+                    }
+                    _ => "see /v1/openapi.json",
+                };
+                Err(Refused::bad_request(rejection.body_text(), next))
+            }
+        }
+    }
+}
+
+/// Ends a request that takes too long with an error.
+pub async fn timed(request: Request, next: Next) -> Response {
+    match tokio::time::timeout(limits::REQUEST_TIMEOUT, next.run(request)).await {
+        Ok(response) => response,
+        Err(_) => {
+            let what = "the request took too long; a change may have happened";
+            let fault = Fault::new(code::OUTCOME_UNKNOWN, what, "look at the present state");
+            Refused(fault).into_response()
+        }
+    }
+}
+
+/// The path does not exist.
+pub async fn no_such_path(uri: Uri) -> Refused {
+    Refused::not_found(format!("path {}", uri.path()))
+}
+
+/// The path exists, but not with this method.
+pub async fn no_such_method(method: Method, uri: Uri) -> Response {
+    let what = format!("{method} is not possible on {}", uri.path());
+    let refused = Refused::bad_request(what, "see /v1/openapi.json");
+    let mut response = refused.into_response();
+    *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
+    response
+}

@@ -1,0 +1,395 @@
+//! The application layer that HTTP routes and background jobs share: the [`NodeContext`], authorisation, commits,
+//! and the views that turn state into API objects.
+
+pub mod access_scope;
+mod alarm_events;
+pub mod billing;
+pub mod boards;
+pub mod campaign_rule;
+pub mod cdr_search;
+pub mod commit;
+pub mod customer_names;
+pub mod customers;
+pub mod desktop;
+pub mod error;
+pub mod event_readers;
+pub mod faq;
+pub mod fields;
+pub mod filters;
+pub mod limits;
+pub mod links;
+pub mod liveness;
+pub mod notes;
+pub mod open_alarms;
+pub mod operations;
+pub mod page_phone;
+pub mod playback_audit;
+pub mod principal;
+pub mod provisioning;
+pub mod quorum;
+pub mod rate_limit;
+pub mod response_cache;
+pub mod view;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use async_trait::async_trait;
+use strowger_actors::command_client::CommandClient;
+use strowger_actors::hint::Hint;
+use strowger_actors::host::ActorHost;
+use strowger_actors::placement::ActorId;
+use strowger_cluster::Cluster;
+use strowger_core::call::quality::LiveQuality;
+use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId};
+use strowger_core::site::Site;
+use strowger_core::state::{SharedState, State};
+use strowger_core::time::TimeMs;
+use strowger_lookup::LookUps;
+use strowger_platform::alarms::Conditions;
+use strowger_platform::blobs::Blobs;
+use strowger_platform::certificate::Certificates;
+use strowger_platform::object_store::Archive;
+use strowger_platform::secrets::Vault;
+use strowger_recording::catalog::Catalog;
+use strowger_sip::ladder::Carried;
+use strowger_speech::tts::Voices;
+use strowger_statistics::mos::ScoreCounts;
+use strowger_statistics::rolling::Rolling;
+use tokio_util::sync::CancellationToken;
+
+use crate::provisioning::PhoneFiles;
+
+/// The rest of the node, as the interface sees it.
+#[async_trait]
+pub trait Gauges: Send + Sync + 'static {
+    /// True once SIP is served on every service address this node holds.
+    fn serves_sip(&self) -> bool;
+    /// RTP port pairs in use.
+    fn rtp_ports_in_use(&self) -> u64;
+    /// RTP packets that the kernel has relayed since start.
+    fn rtp_in_kernel(&self) -> u64 {
+        0
+    }
+    /// RTP packets transcoded between G.711, G.722 and Opus since start.
+    fn rtp_transcoded(&self) -> u64 {
+        0
+    }
+    /// The actors of this node.
+    fn actors(&self) -> Option<&Arc<ActorHost>> {
+        None
+    }
+    /// Live call actors.
+    fn call_actors(&self) -> u64;
+    /// Tasks of signalling and calls. Those of requests run elsewhere and are not counted here.
+    fn tasks(&self) -> u64 {
+        0
+    }
+    /// SIP messages received and sent since start.
+    fn sip_messages(&self) -> (u64, u64);
+    /// The SIP messages of these legs that this node has sent and received itself.
+    fn carried(&self, threads: &[String]) -> Vec<Carried> {
+        let _ = threads;
+        Vec::new()
+    }
+    /// The memory that all kept SIP messages take, in bytes.
+    fn carried_bytes(&self) -> u64 {
+        0
+    }
+    /// Forgets the SIP messages of calls if `is_written` is true for the text of one of them.
+    fn forget_carried(&self, is_written: &dyn Fn(&str) -> bool) {
+        let _ = is_written;
+    }
+    /// Messages dropped since start, by cause: SIP first, then RTP.
+    fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
+
+    /// The node's data folder. It has the files that operators' commands need to reach the cluster.
+    fn data(&self) -> Option<PathBuf> {
+        None
+    }
+
+    /// Speaks texts.
+    fn voices(&self) -> Arc<Voices>;
+
+    /// True while the disks of this node and of a majority have room for new work.
+    fn has_room(&self) -> bool {
+        true
+    }
+
+    /// After a start, waits a moment until this node has reported its networks.
+    async fn networks_told(&self) {}
+
+    /// The first of these addresses at which another machine answers, and its hardware address.
+    async fn answering(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
+        let _ = addresses;
+        None
+    }
+
+    /// The addresses for which the host in a SIP URI stands now, as this node knows them.
+    fn addresses_of(&self, uri: &str) -> Vec<String> {
+        let _ = uri;
+        Vec::new()
+    }
+
+    /// The forwards that the router in front of this site needs, in words.
+    fn forwards(&self, site: &Site) -> Vec<String> {
+        let _ = site;
+        Vec::new()
+    }
+
+    /// Refused calls of strangers since start, by cause.
+    fn refused(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+    /// Logins that failed since start.
+    fn logins_failed(&self) -> u64 {
+        0
+    }
+    /// Sources that all nodes hold back, after wrong passwords or a search for accounts.
+    fn banned_sources(&self) -> u64 {
+        0
+    }
+
+    /// How the legs of live calls sound, those of other nodes included.
+    fn sounds(&self) -> HashMap<LegId, LiveQuality> {
+        HashMap::new()
+    }
+    /// Scores of five seconds of sound each since start, by kind of far end.
+    fn scores(&self) -> Vec<(&'static str, ScoreCounts)> {
+        Vec::new()
+    }
+    /// Live calls here with sound in one direction only.
+    fn one_way_calls(&self) -> u64 {
+        0
+    }
+
+    /// True if this node has found that no node has the audio of a call recording.
+    fn is_audio_lost(&self, _id: RecordingId) -> bool {
+        false
+    }
+
+    /// How many recordings of calls have lost their sound, and which messages and greetings in mailboxes.
+    fn lost_sounds(&self) -> (u64, BTreeSet<RecordingId>) {
+        (0, BTreeSet::new())
+    }
+
+    /// Answers what flows look up.
+    fn look_ups(&self) -> Option<Arc<LookUps>> {
+        None
+    }
+}
+
+/// Shared by all requests.
+pub struct NodeContext {
+    /// Agreement and storage.
+    pub cluster: Cluster,
+    /// Proposes commands.
+    pub commands: CommandClient,
+    /// The replicated state.
+    pub state: SharedState,
+    /// Keys and credentials.
+    pub vault: Arc<Vault>,
+    /// Sound files.
+    pub blobs: Arc<Blobs>,
+    /// The rest of the node.
+    pub gauges: Arc<dyn Gauges>,
+    /// The conditions of this node.
+    pub conditions: Conditions,
+    /// The certificates that this node serves.
+    pub certificates: Certificates,
+    /// Set when the node shuts down: it is not ready any more.
+    pub ending: AtomicBool,
+    /// Set if the node file names no mail server.
+    pub without_mail: AtomicBool,
+    /// Cancelled to end event readers and the listener.
+    pub stop: CancellationToken,
+    /// Backups are taken one at a time.
+    pub backups: Arc<tokio::sync::Semaphore>,
+    /// Files with all data of a person are written a few at a time.
+    pub person_files: Arc<tokio::sync::Semaphore>,
+    /// Imports run one at a time.
+    pub imports: tokio::sync::Semaphore,
+    /// The readers of events that are connected.
+    pub readers: event_readers::Readers,
+    /// Clocks that are off, by node, as last reported.
+    pub clocks: parking_lot::Mutex<BTreeMap<u64, i64>>,
+    /// The broken invariants that the last check of the state found, as texts.
+    pub broken: parking_lot::Mutex<Vec<String>>,
+    /// Checks since the start that found a broken invariant.
+    pub breaches: AtomicU64,
+    /// Requests that were refused for want of rights.
+    pub forbidden: principal::Forbidden,
+    /// How many commands each token may still give.
+    pub allowance: rate_limit::Allowance,
+    /// Recordings that somebody has begun to hear lately.
+    pub heard: playback_audit::Heard,
+    /// Texts that agents type now.
+    pub notes: notes::Notes,
+    /// The files of phones that set themselves up.
+    pub phone_files: PhoneFiles,
+    /// Phones in the pages of agents.
+    pub page_phones: page_phone::PagePhones,
+    /// Since when each alarm exists.
+    pub open_alarms: open_alarms::OpenAlarms,
+    /// Nodes that were admitted and have not started.
+    pub newcomers: open_alarms::Newcomers,
+    /// When a majority was reached last.
+    pub reached: quorum::Reached,
+    /// The last sign of life of signalling and calls.
+    pub sign_of_life: liveness::SignOfLife,
+    /// The counts of the past that the board needs.
+    pub recent: Rolling,
+    /// The boards made last.
+    pub boards: boards::Boards,
+    /// The usual questions of the site.
+    pub questions: faq::Questions,
+    /// The archive of recordings, if the node file has one.
+    pub archive: OnceLock<Arc<Archive>>,
+}
+
+/// The tenant of all commands. So far there is only one.
+pub fn tenant(state: &State) -> Option<TenantId> {
+    state.sites.keys().next().cloned()
+}
+
+impl NodeContext {
+    /// Spawns a supervised task on the current runtime, until the node stops.
+    pub fn spawn<F>(self: &Arc<Self>, name: &str, start: impl Fn(Arc<Self>) -> F + Send + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let context = Arc::clone(self);
+        let task = strowger_supervisor::run(name.to_owned(), move || start(Arc::clone(&context)));
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(task));
+    }
+
+    /// Sleeps until the replicated state meets a condition.
+    pub async fn until(&self, condition: impl Fn(&State) -> bool) {
+        self.cluster.until(|| condition(&self.state.read())).await;
+    }
+
+    /// Sleeps until a site uses a feature.
+    pub async fn until_configured(&self, uses: impl Fn(&Site) -> bool) {
+        self.until(|state| state.sites.values().any(|row| uses(&row.site)))
+            .await;
+    }
+
+    /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
+    pub fn desktop_seen(&self, scope: &access_scope::AccessScope) {
+        let tenant = tenant(&self.state.read());
+        if let (access_scope::AccessScope::Agent(agent), Some(tenant), Some(host)) =
+            (scope, tenant, self.gauges.actors())
+        {
+            host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
+        }
+    }
+
+    /// The recordings of the cluster, including archived ones.
+    pub fn recordings(&self) -> Catalog {
+        Catalog::new(&self.cluster, &self.vault).with_archive(self.archive.get().cloned())
+    }
+
+    /// The interface of a node, not yet listening.
+    pub fn new(
+        cluster: Cluster,
+        state: SharedState,
+        vault: Arc<Vault>,
+        blobs: Arc<Blobs>,
+        gauges: Arc<dyn Gauges>,
+        conditions: Conditions,
+        certificates: Certificates,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            recent: Rolling(
+                gauges
+                    .actors()
+                    .map(|host| host.context.windows.clone())
+                    .unwrap_or_default(),
+            ),
+            commands: CommandClient::new(Arc::new(cluster.clone())),
+            cluster,
+            state,
+            vault,
+            blobs,
+            gauges,
+            conditions,
+            certificates,
+            archive: OnceLock::new(),
+            ending: AtomicBool::new(false),
+            without_mail: AtomicBool::new(false),
+            stop: CancellationToken::new(),
+            backups: Arc::new(tokio::sync::Semaphore::new(1)),
+            person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
+            imports: tokio::sync::Semaphore::new(1),
+            readers: event_readers::Readers::default(),
+            clocks: parking_lot::Mutex::default(),
+            broken: parking_lot::Mutex::default(),
+            breaches: AtomicU64::new(0),
+            forbidden: principal::Forbidden::default(),
+            allowance: rate_limit::Allowance::default(),
+            heard: playback_audit::Heard::default(),
+            notes: notes::Notes::default(),
+            phone_files: PhoneFiles::default(),
+            page_phones: page_phone::PagePhones::default(),
+            open_alarms: open_alarms::OpenAlarms::default(),
+            newcomers: open_alarms::Newcomers::default(),
+            reached: quorum::Reached::default(),
+            sign_of_life: liveness::SignOfLife::default(),
+            boards: boards::Boards::default(),
+            questions: faq::Questions::default(),
+        })
+    }
+
+    /// Why this node is not ready; empty when it is.
+    pub fn unready(&self) -> Vec<String> {
+        if let Some(why) = self.sign_of_life.missing() {
+            // The other checks may wait for the same lock as the calls.
+            return vec![why];
+        }
+        let figures = self.cluster.figures();
+        let behind = figures.last_log.saturating_sub(figures.applied);
+        let checks = [
+            (self.ending.load(Ordering::Relaxed), "ending"),
+            (self.cluster.fenced_off().is_some(), "is fenced off"),
+            (!self.reaches_majority(), "no contact to a majority"),
+            (behind > limits::READY_LAG_MAX, "behind the leader"),
+            (!self.gauges.serves_sip(), "SIP is not served yet"),
+        ];
+        let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
+        let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
+        why.extend(view::machines::unable(
+            &self.state.read(),
+            NodeId(self.cluster.node()),
+        ));
+        why
+    }
+
+    /// True if this node takes part in the cluster, but its machine cannot serve: it lacks disk space, or the rights
+    /// or the network for its service addresses.
+    pub fn is_hindered(&self) -> bool {
+        let own = NodeId(self.cluster.node());
+        self.reaches_majority() && !view::machines::unable(&self.state.read(), own).is_empty()
+    }
+
+    /// The time for responses: the wall clock, but never behind the time of the log.
+    pub fn now(&self) -> TimeMs {
+        let wall = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
+        let wall = TimeMs(u64::try_from(wall.as_millis()).unwrap_or(u64::MAX));
+        self.state.read().meta.now.max(wall)
+    }
+
+    /// The sound files that the sites in force use.
+    pub fn named_blobs(&self) -> BTreeSet<BlobId> {
+        let state = self.state.read();
+        let sites = state.sites.values();
+        sites
+            .flat_map(|row| row.site.blobs.keys().copied())
+            .collect()
+    }
+}

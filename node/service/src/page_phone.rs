@@ -1,0 +1,126 @@
+//! A phone in the page of an agent: its login, and the addresses at which it signals.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, OnceLock};
+
+use axum::Json;
+use axum::extract::State;
+use strowger_api as api;
+use strowger_core::security::access::Author;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::webrtc_login::{LASTS_MS, PageLogin};
+
+use super::{NodeContext, tenant};
+use crate::access_scope::AccessScope;
+use crate::error::Refused;
+use crate::principal::Bearer;
+
+/// The ports for SIP over WebSocket on every service address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WebPorts {
+    /// Without TLS; for service addresses on loopback.
+    pub ws: u16,
+    /// With TLS.
+    pub wss: u16,
+}
+
+/// These ports of this node.
+#[derive(Debug, Default)]
+pub struct PagePhones(OnceLock<WebPorts>);
+
+impl PagePhones {
+    /// Sets them, once.
+    pub fn set_ports(&self, ports: WebPorts) {
+        // A second call changes nothing.
+        let _ = self.0.set(ports);
+    }
+
+    fn ports(&self) -> WebPorts {
+        let usual = WebPorts {
+            ws: 5_080,
+            wss: 5_443,
+        };
+        self.0.get().copied().unwrap_or(usual)
+    }
+}
+
+/// Where a page signals at a service address. Browsers let a page of this machine do without TLS, and no other.
+fn server(address: IpAddr, ports: WebPorts) -> String {
+    match address.is_loopback() {
+        true => format!("ws://{}", SocketAddr::new(address, ports.ws)),
+        false => format!("wss://{}", SocketAddr::new(address, ports.wss)),
+    }
+}
+
+impl NodeContext {
+    /// Where pages signal: the service addresses, in the order of the site. IPv6 addresses that accompany
+    /// others are left out, since the policy of a page cannot name them.
+    pub fn web_servers(&self) -> Vec<String> {
+        let state = self.state.read();
+        let rows = state.addresses.values().filter(|row| row.follows.is_none());
+        let mut rows: Vec<_> = rows.collect();
+        rows.sort_unstable_by_key(|row| (row.place, row.address));
+        let ports = self.page_phones.ports();
+        rows.iter().map(|row| server(row.address, ports)).collect()
+    }
+}
+
+/// Makes the page of an agent a phone of the agent's extension: returns a login that holds for some
+/// minutes, and ends with the access token at the latest. The page asks again in time.
+#[utoipa::path(post, path = "/v1/desk/phone",
+    responses((status = 200, body = api::DeskPhone), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody)))]
+pub async fn begin(
+    State(context): State<Arc<NodeContext>>,
+) -> Result<Json<api::DeskPhone>, Refused> {
+    let bearer = Bearer::present()?;
+    let (Author::Token(token), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
+        let next = "log in at the page with the token of an agent";
+        return Err(Refused::bad_request(
+            "only an agent has a phone there",
+            next,
+        ));
+    };
+    let login = PageLogin::new(token, context.now());
+    let found = {
+        let state = context.state.read();
+        let site = tenant(&state).and_then(|tenant| state.site(&tenant).cloned());
+        site.and_then(|site| Some((login.line(&state, &site)?, site.domain.clone())))
+    };
+    let Some((extension, domain)) = found else {
+        let what = "the agent has no extension at which a phone can register";
+        let next = "give the agent an extension without a `contact` in the site";
+        return Err(Refused(Fault::new(code::REFUSED, what, next)));
+    };
+    let mut servers = context.web_servers();
+    // Pages begin at different addresses, so that each node has some.
+    let first = usize::try_from(token.0).unwrap_or(0) % servers.len().max(1);
+    servers.rotate_left(first);
+    Ok(Json(api::DeskPhone {
+        extension: extension.to_string(),
+        domain,
+        login: login.to_string(),
+        password: login.password(&context.vault),
+        servers,
+        ends_at: login.ends_at().rfc3339(),
+        lasts_ms: LASTS_MS,
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_signals_with_tls_except_on_its_own_machine() {
+        let ports = WebPorts { ws: 80, wss: 443 };
+        for (address, expected) in [
+            ("127.0.0.2", "ws://127.0.0.2:80"),
+            ("192.0.2.10", "wss://192.0.2.10:443"),
+            ("2001:db8::1", "wss://[2001:db8::1]:443"),
+        ] {
+            let address = address.parse().expect("an address");
+            assert_eq!(server(address, ports), expected);
+        }
+    }
+}

@@ -1,0 +1,447 @@
+//! Answers to phones that ask for their settings.
+//!
+//! Anybody can ask, and the settings may have a password. So only devices in the networks that the
+//! site names get an answer, guessing hardware addresses is slow, and a password is given out once:
+//! that it is given out is committed first. A phone that asks again gets its settings without the
+//! password, and keeps the one that it has.
+
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use axum::body::Body;
+use axum::http::{HeaderValue, Method, Response, StatusCode, header};
+use parking_lot::Mutex;
+use strowger_core::ids::Mac;
+use strowger_core::pbx::provisioning::PhoneSpec;
+use strowger_core::site::Site;
+use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_platform::fault::code;
+use strowger_platform::rate_limit::{Buckets, source_of};
+use strowger_platform::secrets::password;
+use strowger_site::phones::models::{Asked, Form, Known, known};
+use strowger_site::phones::template::render;
+use strowger_site::phones::{AUTHORITY, Ports, Settings};
+
+use crate::NodeContext;
+use crate::limits;
+
+/// The file that all phones of one Yealink model share: it has nothing but its first line.
+const SHARED: &str = "#!version:1.0.0.1\n";
+
+/// The end of a request, as the metric names it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// Settings with a password.
+    Password,
+    /// A file without a password.
+    Settings,
+    /// There is no such phone or file.
+    Unknown,
+    /// The address is outside the networks of phones, or asks too much.
+    Refused,
+    /// The phone is to ask again later.
+    Failed,
+}
+
+impl Outcome {
+    const ALL: [(Self, &'static str); 5] = [
+        (Self::Password, "password"),
+        (Self::Settings, "settings"),
+        (Self::Unknown, "unknown"),
+        (Self::Refused, "refused"),
+        (Self::Failed, "failed"),
+    ];
+}
+
+/// How often each source has done something lately.
+#[derive(Debug)]
+struct Often {
+    most: u32,
+    sources: Mutex<Buckets<IpAddr>>,
+}
+
+impl Often {
+    fn new(most: u32, forgiven_after: Duration) -> Self {
+        let sources = Buckets::new(limits::GUESSERS_MAX, forgiven_after);
+        Self {
+            most,
+            sources: Mutex::new(sources),
+        }
+    }
+
+    /// True if a source may do it again.
+    fn has_room(&self, source: IpAddr) -> bool {
+        let sources = self.sources.lock();
+        sources.has_room(&source_of(source), self.most, Instant::now())
+    }
+
+    /// A source does it.
+    fn count(&self, source: IpAddr) {
+        let (source, now) = (source_of(source), Instant::now());
+        let mut sources = self.sources.lock();
+        if !sources.add(source, self.most, now) {
+            sources.forget_all();
+            sources.add(source, self.most, now);
+        }
+    }
+}
+
+/// Phones' files at this node.
+#[derive(Debug)]
+pub struct PhoneFiles {
+    ports: OnceLock<Ports>,
+    authority: OnceLock<String>,
+    answered: [AtomicU64; Outcome::ALL.len()],
+    requests: Often,
+    /// Requests for phones that are not there.
+    guesses: Often,
+    /// When the log last named a refused source.
+    noted: Mutex<Option<Instant>>,
+}
+
+impl Default for PhoneFiles {
+    fn default() -> Self {
+        Self {
+            ports: OnceLock::new(),
+            authority: OnceLock::new(),
+            answered: Default::default(),
+            requests: Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY),
+            guesses: Often::new(limits::PHONE_GUESSES, limits::PHONE_GUESS_EVERY),
+            noted: Mutex::default(),
+        }
+    }
+}
+
+impl PhoneFiles {
+    /// The ports of this node.
+    pub fn ports(&self) -> Ports {
+        self.ports.get().copied().unwrap_or_default()
+    }
+
+    /// Sets them, once.
+    pub fn set_ports(&self, ports: Ports) {
+        let _ = self.ports.set(ports);
+    }
+
+    /// Sets the certificate of the cluster's authority, in PEM, once.
+    pub fn set_authority(&self, certificate: &str) {
+        // Some lines before it are for people, and not every phone passes over them.
+        let begins = certificate.find("-----BEGIN").unwrap_or_default();
+        let text = certificate.get(begins..).unwrap_or_default();
+        let _ = self.authority.set(text.to_owned());
+    }
+
+    /// Requests answered since the node started, by outcome.
+    pub fn answered(&self) -> Vec<(&'static str, u64)> {
+        let counts = self.answered.iter().zip(Outcome::ALL);
+        counts
+            .map(|(count, (_, word))| (word, count.load(Ordering::Relaxed)))
+            .collect()
+    }
+
+    fn count(&self, outcome: Outcome) {
+        let counts = self.answered.iter().zip(Outcome::ALL);
+        let mut own = counts.filter(|(_, (one, _))| *one == outcome);
+        if let Some((count, _)) = own.next() {
+            count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    fn note_refused(&self, source: IpAddr, why: &str) {
+        let mut noted = self.noted.lock();
+        if noted.is_none_or(|at| at.elapsed() >= limits::FULL_NOTE_INTERVAL) {
+            *noted = Some(Instant::now());
+            tracing::warn!(%source, why, "a device asked for the settings of a phone in vain");
+        }
+    }
+}
+
+/// An answer that is no file.
+struct Denied {
+    outcome: Outcome,
+    status: StatusCode,
+    why: &'static str,
+}
+
+const fn denied(outcome: Outcome, status: StatusCode, why: &'static str) -> Denied {
+    Denied {
+        outcome,
+        status,
+        why,
+    }
+}
+
+const OUTSIDE: Denied = denied(
+    Outcome::Refused,
+    StatusCode::FORBIDDEN,
+    "this address is in none of the networks of phones that the site names",
+);
+const TOO_MANY: Denied = denied(
+    Outcome::Refused,
+    StatusCode::TOO_MANY_REQUESTS,
+    "this address asks too often, or for too many phones that are not there",
+);
+const NO_FILE: Denied = denied(
+    Outcome::Unknown,
+    StatusCode::NOT_FOUND,
+    "there is no such phone or file",
+);
+const ONLY_READ: Denied = denied(
+    Outcome::Unknown,
+    StatusCode::METHOD_NOT_ALLOWED,
+    "files can only be read",
+);
+const LATER: Denied = denied(
+    Outcome::Failed,
+    StatusCode::SERVICE_UNAVAILABLE,
+    "the exchange cannot give out a password now; ask again",
+);
+const BROKEN: Denied = denied(
+    Outcome::Failed,
+    StatusCode::INTERNAL_SERVER_ERROR,
+    "the template of this model cannot be used; see the log",
+);
+
+/// A file for a phone.
+struct File {
+    text: String,
+    form: Form,
+    outcome: Outcome,
+}
+
+/// A phone that asks for its own settings.
+struct Caller {
+    spec: PhoneSpec,
+    site: Arc<Site>,
+    model: Known,
+    password: Wanted,
+}
+
+impl Caller {
+    /// The text of its file.
+    fn settings(
+        &self,
+        template: &str,
+        ports: Ports,
+        password: Option<String>,
+    ) -> Result<String, Denied> {
+        let (spec, model) = (&self.spec, self.model.model);
+        let settings = Settings::of(&self.site, spec, model, ports, password);
+        let settings = settings.ok_or(NO_FILE)?;
+        render(template, model.maker.form(), &settings).map_err(|(line, why)| {
+            let (code, model) = (code::PHONE_TEMPLATE, &spec.model);
+            tracing::error!(code, model, line, why, "phones of a model get no settings");
+            BROKEN
+        })
+    }
+}
+
+/// The password that a phone is to get with its settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wanted {
+    /// None: it has one.
+    None,
+    /// A new one.
+    New,
+    /// The one it got a moment ago.
+    Again,
+}
+
+/// True if phones at this address may have files.
+pub(super) fn is_inside(context: &NodeContext, source: IpAddr) -> bool {
+    let state = context.state.read();
+    let sites = state.sites.values();
+    let mut networks = sites.flat_map(|row| &row.site.provisioning.networks);
+    networks.any(|network| network.contains(&source))
+}
+
+/// Answers a request.
+pub(super) async fn answer(
+    context: &NodeContext,
+    method: &Method,
+    path: &str,
+    source: IpAddr,
+) -> Response<Body> {
+    let files = &context.phone_files;
+    let found = file(context, method, path, source).await;
+    let (outcome, status, text, kind) = match found {
+        Ok(file) => {
+            let kind = match file.form {
+                Form::Lines => "text/plain; charset=utf-8",
+                Form::Xml => "text/xml; charset=utf-8",
+            };
+            (file.outcome, StatusCode::OK, file.text, kind)
+        }
+        Err(denied) => {
+            if denied.outcome == Outcome::Refused {
+                files.note_refused(source, denied.why);
+            }
+            let text = format!("{}\n", denied.why);
+            (denied.outcome, denied.status, text, "text/plain")
+        }
+    };
+    files.count(outcome);
+    tracing::debug!(%source, path, ?outcome, "a phone asked for a file");
+    let mut response = Response::new(Body::from(text));
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        headers.insert(header::RETRY_AFTER, HeaderValue::from_static("10"));
+    }
+    if status == StatusCode::METHOD_NOT_ALLOWED {
+        headers.insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
+    }
+    response
+}
+
+async fn file(
+    context: &NodeContext,
+    method: &Method,
+    path: &str,
+    source: IpAddr,
+) -> Result<File, Denied> {
+    if !is_inside(context, source) {
+        return Err(OUTSIDE);
+    }
+    if method != Method::GET && method != Method::HEAD {
+        return Err(ONLY_READ);
+    }
+    let files = &context.phone_files;
+    if !files.requests.has_room(source) || !files.guesses.has_room(source) {
+        return Err(TOO_MANY);
+    }
+    files.requests.count(source);
+    if path.rsplit('/').next() == Some(AUTHORITY) {
+        return Ok(File {
+            text: files.authority.get().cloned().ok_or(NO_FILE)?,
+            form: Form::Lines,
+            outcome: Outcome::Settings,
+        });
+    }
+    let asked = Asked::of(path).ok_or(NO_FILE)?;
+    if asked.is_shared() {
+        return Ok(File {
+            text: SHARED.to_owned(),
+            form: Form::Lines,
+            outcome: Outcome::Settings,
+        });
+    }
+    let caller = caller(context, &asked, source)?;
+    let template = template(context, &caller).await?;
+    let ports = files.ports();
+    // Before a password is given out, it is certain that there is a file to give it out with.
+    let mut file = File {
+        text: caller.settings(&template, ports, None)?,
+        form: caller.model.model.maker.form(),
+        outcome: Outcome::Settings,
+    };
+    // A HEAD request only looks whether there is a file, and uses up no password.
+    let password = match caller.password {
+        Wanted::New if method == Method::GET => {
+            give_password(context, &caller.spec, source).await?
+        }
+        Wanted::Again => {
+            let (rows, phone) = (context.cluster.rows(), &caller.spec);
+            context
+                .vault
+                .phone_password(&*rows, &phone.tenant, phone.mac)
+        }
+        Wanted::New | Wanted::None => None,
+    };
+    if password.is_some() {
+        file.text = caller.settings(&template, ports, password)?;
+        file.outcome = Outcome::Password;
+    }
+    Ok(file)
+}
+
+/// The phone that asks, if the file is its own.
+fn caller(context: &NodeContext, asked: &Asked, source: IpAddr) -> Result<Caller, Denied> {
+    let state = context.state.read();
+    let Some(row) = state.phones.get(&asked.mac) else {
+        drop(state);
+        context.phone_files.guesses.count(source);
+        return Err(NO_FILE);
+    };
+    let site = state.site(&row.spec.tenant).ok_or(NO_FILE)?;
+    let networks = &site.provisioning.networks;
+    if !networks.iter().any(|network| network.contains(&source)) {
+        return Err(OUTSIDE);
+    }
+    let Some(model) = known(site, &row.spec.model) else {
+        let (phone, model) = (asked.mac, &row.spec.model);
+        tracing::warn!(%phone, model, "the site does not have this model of phones any more");
+        return Err(BROKEN);
+    };
+    if !asked.is_own_of(model.model.maker) {
+        return Err(NO_FILE);
+    }
+    Ok(Caller {
+        spec: row.spec.clone(),
+        site: Arc::clone(site),
+        model,
+        password: match row.gives_password(source, state.meta.now) {
+            _ if row.is_due => Wanted::New,
+            true => Wanted::Again,
+            false => Wanted::None,
+        },
+    })
+}
+
+/// The template of a phone's model. One of the site's own may not have reached this node yet.
+async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Denied> {
+    if let Some(text) = caller.model.template() {
+        return Ok(text.to_owned());
+    }
+    let blob = caller.model.own.ok_or(BROKEN)?;
+    let blobs = Arc::clone(&context.blobs);
+    let reading = tokio::task::spawn_blocking(move || blobs.store().read(blob));
+    let bytes = reading.await.ok().flatten().ok_or(LATER)?;
+    String::from_utf8(bytes).map_err(|_| BROKEN)
+}
+
+/// Commits that a phone gets a password, and returns the one it gets. It is a new one, or the one it
+/// got a moment ago. `None` if another device was faster.
+async fn give_password(
+    context: &NodeContext,
+    phone: &PhoneSpec,
+    source: IpAddr,
+) -> Result<Option<String>, Denied> {
+    let (tenant, mac) = (&phone.tenant, phone.mac);
+    let command = Command::PhoneFetch {
+        phone: mac,
+        from: source,
+        secret: context.vault.seal_phone(tenant, mac, &password()),
+    };
+    match context
+        .commands
+        .propose(&command, limits::COMMIT_DEADLINE)
+        .await
+    {
+        Ok(Reply::PhoneSettings { secret: None }) => Ok(None),
+        Ok(Reply::PhoneSettings {
+            secret: Some(sealed),
+        }) => {
+            let password = context.vault.open_phone(tenant, mac, &sealed);
+            tell_given(mac, source);
+            password.map(Some).ok_or(LATER)
+        }
+        Ok(Reply::Refused(Refusal::NotFound(_))) => Err(NO_FILE),
+        Ok(other) => {
+            tracing::warn!(phone = %mac, reply = ?other, "a phone gets no password");
+            Err(LATER)
+        }
+        Err(why) => {
+            tracing::warn!(phone = %mac, %why, "a phone gets no password yet");
+            Err(LATER)
+        }
+    }
+}
+
+fn tell_given(phone: Mac, source: IpAddr) {
+    tracing::info!(%phone, %source, "a phone gets its password");
+}

@@ -1,0 +1,52 @@
+//! Agents as people call them, where a sentence names some of many.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use strowger_core::acd::agent::AgentRow;
+use strowger_core::state::State;
+
+use super::agent_name;
+
+/// Names agents.
+pub struct Called<'s> {
+    state: &'s State,
+    /// How many agents have each name. They are counted when the first one is named: most of the time nobody is.
+    counts: OnceCell<BTreeMap<String, u32>>,
+}
+
+impl<'s> Called<'s> {
+    /// Nobody is named yet.
+    pub fn new(state: &'s State) -> Self {
+        Self {
+            state,
+            counts: OnceCell::new(),
+        }
+    }
+
+    fn known(&self, agent: &AgentRow) -> Option<String> {
+        agent_name(self.state.site(&agent.tenant)?, &agent.id)
+    }
+
+    fn count(&self) -> BTreeMap<String, u32> {
+        let mut counts: BTreeMap<String, u32> = BTreeMap::new();
+        let agents = self.state.agents.values();
+        for name in agents.filter_map(|agent| self.known(agent)) {
+            *counts.entry(name).or_default() += 1;
+        }
+        counts
+    }
+
+    /// An agent by name; also by id if others have the same name, and by id alone without a name.
+    pub fn name(&self, agent: &AgentRow) -> String {
+        let id = &agent.id;
+        let Some(name) = self.known(agent) else {
+            return id.to_string();
+        };
+        let counts = self.counts.get_or_init(|| self.count());
+        match counts.get(&name) {
+            Some(2..) => format!("{name} ({id})"),
+            _ => name,
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Why nobody calls for a campaign although customers may be called.
+
+use strowger_core::acd::agent::AgentState;
+use strowger_core::site::{CampaignSpec, Site};
+use strowger_core::state::State;
+
+/// The reason why no agent can take a task now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HeldUp {
+    /// No agent is at work who could call.
+    NobodyAtWork,
+    /// Those at work are on pause.
+    OnPause,
+    /// Those at work ring, talk or are in wrap-up.
+    Busy,
+    /// Callers wait for those who are free, and come first.
+    CallersWait,
+}
+
+impl HeldUp {
+    /// Its name in the interface.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NobodyAtWork => "nobody_at_work",
+            Self::OnPause => "on_pause",
+            Self::Busy => "busy",
+            Self::CallersWait => "callers_wait",
+        }
+    }
+
+    /// The same as an operator reads it.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::NobodyAtWork => "no agent is at work who could call",
+            Self::OnPause => "the agents who could call are on pause",
+            Self::Busy => "the agents who could call are busy",
+            Self::CallersWait => "callers wait, and come first",
+        }
+    }
+}
+
+/// Why no agent can take a task of a campaign now; `None` if one can.
+pub fn held_up(state: &State, site: &Site, spec: &CampaignSpec) -> Option<HeldUp> {
+    let mut why = HeldUp::NobodyAtWork;
+    let invited = site.agents.iter();
+    let invited = invited.filter(|(id, agent)| spec.invites(id, agent));
+    for (id, _) in invited {
+        let key = (site.tenant.clone(), id.clone());
+        let Some(row) = state.agents.get(&key) else {
+            continue;
+        };
+        let found = match state.agent_state(row) {
+            AgentState::SignedOut | AgentState::NoPhone => continue,
+            AgentState::Ready if state.callers_for(&key) == 0 => return None,
+            AgentState::Ready => HeldUp::CallersWait,
+            AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => {
+                HeldUp::Busy
+            }
+            AgentState::Paused => HeldUp::OnPause,
+        };
+        // The one that passes soonest is told.
+        if rank(found) > rank(why) {
+            why = found;
+        }
+    }
+    Some(why)
+}
+
+fn rank(why: HeldUp) -> u8 {
+    match why {
+        HeldUp::NobodyAtWork => 0,
+        HeldUp::OnPause => 1,
+        HeldUp::Busy => 2,
+        HeldUp::CallersWait => 3,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn campaign_without_agents_says_that_nobody_is_at_work() {
+        let (state, site) = (State::default(), Site::default());
+        let why = held_up(&state, &site, &CampaignSpec::default());
+        assert_eq!(why, Some(HeldUp::NobodyAtWork));
+    }
+}

@@ -1,0 +1,398 @@
+//! Things in a valid site that may do harm. They are told when the site is checked and when it is applied,
+//! and keep nobody from applying it.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use strowger_core::cluster::address::leads;
+use strowger_core::ids::Extension;
+use strowger_core::pbx::dial_plan::emergency_service;
+use strowger_core::site::{CallerId, DialAs, RouteSpec, Site, TrunkSpec};
+use strowger_dialplan::numbering;
+
+use super::{describe, limit, range, slips};
+
+/// Warnings about a site, each a sentence for people.
+pub fn warnings(site: &Site) -> Vec<String> {
+    let mut found: Vec<String> = unreachable(site).into_iter().collect();
+    found.extend(helpless(site));
+    let unanswered = site.emergency_here.iter();
+    let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
+    found.extend(unanswered.map(|number| {
+        format!(
+            "emergency_here names {number}, and no number of the house answers it: the emergency \
+             service does"
+        )
+    }));
+    found.extend(unled(site));
+    found.extend(not_called_back(site));
+    found.extend(nowhere(site));
+    found.extend(unaccompanied(site));
+    found.extend(incomplete(site));
+    let extensions = site.extensions.keys().map(Extension::as_str);
+    let places = site.parking.keys().chain(site.rooms.keys());
+    let numbers = site.numbers.keys().chain(places).map(String::as_str);
+    found.extend(slips::doubtful(extensions.chain(numbers)));
+    found
+}
+
+/// Addresses that wait for e-mails in vain where the node file names no mail server.
+pub fn unsent(site: &Site) -> Option<String> {
+    let reports = site.reports.values().flat_map(|report| &report.email);
+    let mailboxes = site.mailboxes.all.values();
+    let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
+    let all: BTreeSet<&str> = reports.chain(mailboxes).map(String::as_str).collect();
+    let first = all.first()?;
+    let others = match all.len() {
+        1 => String::new(),
+        count => format!(" and {} more", count - 1),
+    };
+    Some(format!(
+        "nothing can be sent to {first}{others}: the node file names no mail server. Write [mail] into it, on each \
+         machine"
+    ))
+}
+
+/// A site whose phones reach the world, but no emergency service.
+fn helpless(site: &Site) -> Option<String> {
+    let mut trunks = site.trunks.values();
+    let leads_out = trunks.any(|trunk| !trunk.destinations.is_empty());
+    (leads_out && site.emergency.is_empty()).then(|| {
+        "no emergency number is known, and phones that dial one may reach nobody: write `country` into \
+         [tenant], or the numbers into `emergency` there"
+            .to_owned()
+    })
+}
+
+/// Ring groups that nobody can call. Their names are no numbers, though they may look so.
+fn unled(site: &Site) -> Vec<String> {
+    let reached = describe::reached(site);
+    let groups = site.ring_groups.keys();
+    let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
+    let told = unled.map(|name| {
+        format!(
+            "nothing leads to the ring group {name}: write what phones dial into its `numbers`, or name it in a \
+             target"
+        )
+    });
+    told.collect()
+}
+
+/// Queues that call back, by key or for messages, while no route takes the numbers of callers outside.
+fn not_called_back(site: &Site) -> Vec<String> {
+    if site.trunks.is_empty() {
+        return Vec::new();
+    }
+    let may_take = |route: &RouteSpec, beginning: &str| {
+        beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning)
+    };
+    let numbering = &site.numbering;
+    let usual = [
+        "+",
+        &numbering.trunk_prefix,
+        &numbering.international_prefix,
+    ];
+    let leads_out = site
+        .routes
+        .iter()
+        .any(|route| route.gets_line() || usual.iter().any(|beginning| may_take(route, beginning)));
+    let told = site.queues.iter().filter_map(|(name, queue)| {
+        let prefix = &queue.treatment.callback.as_ref()?.prefix;
+        let why = if prefix.is_empty() {
+            (!leads_out).then(|| "no route takes their numbers. Write a [[route]] for them".to_owned())
+        } else {
+            let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
+            (!is_taken).then(|| {
+                format!(
+                    "no route takes numbers behind its callback_prefix {prefix}. Leave that key out, or write \
+                     such a [[route]]"
+                )
+            })
+        };
+        Some(format!("queue {name} cannot call back callers from outside: {}", why?))
+    });
+    told.collect()
+}
+
+/// A site that does not say where it is. Every number with a country code is closed there, and numbers at a
+/// premium inside the country are open, because nobody knows them.
+fn nowhere(site: &Site) -> Option<String> {
+    let is_nowhere = site.numbering.country.is_empty() && !site.routes.is_empty();
+    (is_nowhere && limit::own_rules(site).is_empty()).then(|| {
+        "extensions cannot call numbers that begin with +, 00 or 011, but all others, also expensive ones: write \
+         `country` into [tenant]. Then the own country is open, except for its numbers at a premium"
+            .to_owned()
+    })
+}
+
+/// Own numbers that a carrier would be shown as they stand, though it wants another form, because nobody can tell their
+/// country or area.
+fn incomplete(site: &Site) -> Vec<String> {
+    let extensions = site.extensions.values();
+    let own: BTreeSet<&String> = extensions
+        .filter_map(|spec| spec.caller_id.as_ref())
+        .collect();
+    // A trunk without a rule leads to another exchange of the house, which is shown extensions.
+    let wants = |trunk: &TrunkSpec| {
+        let has_form = trunk.dial_as != DialAs::AsDialled;
+        has_form && !trunk.destinations.is_empty() && trunk.caller_id != CallerId::default()
+    };
+    let trunks = site.trunks.iter().filter(|(_, trunk)| wants(trunk));
+    let told = trunks.filter_map(|(name, trunk)| {
+        let fixed = match &trunk.caller_id {
+            CallerId::Fixed(number) => Some(number),
+            CallerId::Own { .. } => None,
+        };
+        let shown: BTreeSet<&String> = own.iter().copied().chain(fixed).collect();
+        let complete = TrunkSpec {
+            dial_as: DialAs::E164,
+            ..trunk.clone()
+        };
+        let whole = |number: &str| numbering::shown_over(site, &complete, number);
+        let open = shown.into_iter().filter(|number| !whole(number).starts_with('+'));
+        let open: Vec<&str> = open.map(String::as_str).collect();
+        (!open.is_empty()).then(|| {
+            format!(
+                "the carrier of trunk {name} is shown {} as it stands, and not as `dial_as` says: write this caller_id \
+                 with + and the country code",
+                open.join(", ")
+            )
+        })
+    });
+    told.collect()
+}
+
+/// IPv4 addresses that no IPv6 address accompanies. Calls there have no address of ours for the sound of a phone
+/// that has only IPv6.
+fn unaccompanied(site: &Site) -> Option<String> {
+    let all = &site.service_addresses;
+    let led: BTreeSet<IpAddr> = leads(all).map(|(_, lead)| lead).collect();
+    let alone = all
+        .iter()
+        .filter(|one| one.is_ipv4() && !led.contains(*one));
+    let alone: Vec<String> = alone.map(IpAddr::to_string).collect();
+    let is_mixed = !led.is_empty() && !alone.is_empty();
+    is_mixed.then(|| {
+        format!(
+            "phones with IPv6 alone and callers who use {} do not hear each other: write as many IPv6 addresses \
+             into service_addresses as IPv4 ones",
+            alone.join(", ")
+        )
+    })
+}
+
+/// Extensions that phones cannot dial, because they are emergency numbers. Their phones work otherwise, and
+/// ranges such as 100-199 have some, so that they are not refused.
+fn unreachable(site: &Site) -> Option<String> {
+    let extensions = site.extensions.keys().map(Extension::as_str);
+    let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());
+    let taken = range::folded(taken).join(", ");
+    let once = if site.trunks.is_empty() {
+        ", once there is a trunk"
+    } else {
+        ""
+    };
+    (!taken.is_empty()).then(|| {
+        format!(
+            "phones that dial {taken} reach the emergency service, and not the extension of that \
+             number{once}: give it another one"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::site::ReportSpec;
+
+    use super::super::read;
+    use super::*;
+
+    fn told(range: &str, tenant: &str) -> String {
+        told_with(range, tenant, "")
+    }
+
+    fn told_with(range: &str, tenant: &str, more: &str) -> String {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+             domain = \"t.example\"\ncountry = \"49\"\n{tenant}\n[[extension]]\nrange = \"{range}\"\n{more}"
+        );
+        let site = read("site.toml", &text, &BTreeMap::new());
+        warnings(&site.expect("valid").site).join("\n")
+    }
+
+    #[test]
+    fn queue_keys_without_effect_are_reported() {
+        let ineffective = |keys: &str| {
+            let text = format!(
+                "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+                 [[extension]]\nrange = \"1001\"\n[[queue]]\nname = \"main\"\n{keys}"
+            );
+            read("site.toml", &text, &BTreeMap::new())
+                .expect("valid")
+                .ineffective
+        };
+        for (key, needed) in [
+            ("announce_position = true", "announce_s"),
+            ("announce_wait = true", "announce_s"),
+            ("overflow = \"extension:1001\"", "max_length"),
+        ] {
+            let warning = ineffective(key).concat();
+            assert!(
+                warning.starts_with("site.toml:10") && warning.contains(needed),
+                "{key}: {warning}"
+            );
+            assert!(
+                ineffective(&format!("{key}\n{needed} = 30")).is_empty(),
+                "{key}"
+            );
+        }
+    }
+
+    #[test]
+    fn extensions_that_are_emergency_numbers_are_told() {
+        assert_eq!(told("1001-1020", ""), "");
+        let hotel = told("100-119", "");
+        assert!(
+            hotel.starts_with("phones that dial 110, 112 reach"),
+            "{hotel}"
+        );
+        assert!(hotel.contains("once there is a trunk"), "{hotel}");
+        let one = told("112", "");
+        assert!(one.starts_with("phones that dial 112 reach"), "{one}");
+    }
+
+    #[test]
+    fn a_site_without_emergency_numbers_is_told() {
+        let trunk = "[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50:5060\"]\n\
+                     sources = [\"192.0.2.50/32\"]\n";
+        for (tenant, trunk, is_told) in [
+            ("", trunk, true),
+            ("", "", false),
+            ("country = \"49\"\n", trunk, false),
+            ("emergency = [\"112\"]\n", trunk, false),
+        ] {
+            let text = format!(
+                "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+                 domain = \"t.example\"\n{tenant}[[extension]]\nrange = \"1001\"\n{trunk}"
+            );
+            let site = read("site.toml", &text, &BTreeMap::new());
+            let told = warnings(&site.expect("valid").site).join("\n");
+            let has_told = told.contains("no emergency number");
+            assert_eq!(has_told, is_told, "{text}{told}");
+        }
+    }
+
+    #[test]
+    fn a_ring_group_that_nobody_can_call_is_told() {
+        let group = "[[ring_group]]\nname = \"112\"\nmembers = [\"1001\"]\n";
+        let alone = told_with("1001", "", group);
+        assert!(
+            alone.contains("nothing leads to the ring group 112"),
+            "{alone}"
+        );
+        let dialled = format!("{group}numbers = [\"600\"]\n");
+        assert_eq!(told_with("1001", "", &dialled), "");
+    }
+
+    #[test]
+    fn a_queue_that_cannot_call_back_is_told() {
+        let (key, mailbox) = ("callback_key = \"1\"\n", "[[mailbox]]\nqueue = \"main\"\n");
+        let prefixed = |prefix: &str| format!("{key}callback_prefix = \"{prefix}\"\n");
+        let (line, inside) = ("prefix = \"9\"\nstrip = 1", "prefix = \"2\"");
+        for (queue, route, is_told) in [
+            (key, line, false),
+            (mailbox, line, false),
+            (key, "prefix = \"0\"", false),
+            (prefixed("9").as_str(), line, false),
+            (prefixed("8").as_str(), line, true),
+            (key, inside, true),
+            (mailbox, inside, true),
+            ("", inside, false),
+        ] {
+            let more = format!(
+                "[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
+                 [[route]]\n{route}\ntrunk = \"telco\"\n[[queue]]\nname = \"main\"\n{queue}"
+            );
+            let told = told_with("1001", "", &more);
+            let has_told = told.contains("queue main cannot call back");
+            assert_eq!(has_told, is_told, "{more}{told}");
+        }
+    }
+
+    #[test]
+    fn site_that_does_not_say_its_country_is_told() {
+        for (country, is_told) in [
+            ("", true),
+            ("country = \"49\"\n", false),
+            ("countries = [\"DE\"]\n", false),
+        ] {
+            let text = format!(
+                "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+                 domain = \"t.example\"\n{country}[[extension]]\nrange = \"1001\"\n\
+                 [[trunk]]\nname = \"telco\"\ndestinations = [\"sip:198.51.100.5\"]\n\
+                 [[route]]\nprefix = \"0\"\ntrunk = \"telco\"\n"
+            );
+            let site = read("site.toml", &text, &BTreeMap::new());
+            let told = warnings(&site.expect("valid").site).join("\n");
+            let found = told.contains("cannot call numbers that begin with +");
+            assert_eq!(found, is_told, "{told}");
+        }
+    }
+
+    #[test]
+    fn addresses_without_one_of_ipv6_are_told() {
+        let addresses = |all: &[&str]| Site {
+            service_addresses: all.iter().map(|one| one.parse().expect(one)).collect(),
+            ..Site::default()
+        };
+        let pairs = ["192.0.2.1", "192.0.2.2", "fd00::1", "fd00::2"];
+        for fine in [&pairs[..], &pairs[..2], &pairs[2..]] {
+            assert_eq!(unaccompanied(&addresses(fine)), None, "{fine:?}");
+        }
+        let told = unaccompanied(&addresses(&pairs[..3])).expect("a warning");
+        assert!(told.contains("who use 192.0.2.2 do"), "{told}");
+    }
+
+    #[test]
+    fn own_numbers_that_stay_incomplete_are_told() {
+        let told = |tenant: &str, shown: &str| {
+            let trunk = format!(
+                "caller_id = \"{shown}\"\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
+                 dial_as = \"e164\"\ncaller_id = \"{shown}\"\n\
+                 [[trunk]]\nname = \"branch\"\ndestinations = [\"sip:192.0.2.60\"]\ndial_as = \"e164\"\n"
+            );
+            told_with("1001", tenant, &trunk)
+        };
+        for fine in ["+4930123450", "030 123450", "0049 30 123450"] {
+            assert_eq!(told("", fine), "", "{fine}");
+        }
+        assert_eq!(told("area = \"30\"", "1234567"), "");
+        let open = told("", "1234567");
+        let one = "the carrier of trunk telco is shown 1234567 as it stands";
+        assert!(open.starts_with(one) && !open.contains("branch"), "{open}");
+    }
+
+    #[test]
+    fn readers_who_get_no_mail_are_told() {
+        let mut site = Site::default();
+        assert_eq!(unsent(&site), None);
+        let readers = ["boss@a.example", "accounts@a.example"];
+        let report = ReportSpec {
+            email: readers.map(str::to_owned).to_vec(),
+            ..ReportSpec::default()
+        };
+        site.reports.insert("bill".into(), report);
+        let told = unsent(&site).expect("a warning");
+        assert!(told.contains("accounts@a.example and 1 more"), "{told}");
+    }
+
+    #[test]
+    fn odd_names_and_idle_rules_are_told() {
+        let odd = told("10S0", "");
+        assert!(odd.contains("is 1050 meant?"), "{odd}");
+        let idle = told("1001", "emergency_here = [\"112\"]");
+        assert!(idle.contains("emergency_here names 112"), "{idle}");
+    }
+}

@@ -1,0 +1,321 @@
+//! Folders of words: everything that a language needs so that values can be said in it, without a line of code.
+//!
+//! Such a folder has the file `words` with the name of each word and its text, the file `rules` that puts them together,
+//! and, if somebody has spoken them, recordings. The file `said` has examples, which are compared with what the rules
+//! make. `docs/languages.md` describes them. The program brings the folders of `node/sounds`; a site may have others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_core::ivr::number_rules::{JOINT, NUMBER, NumberRules};
+use strowger_core::ivr::prompt_set::joined;
+use strowger_core::ivr::value::{ValueKind, words_by};
+
+use crate::limits;
+
+/// The files of a folder that are texts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Folder<'t> {
+    /// The rules, see [`NumberRules`].
+    pub rules: &'t str,
+    /// A line for each word: its name, and its text if that is another one.
+    pub words: &'t str,
+    /// Examples, such as `number 12 = twelve`.
+    pub said: &'t str,
+}
+
+macro_rules! folder {
+    ($language:literal) => {
+        Folder {
+            rules: include_str!(concat!("../../sounds/", $language, "/rules")),
+            words: include_str!(concat!("../../sounds/", $language, "/words")),
+            said: include_str!(concat!("../../sounds/", $language, "/said")),
+        }
+    };
+}
+
+/// The folders that are part of the program, by the code of their language.
+pub const FOLDERS: [(&str, Folder<'static>); 3] = [
+    ("en", folder!("en")),
+    ("zh", folder!("zh")),
+    ("de", folder!("de")),
+];
+
+/// The folder of the program for a language.
+pub fn folder(code: &str) -> Option<Folder<'static>> {
+    let found = FOLDERS.into_iter().find(|(known, _)| *known == code);
+    found.map(|(_, folder)| folder)
+}
+
+/// The lines of a file that say something, with their numbers.
+fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines = (1..).zip(text.lines().map(str::trim));
+    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+}
+
+/// The names of all words in a file `words`, with their texts.
+pub fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    lines(text).map(|(_, line)| line.split_once(' ').unwrap_or((line, line)))
+}
+
+/// A mistake in a folder of words.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{file}:{line}: {what}")]
+pub struct WordsError {
+    /// The name of the file.
+    pub file: &'static str,
+    /// The line, from 1.
+    pub line: usize,
+    /// The reason why it is wrong.
+    pub what: String,
+}
+
+impl WordsError {
+    fn of_rules(line: usize, what: String) -> Self {
+        let file = "rules";
+        Self { file, line, what }
+    }
+}
+
+/// Refuses a file `words` with very many words, or very long ones.
+fn check_size(text: &str) -> Result<(), WordsError> {
+    let letters = limits::TEXT_LETTERS_MAX;
+    for (count, (line, word)) in (1..).zip(lines(text)) {
+        let what = if count > limits::FOLDER_WORDS_MAX {
+            format!("there are more than {} words", limits::FOLDER_WORDS_MAX)
+        } else if word.chars().count() > letters {
+            format!("this word has more than {letters} letters")
+        } else {
+            continue;
+        };
+        let file = "words";
+        return Err(WordsError { file, line, what });
+    }
+    Ok(())
+}
+
+/// The words and rules of a folder.
+pub struct Lexicon<'t> {
+    rules: NumberRules<'t>,
+    words: BTreeMap<&'t str, &'t str>,
+}
+
+impl<'t> Lexicon<'t> {
+    /// Reads a folder, and compares its examples with what the rules make.
+    ///
+    /// # Errors
+    /// The first mistake.
+    pub fn read(folder: &Folder<'t>) -> Result<Self, WordsError> {
+        let rules = NumberRules::parse(folder.rules);
+        let rules = rules.map_err(|mistake| WordsError::of_rules(mistake.line, mistake.what))?;
+        check_size(folder.words)?;
+        let own = Self {
+            rules,
+            words: words(folder.words).collect(),
+        };
+        for (line, example) in lines(folder.said) {
+            let told = own.check(example);
+            told.map_err(|what| WordsError {
+                file: "said",
+                line,
+                what,
+            })?;
+        }
+        Ok(own)
+    }
+
+    /// Compares an example with what the rules make of its value.
+    fn check(&self, example: &str) -> Result<(), String> {
+        let parts = example.split_once(" = ");
+        let parts = parts.and_then(|(value, wanted)| {
+            let (kind, value) = value.split_once(' ')?;
+            Some((ValueKind::parse(kind)?, value, wanted.trim()))
+        });
+        let Some((kind, value, wanted)) = parts else {
+            return Err("write an example such as `number 12 = twelve`".to_owned());
+        };
+        match self.in_writing(kind, value) {
+            Some(said) if said == wanted => Ok(()),
+            Some(said) => Err(format!("{value} is \"{said}\" by the rules")),
+            None => Err(format!("the rules do not say {value}")),
+        }
+    }
+
+    /// A value in writing; `None` if the rules do not say it.
+    fn in_writing(&self, kind: ValueKind, value: &str) -> Option<String> {
+        let words = words_by(&self.rules, kind, value)?.into_iter();
+        let texts = words.map(|name| self.words.get(name).copied().unwrap_or(name));
+        Some(joined(texts))
+    }
+
+    /// The words that values of this kind need, with their texts.
+    ///
+    /// # Errors
+    /// The rules for such values are missing or say two numbers alike, or one of their words is missing.
+    pub fn needed(&self, kind: ValueKind) -> Result<BTreeMap<&'t str, &'t str>, WordsError> {
+        let mut names: BTreeSet<&'t str> = BTreeSet::new();
+        for set in kind.rules() {
+            if !self.rules.has(set) {
+                let what = format!("there are no rules `%{set}`");
+                return Err(WordsError::of_rules(1, what));
+            }
+            names.extend(self.rules.words(set));
+        }
+        for set in kind.other_rules() {
+            names.extend(self.rules.words(set));
+        }
+        match kind {
+            ValueKind::Text | ValueKind::Digits => names.extend(self.told_apart(0..=9)?),
+            ValueKind::Number | ValueKind::Money(_) => {
+                self.told_apart((0..=110).chain([200, 999, 1_000, 1_001, 10_000, 1_000_000]))?;
+            }
+            ValueKind::Date | ValueKind::Time => {}
+        }
+        if kind == ValueKind::Digits {
+            let is_letter = |name: &&str| matches!(name.as_bytes(), [b'a'..=b'z']);
+            names.extend(self.words.keys().copied().filter(is_letter));
+        }
+        let found = names.into_iter().map(|name| match self.words.get(name) {
+            Some(text) => Ok((name, *text)),
+            None => Err(WordsError {
+                file: "words",
+                line: 1,
+                what: format!("the word `{name}` is missing, which the rules name"),
+            }),
+        });
+        found.collect()
+    }
+
+    /// The words of these numbers. Rules say every number above their last one by that, so two numbers that are said
+    /// alike tell that one rule is missing.
+    fn told_apart(
+        &self,
+        numbers: impl IntoIterator<Item = u64>,
+    ) -> Result<BTreeSet<&'t str>, WordsError> {
+        let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
+        for number in numbers {
+            let Some(words) = self.rules.say(NUMBER, number) else {
+                let what = format!("`%{NUMBER}` does not say {number}");
+                return Err(WordsError::of_rules(1, what));
+            };
+            all.extend(words.iter().copied().filter(|word| *word != JOINT));
+            if let Some(other) = known.insert(words, number) {
+                let what = format!("`%{NUMBER}` says {number} like {other}");
+                return Err(WordsError::of_rules(1, what));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The text of a word.
+    pub fn text(&self, name: &str) -> Option<&'t str> {
+        self.words.get(name).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::ivr::value::Currency;
+
+    use super::*;
+
+    /// Examples that each language has at least.
+    const EXAMPLES: usize = 60;
+
+    #[test]
+    fn values_are_said_as_each_folder_has_them() {
+        for (code, folder) in FOLDERS {
+            let lexicon = Lexicon::read(&folder).unwrap_or_else(|why| panic!("{code}/{why}"));
+            let examples = lines(folder.said).count();
+            assert!(examples >= EXAMPLES, "{code}: {examples}");
+            for (_, kind) in ValueKind::WORDS {
+                let needed = lexicon.needed(kind);
+                let needed = needed.unwrap_or_else(|why| panic!("{code}/{why}"));
+                assert!(needed.len() >= 10, "{code} {kind:?}: {needed:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn amounts_need_only_the_rules_of_their_currency() {
+        let german = folder("de").expect("it is part of the program");
+        let rules = german.rules.replace("%usd:", "%others:");
+        let folder = Folder {
+            rules: &rules,
+            said: "",
+            ..german
+        };
+        let lexicon = Lexicon::read(&folder).expect("valid");
+        let needed = |currency| lexicon.needed(ValueKind::Money(Some(currency)));
+        assert!(needed(Currency::Eur).is_ok());
+        let told = needed(Currency::Usd).expect_err("no rules");
+        assert_eq!(told.to_string(), "rules:1: there are no rules `%usd`");
+    }
+
+    #[test]
+    fn mistakes_in_a_folder_name_file_and_line() {
+        let right = Folder {
+            rules: "%number: zéro; un; deux;",
+            words: "zéro\nun\ndeux",
+            said: "# Numbers\nnumber 2 = deux\n",
+        };
+        assert!(Lexicon::read(&right).is_ok());
+        for (folder, wanted) in [
+            (
+                Folder {
+                    rules: "%number",
+                    ..right
+                },
+                "rules:1: a colon is missing",
+            ),
+            (
+                Folder {
+                    said: "number 1 = une",
+                    ..right
+                },
+                "said:1: 1 is \"un\"",
+            ),
+            (
+                Folder {
+                    said: "\nnumber x = une",
+                    ..right
+                },
+                "said:2: the rules do not say x",
+            ),
+            (
+                Folder {
+                    said: "one = un",
+                    ..right
+                },
+                "said:1: write an example",
+            ),
+        ] {
+            let told = Lexicon::read(&folder).map(|_| ()).expect_err(wanted);
+            assert!(told.to_string().starts_with(wanted), "{told}");
+        }
+        let (long, many) = (limits::TEXT_LETTERS_MAX + 1, limits::FOLDER_WORDS_MAX + 1);
+        for (words, line) in [("x".repeat(long), 1), ("x\n".repeat(many), many)] {
+            let large = Folder {
+                words: &words,
+                ..right
+            };
+            let told = Lexicon::read(&large).map(|_| ()).expect_err("large");
+            assert_eq!((told.file, told.line), ("words", line), "{told}");
+        }
+        let lexicon = Lexicon::read(&right).expect("valid");
+        let told = lexicon.needed(ValueKind::Date).expect_err("no rules");
+        assert_eq!(told.to_string(), "rules:1: there are no rules `%date`");
+        let told = lexicon.needed(ValueKind::Digits).expect_err("no 3");
+        assert_eq!(told.to_string(), "rules:1: `%number` says 3 like 2");
+        let short = Folder {
+            rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
+            words: "0 zéro",
+            said: "",
+        };
+        let lexicon = Lexicon::read(&short).expect("valid");
+        let told = lexicon.needed(ValueKind::Text).expect_err("no 1");
+        assert_eq!(
+            told.to_string(),
+            "words:1: the word `1` is missing, which the rules name"
+        );
+    }
+}

@@ -1,0 +1,7 @@
+//! Prompts, music on hold and text-to-speech.
+
+pub mod lexicon;
+pub mod limits;
+pub mod sounds;
+pub mod system_prompts;
+pub mod tts;

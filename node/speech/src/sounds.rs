@@ -1,0 +1,152 @@
+//! Prompts and music of the sites in force, decoded.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::RwLock;
+use strowger_core::ids::BlobId;
+use strowger_media::Clip;
+use strowger_platform::blobs::BlobSource;
+use tokio::sync::Notify;
+use tracing::warn;
+
+/// Bytes of decoded sounds kept in memory: some four hours. Beyond that, the sounds that were
+/// not used for the longest time are dropped, and read again when they are needed.
+const CLIPS_BYTES_MAX: usize = 512 << 20;
+
+/// Bytes for each sample: as PCM, and in each of the two forms of G.711.
+const SAMPLE_BYTES: usize = 4;
+
+/// Decoded sounds by blob.
+pub struct Sounds {
+    blobs: Arc<dyn BlobSource>,
+    clips: RwLock<Clips>,
+    /// Bytes that they may have in memory.
+    bytes_max: usize,
+}
+
+/// Sounds in memory.
+#[derive(Default)]
+struct Clips {
+    held: HashMap<BlobId, Held>,
+    bytes: usize,
+    /// Counts all requests for sounds.
+    asked: AtomicU64,
+    /// Blobs that were accepted as sounds and cannot be read.
+    unreadable: BTreeSet<BlobId>,
+}
+
+struct Held {
+    clip: Arc<Clip>,
+    /// The value of that counter when it was last requested.
+    asked: AtomicU64,
+}
+
+impl Held {
+    fn bytes(&self) -> usize {
+        self.clip.pcm().len() * SAMPLE_BYTES
+    }
+}
+
+impl Clips {
+    fn get(&self, id: BlobId) -> Option<Arc<Clip>> {
+        let held = self.held.get(&id)?;
+        let now = self.asked.fetch_add(1, Ordering::Relaxed);
+        held.asked.store(now, Ordering::Relaxed);
+        Some(Arc::clone(&held.clip))
+    }
+
+    fn hold(&mut self, id: BlobId, clip: Arc<Clip>, bytes_max: usize) {
+        let asked = AtomicU64::new(self.asked.fetch_add(1, Ordering::Relaxed));
+        let held = Held { clip, asked };
+        self.bytes += held.bytes();
+        let before = self.held.insert(id, held);
+        self.bytes -= before.map_or(0, |held| held.bytes());
+        while self.bytes > bytes_max && self.held.len() > 1 {
+            let asked = |(_, held): &(&BlobId, &Held)| held.asked.load(Ordering::Relaxed);
+            let Some(oldest) = self.held.iter().min_by_key(asked).map(|(id, _)| *id) else {
+                return;
+            };
+            let gone = self.held.remove(&oldest);
+            self.bytes -= gone.map_or(0, |held| held.bytes());
+        }
+    }
+}
+
+impl Sounds {
+    /// Sounds read from `blobs`.
+    pub fn new(blobs: Arc<dyn BlobSource>) -> Self {
+        Self::with_room(blobs, CLIPS_BYTES_MAX)
+    }
+
+    /// The same with room for so many bytes in memory.
+    pub fn with_room(blobs: Arc<dyn BlobSource>, bytes_max: usize) -> Self {
+        Self {
+            blobs,
+            clips: RwLock::default(),
+            bytes_max,
+        }
+    }
+
+    /// Notifies one listener when a blob has arrived at this node.
+    pub fn came(&self) -> Arc<Notify> {
+        self.blobs.came()
+    }
+
+    /// Keeps a sound that is in no file, until others were used more recently. Its id is that of no blob.
+    pub fn keep(&self, id: BlobId, clip: Arc<Clip>) {
+        self.clips.write().hold(id, clip, self.bytes_max);
+    }
+
+    /// The sound of a blob; `None` when this node does not have it (yet).
+    pub fn clip(&self, id: BlobId) -> Option<Arc<Clip>> {
+        {
+            let clips = self.clips.read();
+            if let Some(clip) = clips.get(id) {
+                return Some(clip);
+            }
+            if clips.unreadable.contains(&id) {
+                return None;
+            }
+        }
+        let bytes = self.blobs.blob(id)?;
+        match Clip::from_wav(&bytes) {
+            Ok(clip) => {
+                let clip = Arc::new(clip);
+                let mut clips = self.clips.write();
+                clips.hold(id, Arc::clone(&clip), self.bytes_max);
+                Some(clip)
+            }
+            Err(why) => {
+                warn!(blob = %id, %why, "a sound that was accepted cannot be read");
+                self.clips.write().unreadable.insert(id);
+                None
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn least_recently_used_sounds_are_dropped_first() {
+        let clip = || Arc::new(Clip::from_pcm(vec![0; 100]));
+        let id = |n: u8| BlobId([n; 32]);
+        let mut clips = Clips::default();
+        let three = 3 * 100 * SAMPLE_BYTES;
+        for n in 1..=3 {
+            clips.hold(id(n), clip(), three);
+        }
+        assert!(clips.get(id(1)).is_some());
+        clips.hold(id(3), clip(), three);
+        clips.hold(id(4), clip(), three);
+        let held = [1, 2, 3, 4].map(|n| clips.get(id(n)).is_some());
+        assert_eq!(held, [true, false, true, true]);
+        assert_eq!(clips.bytes, three);
+        clips.hold(id(5), Arc::new(Clip::from_pcm(vec![0; 1_000])), three);
+        assert_eq!(clips.held.len(), 1, "one that is too long is held alone");
+    }
+}

@@ -1,0 +1,470 @@
+//! The announcements that are part of the program, and sentences put together from them.
+//!
+//! `node/sounds` has a folder for each language, with recordings for the two in which the exchange speaks by itself. The
+//! file `words` says what each of them says.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, OnceLock};
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use strowger_core::ids::BlobId;
+use strowger_core::ivr::feature_code_result::{Said, report_words};
+use strowger_core::ivr::prompt_set::{OwnWords, joined};
+use strowger_core::ivr::speech::{Announcement, Language, Word, words};
+use strowger_core::ivr::text::{TextPart, TextSpec};
+use strowger_core::ivr::value::{self, ValueKind};
+use strowger_core::site::Site;
+use strowger_core::voicemail::prompts::{MailWords, mail_words};
+use strowger_media::Clip;
+use tracing::warn;
+
+use crate::lexicon;
+
+/// Said instead of a value that could not be spoken in time.
+pub const NOT_SPOKEN: Word = "not-spoken";
+
+/// The recordings of one language: word and WAV file.
+macro_rules! recordings {
+    ($language:literal, $($word:literal)*) => {
+        &[$((
+            $word,
+            include_bytes!(concat!("../../sounds/", $language, "/", $word, ".wav")).as_slice(),
+        )),*]
+    };
+}
+
+const EN: &[(Word, &[u8])] = recordings!("en",
+    "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "11" "12" "13" "14" "15" "16" "17" "18" "19" "20"
+    "30" "40" "50" "60" "70" "80" "90" "hundred" "thousand" "million" "billion" "and" "minus"
+    "point" "first" "second" "third" "fourth" "fifth" "sixth" "seventh" "eighth" "ninth" "tenth"
+    "eleventh" "twelfth" "thirteenth" "fourteenth" "fifteenth" "sixteenth" "seventeenth"
+    "eighteenth" "nineteenth" "twentieth" "thirtieth" "january" "february" "march" "april" "may"
+    "june" "july" "august" "september" "october" "november" "december" "oh" "am" "pm" "dollar"
+    "dollars" "euro" "euros" "yuan" "cent" "cents" "a" "b" "c" "d" "e" "f" "g" "h" "i" "j" "k" "l"
+    "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z" "not-spoken" "position" "in-line"
+    "wait" "less-than-a-minute" "minute" "minutes" "press" "for-callback" "for-adverts" "to-leave"
+    "callback-kept" "caller-left" "closed" "pin-wrong" "pin-refused" "room-full"
+    "mail-greeting" "mail-saved" "mail-unsaved" "mail-full" "mail-pin" "mail-nothing" "mail-you-have"
+    "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
+    "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
+    "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
+    "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
+    "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
+    "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
+    "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
+
+const ZH: &[(Word, &[u8])] = recordings!("zh",
+    "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "two" "hundred" "thousand" "ten-thousand"
+    "hundred-million" "minus" "point" "month" "day" "night" "morning" "noon" "afternoon" "evening"
+    "yuan" "jiao" "fen" "dollars" "cents" "euros" "euro-cents" "a" "b" "c" "d" "e" "f" "g" "h" "i"
+    "j" "k" "l" "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z" "not-spoken" "position"
+    "in-line" "wait" "less-than-a-minute" "minute" "minutes" "press" "for-callback" "for-adverts"
+    "to-leave" "callback-kept" "caller-left" "closed" "pin-wrong" "pin-refused" "room-full"
+    "mail-greeting" "mail-saved" "mail-unsaved" "mail-full" "mail-pin" "mail-nothing" "mail-you-have"
+    "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
+    "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
+    "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
+    "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
+    "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
+    "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
+    "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
+
+/// The recordings of a language.
+fn recorded(language: Language) -> &'static [(Word, &'static [u8])] {
+    match language {
+        Language::En => EN,
+        Language::Zh => ZH,
+    }
+}
+
+/// The words of a recording, in writing.
+fn written(language: Language, word: Word) -> Option<&'static str> {
+    let folder = lexicon::folder(language.as_str())?;
+    let mut words = lexicon::words(folder.words);
+    words.find_map(|(name, text)| (name == word).then_some(text))
+}
+
+/// A value as it is said in this time zone: a date or time may come with another one.
+fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
+    if !matches!(kind, ValueKind::Date | ValueKind::Time) {
+        return value.into();
+    }
+    let moment: Option<Timestamp> = value.trim().parse().ok();
+    match moment.zip(TimeZone::get(timezone).ok()) {
+        Some((moment, zone)) => moment.to_zoned(zone).datetime().to_string().into(),
+        None => value.into(),
+    }
+}
+
+/// The recorded words of a value in this time zone. `None` if a voice has to speak it.
+pub fn value_words(
+    language: Option<Language>,
+    (kind, value): (ValueKind, &str),
+    timezone: &str,
+) -> Option<Vec<Word>> {
+    value::words(language?, kind, &local(kind, value, timezone))
+}
+
+/// The sounds of a value in words of a site, in this time zone. `None` if a voice has to speak it.
+pub fn own_sounds(
+    own: &OwnWords,
+    (kind, value): (ValueKind, &str),
+    timezone: &str,
+) -> Option<Vec<BlobId>> {
+    own.sounds(kind, &local(kind, value, timezone))
+}
+
+/// A text as a caller with these values hears it, in writing.
+pub fn in_writing(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
+    written_text(text, values, (timezone, None))
+}
+
+/// The same for a text of this site, whose values may be said in words of its own.
+pub fn in_writing_at(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
+    let language = text.own_words.as_ref();
+    let own = language.and_then(|language| site.own_words.get(language));
+    written_text(text, values, (&site.timezone, own))
+}
+
+fn written_text(
+    text: &TextSpec,
+    values: &BTreeMap<String, String>,
+    (timezone, own): (&str, Option<&OwnWords>),
+) -> String {
+    let said = |kind: ValueKind, value: &str| {
+        let own = own.and_then(|own| own.in_writing(kind, &local(kind, value, timezone)));
+        own.or_else(|| {
+            let words = value_words(text.language, (kind, value), timezone)?.into_iter();
+            let language = text.language.unwrap_or_default();
+            Some(joined(
+                words.map(|word| written(language, word).unwrap_or(word)),
+            ))
+        })
+    };
+    let part = |part: &TextPart| match part {
+        TextPart::Fixed { words, .. } => words.clone(),
+        TextPart::Value { name, kind } => {
+            let value = values.get(name).map_or("", String::as_str);
+            said(*kind, value).unwrap_or_else(|| value.to_owned())
+        }
+    };
+    text.parts.iter().map(part).collect()
+}
+
+/// The recordings. Each is decoded when it is first said: a node that starts has talks to connect, and nobody
+/// should wait in silence for words that may never be needed.
+pub struct Speech {
+    recordings: HashMap<(Language, Word), Recording>,
+}
+
+struct Recording {
+    wav: &'static [u8],
+    /// Holds `None` if the file cannot be read.
+    decoded: OnceLock<Option<Clip>>,
+}
+
+impl Speech {
+    /// Lists the recordings of all languages.
+    pub fn load() -> Self {
+        let mut recordings = HashMap::new();
+        for language in Language::ALL {
+            for &(word, wav) in recorded(language) {
+                let decoded = OnceLock::new();
+                recordings.insert((language, word), Recording { wav, decoded });
+            }
+        }
+        Self { recordings }
+    }
+
+    /// The sound of a word; `None` if it has no recording.
+    fn clip(&self, language: Language, word: Word) -> Option<&Clip> {
+        let recording = self.recordings.get(&(language, word))?;
+        let decode = || {
+            Clip::from_wav(recording.wav)
+                .inspect_err(|why| warn!(?language, word, %why, "a recording cannot be read"))
+                .ok()
+        };
+        recording.decoded.get_or_init(decode).as_ref()
+    }
+
+    /// An announcement as one sound. A word without a recording is left out.
+    pub fn say(&self, language: Language, announcement: &Announcement) -> Arc<Clip> {
+        Arc::new(Clip::from_pcm(
+            self.sound(language, &words(language, announcement)),
+        ))
+    }
+
+    /// The same for what is said in a mailbox.
+    pub fn say_in_mailbox(&self, language: Language, said: &[MailWords]) -> Arc<Clip> {
+        let words = said.iter().flat_map(|one| mail_words(language, one));
+        let words: Vec<Word> = words.collect();
+        Arc::new(Clip::from_pcm(self.sound(language, &words)))
+    }
+
+    /// A part of the report on a feature code, in samples.
+    pub fn reported(&self, language: Language, said: &Said) -> Vec<i16> {
+        self.sound(language, &report_words(language, said))
+    }
+
+    /// These words as one sound, in samples. A word without a recording is left out.
+    pub fn sound(&self, language: Language, words: &[Word]) -> Vec<i16> {
+        let clips = words.iter().filter_map(|word| self.clip(language, word));
+        clips.flat_map(Clip::pcm).copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::ivr::numerals::number;
+    use strowger_core::ivr::speech::{Key, QueueAnnouncement};
+
+    use super::*;
+
+    fn value(language: Language, kind: &str, value: &str) -> Vec<Word> {
+        let kind = ValueKind::parse(kind).expect(kind);
+        value_words(Some(language), (kind, value), "UTC").expect("words")
+    }
+
+    /// The day or minute with this number, in a year or day.
+    fn value_at(language: Language, kind: &str, n: i64) -> Vec<Word> {
+        let unit = if kind == "date" { 86_400 } else { 60 };
+        // The year 2028 has 366 days.
+        let moment = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
+        value(language, kind, &moment.expect("a time").to_string())
+    }
+
+    /// Everything that is said in a mailbox.
+    fn of_mailboxes() -> Vec<MailWords> {
+        let count = |new, heard| MailWords::Count { new, heard };
+        vec![
+            MailWords::Greeting,
+            MailWords::Saved,
+            MailWords::Unsaved,
+            MailWords::Full,
+            MailWords::Pin,
+            count(0, 0),
+            count(1, 1),
+            count(2, 2),
+            MailWords::From("1002".to_owned()),
+            MailWords::From(String::new()),
+            MailWords::Choices,
+            MailWords::Deleted,
+            MailWords::Dial,
+            MailWords::PassedOn,
+            MailWords::Refused,
+            MailWords::NoMore,
+            MailWords::Speak,
+            MailWords::GreetingSaved,
+            MailWords::Missing,
+        ]
+    }
+
+    /// Everything that is said after feature codes.
+    fn of_codes() -> Vec<Said> {
+        vec![
+            Said::Refused,
+            Said::NoAgent,
+            Said::SignedOut,
+            Said::Ready,
+            Said::Paused,
+            Said::WrapUp,
+            Said::ChooseOutcome,
+            Said::NoPhone,
+            Said::InCall,
+            Said::Afterwards,
+            Said::Outcome,
+            Said::HelpCalled,
+            Said::NoLastCaller,
+            Said::Waiting(1),
+            Said::Waiting(2),
+            Said::ForwardsTo,
+            Said::ForwardEnded,
+            Said::ForwardsEnded,
+            Said::Silent,
+            Said::Rings,
+        ]
+    }
+
+    #[test]
+    fn every_word_has_a_recording_in_every_language() {
+        let speech = Speech::load();
+        for language in Language::ALL {
+            for (word, _) in recorded(language) {
+                let ms = speech.clip(language, word).map(Clip::duration_ms);
+                let is_short = ms.is_some_and(|ms| (100..20_000).contains(&ms));
+                assert!(is_short, "{language:?} {word}: {ms:?}");
+            }
+        }
+        let full = QueueAnnouncement {
+            position: Some(1),
+            wait_min: Some(1),
+            callback: Key::parse('1'),
+            advert: Key::parse('2'),
+            exit: Key::parse('3'),
+        };
+        let soon = QueueAnnouncement {
+            wait_min: Some(0),
+            ..QueueAnnouncement::default()
+        };
+        let later = QueueAnnouncement {
+            wait_min: Some(2),
+            ..QueueAnnouncement::default()
+        };
+        let announcements = [
+            Announcement::Waiting(full),
+            Announcement::Waiting(soon),
+            Announcement::Waiting(later),
+            Announcement::CallbackKept,
+            Announcement::CallerLeft,
+            Announcement::Closed,
+            Announcement::PinAsked,
+            Announcement::PinWrong(1),
+            Announcement::PinRefused,
+            Announcement::RoomFull,
+            Announcement::SoundMissing,
+            Announcement::NotCalled,
+        ];
+        for language in Language::ALL {
+            let numbers = (0..=1_000).map(|n| n * n * n * 999);
+            let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
+            let said = announcements.iter().flat_map(|one| words(language, one));
+            let days = (1..=366).flat_map(|day| value_at(language, "date", day));
+            let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
+            let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];
+            let amounts = amounts
+                .into_iter()
+                .flat_map(|text| value(language, "money", text));
+            let letters = value(language, "digits", "abcdefghijklmnopqrstuvwxyz");
+            let in_mailbox = of_mailboxes();
+            let in_mailbox = in_mailbox.iter().flat_map(|one| mail_words(language, one));
+            let all = numbers.chain(said).chain(days).chain(times);
+            let after_codes = of_codes();
+            let after_codes = after_codes
+                .iter()
+                .flat_map(|one| report_words(language, one));
+            let all = all.chain(amounts).chain(letters).chain(in_mailbox);
+            let all = all.chain(after_codes);
+            for word in all.chain([NOT_SPOKEN]) {
+                let is_there = speech.recordings.contains_key(&(language, word));
+                assert!(is_there, "{language:?} {word}");
+                assert!(written(language, word).is_some(), "{language:?} {word}");
+            }
+        }
+        let whole = speech.say(Language::En, &announcements[0]).duration_ms();
+        assert!((3_000..20_000).contains(&whole), "{whole} ms");
+    }
+
+    /// Each row: the kind, the value, and how it is said in English and in Chinese.
+    const SAID: &[(&str, &str, &str, &str)] = &[
+        ("number", "0", "zero", "零"),
+        ("number", "2", "two", "二"),
+        ("number", "12", "twelve", "十二"),
+        ("number", "205", "two hundred and five", "两百零五"),
+        (
+            "number",
+            "1,250",
+            "one thousand two hundred and fifty",
+            "一千二百五十",
+        ),
+        ("number", "2005", "two thousand and five", "两千零五"),
+        (
+            "number",
+            "-3.05",
+            "minus three point zero five",
+            "负三点零五",
+        ),
+        ("number", "12,5", "twelve point five", "十二点五"),
+        ("number", "34000", "thirty four thousand", "三万四千"),
+        (
+            "number",
+            "1200000",
+            "one million two hundred thousand",
+            "一百二十万",
+        ),
+        ("number", "300000000", "three hundred million", "三亿"),
+        ("digits", "8-02 K", "eight zero two K", "八零二K"),
+        ("text", "4711", "four seven one one", "四七一一"),
+        ("text", "Anna", "Anna", "Anna"),
+        (
+            "money",
+            "$12.50",
+            "twelve dollars and fifty cents",
+            "十二美元五十美分",
+        ),
+        ("money", "1 USD", "one dollar", "一美元"),
+        (
+            "money",
+            "2.05 €",
+            "two euros and five cents",
+            "两欧元零五欧分",
+        ),
+        ("money", "€0.01", "one cent", "一欧分"),
+        (
+            "money",
+            "¥320.50",
+            "three hundred and twenty point five yuan",
+            "三百二十元五角",
+        ),
+        (
+            "money",
+            "¥12.05",
+            "twelve point zero five yuan",
+            "十二元零五分",
+        ),
+        (
+            "money",
+            "¥12.02",
+            "twelve point zero two yuan",
+            "十二元零二分",
+        ),
+        ("money", "$-5", "minus five dollars", "负五美元"),
+        ("cny", "2", "two yuan", "两元"),
+        ("eur", "1,000.00", "one thousand euros", "一千欧元"),
+        ("usd", "$0", "zero dollars", "零美元"),
+        (
+            "date",
+            "2026-12-24",
+            "December twenty fourth",
+            "十二月二十四号",
+        ),
+        ("date", "2026-03-01", "March first", "三月一号"),
+        (
+            "date",
+            "2026-12-24T20:00:00Z",
+            "December twenty fifth",
+            "十二月二十五号",
+        ),
+        ("date", "2026/10/31", "October thirty first", "十月三十一号"),
+        ("time", "15:30", "three thirty p.m.", "下午三点三十分"),
+        ("time", "00:05", "twelve oh five a.m.", "夜里零点零五分"),
+        ("time", "2026-12-24 14:00", "two p.m.", "下午两点"),
+        (
+            "time",
+            "2026-12-24T01:10:00Z",
+            "nine ten a.m.",
+            "上午九点十分",
+        ),
+    ];
+
+    #[test]
+    fn values_are_said_as_people_say_them() {
+        for (kind, value, english, chinese) in SAID {
+            let values = BTreeMap::from([("it".to_owned(), (*value).to_owned())]);
+            for (language, wanted) in [(Language::En, english), (Language::Zh, chinese)] {
+                let text = TextSpec {
+                    voice: None,
+                    language: Some(language),
+                    own_words: None,
+                    parts: vec![TextPart::Value {
+                        name: "it".to_owned(),
+                        kind: ValueKind::parse(kind).expect(kind),
+                    }],
+                };
+                let said = in_writing(&text, &values, "Asia/Shanghai");
+                assert_eq!(said, *wanted, "{kind} {value}");
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Texts as one caller hears them: parts that are always the same, words that stand for values, and what a program speaks
+//! now.
+//!
+//! Invariant: the caller waits for a voice no longer than [`limits::VALUE_SPOKEN`] for each value. Then a recorded
+//! sentence stands for it.
+
+use std::sync::Arc;
+
+use strowger_core::ids::BlobId;
+use strowger_core::ivr::text::{SpokenPart, SpokenText};
+use strowger_core::ivr::value::{ValueKind, in_figures};
+use strowger_core::site::Site;
+use strowger_media::Clip;
+use strowger_platform::fault::code;
+use tracing::warn;
+
+use super::{Utterance, Voices};
+use crate::limits;
+use crate::sounds::Sounds;
+use crate::system_prompts::{NOT_SPOKEN, Speech, own_sounds, value_words};
+
+/// Puts texts together for the callers of a site.
+pub struct CallerVoice<'s> {
+    /// The words that are part of the program.
+    pub speech: &'s Speech,
+    /// The sounds of the site.
+    pub sounds: &'s Sounds,
+    /// Speaks what is in neither.
+    pub voices: &'s Arc<Voices>,
+    /// The site.
+    pub site: Arc<Site>,
+}
+
+impl CallerVoice<'_> {
+    /// A whole text as one sound.
+    pub async fn put_together(&self, text: &SpokenText) -> Clip {
+        let mut samples: Vec<i16> = Vec::new();
+        for part in &text.parts {
+            if samples.len() >= limits::TEXT_SAMPLES_MAX {
+                warn!("the end of a text is left out, because it lasts too long");
+                break;
+            }
+            match part {
+                SpokenPart::Sound(id) => match self.sounds.clip(*id) {
+                    Some(clip) => samples.extend_from_slice(clip.pcm()),
+                    None => warn!(sound = %id, "a part of a text is missing on this node"),
+                },
+                SpokenPart::Value(kind, value) => {
+                    samples.extend(self.say(text, (*kind, value.as_str())).await);
+                }
+            }
+        }
+        Clip::from_pcm(samples)
+    }
+
+    /// A value in samples.
+    async fn say(&self, text: &SpokenText, (kind, value): (ValueKind, &str)) -> Vec<i16> {
+        let timezone = &self.site.timezone;
+        let short: String = value.chars().take(limits::TEXT_LETTERS_MAX).collect();
+        let own = text.own_words.as_ref();
+        let own = own.and_then(|language| self.site.own_words.get(language));
+        let said = own.and_then(|own| own_sounds(own, (kind, &short), timezone));
+        if let Some(samples) = said.and_then(|sounds| self.samples(&sounds)) {
+            return samples;
+        }
+        let language = text.language.unwrap_or_default();
+        if let Some(words) = value_words(text.language, (kind, &short), timezone) {
+            return self.speech.sound(language, &words);
+        }
+        if !short.contains(char::is_alphanumeric) {
+            return Vec::new();
+        }
+        let read = match (text.language, &text.own_words) {
+            (None, Some(_)) => in_figures(kind, &short),
+            _ => short,
+        };
+        let utterance = Utterance::new(text.voice.as_deref(), &read);
+        let spoken = self.voices.speak_for_all(&utterance, limits::VALUE_SPOKEN);
+        match spoken.await {
+            Ok(clip) => clip.pcm().to_vec(),
+            // The value itself may be about a person, and stays out of the log.
+            Err(why) => {
+                warn!(code = code::SPEECH, %why, "a value cannot be spoken to a caller");
+                let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
+                let own = own.and_then(|word| self.samples(&[word.sound]));
+                own.unwrap_or_else(|| self.speech.sound(language, &[NOT_SPOKEN]))
+            }
+        }
+    }
+
+    /// These sounds as one. `None` if this node lacks one, because without a word a value is another one, and if they
+    /// last too long.
+    fn samples(&self, sounds: &[BlobId]) -> Option<Vec<i16>> {
+        let clips = sounds.iter().map(|id| self.sounds.clip(*id));
+        let clips: Option<Vec<Arc<Clip>>> = clips.collect();
+        let clips = clips?;
+        let length: usize = clips.iter().map(|clip| clip.pcm().len()).sum();
+        let samples = clips.iter().flat_map(|clip| clip.pcm()).copied();
+        (length <= limits::TEXT_SAMPLES_MAX).then(|| samples.collect())
+    }
+}

@@ -1,0 +1,111 @@
+//! Speaks the texts of a site while it is read. Those that the site in force has too are taken from there.
+//!
+//! A request has no time for many texts. Those that are left get a sound that nobody may hear, so that the site is read
+//! to its end. The next request finds what was spoken, and goes on.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use strowger_core::ids::{BlobId, SpeechId};
+use strowger_core::state::State;
+use strowger_media::Clip;
+use strowger_platform::blobs::BlobStore;
+use strowger_platform::fault::{Fault, code};
+use tokio::runtime::Handle;
+
+use super::{Utterance, VoiceError, Voices};
+use crate::limits;
+
+/// A text of a site that was spoken.
+#[derive(Clone, Debug)]
+pub struct Said {
+    /// The text.
+    pub speech: SpeechId,
+    /// Its sound, as a WAV file.
+    pub wav: Vec<u8>,
+}
+
+/// Speaks the texts of a site.
+pub trait Speaks {
+    /// Speaks a text. Blocks until that is done.
+    ///
+    /// # Errors
+    /// [`VoiceError`].
+    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError>;
+}
+
+/// Gives each text a sound that nobody hears, for sites that are only looked at.
+#[derive(Clone, Copy, Debug)]
+pub struct Unheard;
+
+impl Speaks for Unheard {
+    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError> {
+        let speech = utterance.id("");
+        // Each text has another one, as it would have if it were spoken.
+        let samples = speech.0.iter().map(|byte| i16::from(*byte));
+        let wav = Clip::from_pcm(samples.collect()).to_wav();
+        Ok(Said { speech, wav })
+    }
+}
+
+/// Speaks the texts of a site that is to be applied. Call it from a thread that may block, of a runtime.
+pub struct SiteVoice {
+    voices: Arc<Voices>,
+    /// The sounds of texts in force.
+    known: BTreeMap<SpeechId, BlobId>,
+    store: BlobStore,
+    runtime: Handle,
+    /// When the last text must be spoken.
+    pub(super) until: Instant,
+    /// How many texts the site has so far.
+    texts: Cell<usize>,
+    /// Those of them for which there was no time.
+    left: Cell<usize>,
+}
+
+impl SiteVoice {
+    /// A voice for a site that comes in the place of those in force.
+    pub fn new(voices: Arc<Voices>, state: &State, store: &BlobStore) -> Self {
+        let sites = state.sites.values();
+        let known = sites.flat_map(|row| row.site.spoken.iter());
+        Self {
+            voices,
+            known: known.map(|(speech, sound)| (*speech, *sound)).collect(),
+            store: store.clone(),
+            runtime: Handle::current(),
+            until: Instant::now() + limits::SITE_SPOKEN,
+            texts: Cell::new(0),
+            left: Cell::new(0),
+        }
+    }
+
+    /// Says how many texts are left. Such a site must not be applied. `None` once all are spoken.
+    pub fn unfinished(&self) -> Option<Fault> {
+        let (left, texts) = (self.left.get(), self.texts.get());
+        let what = format!("{left} of {texts} texts of this site are still to be spoken");
+        let next = "apply it again: those that were spoken so far are kept";
+        (left > 0).then(|| Fault::new(code::TEXTS_LEFT, what, next))
+    }
+}
+
+impl Speaks for SiteVoice {
+    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError> {
+        self.texts.set(self.texts.get() + 1);
+        let speech = self.voices.id(utterance);
+        let known = self.known.get(&speech);
+        if let Some(wav) = known.and_then(|sound| self.store.read(*sound)) {
+            return Ok(Said { speech, wav });
+        }
+        let left = self.until.saturating_duration_since(Instant::now());
+        let limit = left.min(limits::TEXT_SPOKEN);
+        let spoken = self.runtime.block_on(self.voices.speak(utterance, limit));
+        if left <= limits::TEXT_SPOKEN && matches!(spoken, Err(VoiceError::Late(_))) {
+            self.left.set(self.left.get() + 1);
+            return Unheard.speak(utterance);
+        }
+        let wav = spoken?.to_wav();
+        Ok(Said { speech, wav })
+    }
+}

@@ -1,0 +1,194 @@
+//! Serves the requests and messages of other nodes.
+
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock, Weak};
+
+use strowger_actors::host::ActorHost;
+use strowger_cluster::{Cluster, Lane, PeerHandler};
+use strowger_core::encoding;
+use strowger_core::ports::NodeNumber;
+use strowger_platform::blobs::Blobs;
+use strowger_platform::certificate::Certificates;
+use strowger_platform::limits;
+use strowger_platform::peer::{
+    ACTORS, ActorRequest, EDGE, Held, PeerRequest, Piece, SipMessages, status,
+};
+use strowger_recording::chunk::Passages;
+use strowger_recording::writer::Recordings;
+use strowger_sip::endpoint::Endpoint;
+use strowger_speech::tts::Voices;
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio_util::task::AbortOnDropHandle;
+
+/// A function that takes in one-way messages; false if it does not understand one.
+pub type Messages = dyn Fn(&[u8]) -> bool + Send + Sync;
+
+/// Answers the other daemons; give it to [`Cluster::set_handler`].
+///
+/// The cluster calls it on the thread that carries agreement, heartbeats and leases. So everything
+/// that takes time, or waits for the replicated state, runs on the daemon's own threads.
+pub struct PeerService {
+    own: Weak<Self>,
+    cluster: Cluster,
+    blobs: Arc<Blobs>,
+    certificates: Certificates,
+    daemon: Handle,
+    messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
+    recordings: OnceLock<Arc<Recordings>>,
+    voices: OnceLock<Arc<Voices>>,
+    signalling: OnceLock<Endpoint>,
+    actors: OnceLock<Arc<ActorHost>>,
+}
+
+type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
+
+impl PeerService {
+    /// A service with these blobs that works on the runtime of its caller, and tells when this
+    /// certificate ends. It and the cluster refer to each other: both live as long as the daemon.
+    pub fn new(cluster: &Cluster, blobs: Arc<Blobs>, certificates: Certificates) -> Arc<Self> {
+        Arc::new_cyclic(|own| Self {
+            own: own.clone(),
+            cluster: cluster.clone(),
+            blobs,
+            certificates,
+            daemon: Handle::current(),
+            messages: OnceLock::new(),
+            recordings: OnceLock::new(),
+            voices: OnceLock::new(),
+            signalling: OnceLock::new(),
+            actors: OnceLock::new(),
+        })
+    }
+
+    /// Sets the receiver of one-way messages, which takes them in order. Only the first call counts.
+    /// Earlier messages are dropped, like datagrams.
+    pub fn set_messages(&self, take: Arc<Messages>) {
+        let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
+        if self.messages.set(queue).is_err() {
+            return;
+        }
+        strowger_supervisor::spawn_consumer(
+            "peer-messages",
+            &take,
+            waiting,
+            |take, mut waiting| async move {
+                while let Some((from, body)) = waiting.recv().await {
+                    if !take(&body) {
+                        tracing::debug!(from, "a message of another node was not understood");
+                    }
+                }
+            },
+        );
+    }
+
+    /// Sets the recordings of this node. Only the first call counts. Before it, none are here.
+    pub fn set_recordings(&self, recordings: Arc<Recordings>) {
+        let _ = self.recordings.set(recordings);
+    }
+
+    /// Sets the voices of this node. Only the first call counts. Before it, no sound of a text is kept.
+    pub fn set_voices(&self, voices: Arc<Voices>) {
+        let _ = self.voices.set(voices);
+    }
+
+    /// Sets the signalling of this node. Only the first call counts. Before it, no SIP message is shown.
+    pub fn set_signalling(&self, endpoint: Endpoint) {
+        let _ = self.signalling.set(endpoint);
+    }
+
+    /// Sets the actors of this node. Only the first call counts.
+    pub fn set_actors(&self, host: Arc<ActorHost>) {
+        let _ = self.actors.set(host);
+    }
+
+    /// Does something with the recordings of this node, on a thread that may block.
+    async fn recorded<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Recordings) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let recordings = self.recordings.get().map(Arc::clone);
+        let recordings = recordings.ok_or("this node has no recordings yet")?;
+        let work = tokio::task::spawn_blocking(move || work(&recordings));
+        work.await.map_err(|why| why.to_string())
+    }
+
+    async fn edge(&self, from: NodeNumber, body: &[u8]) -> Result<Vec<u8>, String> {
+        let request = encoding::decode(body).map_err(|_| "unreadable request".to_owned())?;
+        let cluster = &self.cluster;
+        Ok(match request {
+            PeerRequest::Status => encoding::encode(&status(cluster, &self.certificates).await),
+            PeerRequest::Piece(id, offset) => {
+                let piece = self
+                    .blobs
+                    .store()
+                    .piece(id, offset, limits::BLOB_PIECE_BYTES)
+                    .await;
+                encoding::encode(&Piece(piece))
+            }
+            PeerRequest::Hold(ids) => {
+                let mut held = true;
+                for id in ids {
+                    held &= self.blobs.fetch_from(cluster, from, id).await;
+                }
+                encoding::encode(&Held(held))
+            }
+            PeerRequest::Record(passages) => {
+                let held = self.recorded(move |own| own.take_in(&passages));
+                encoding::encode(&Held(held.await?))
+            }
+            PeerRequest::Passages(id) => {
+                let found = self.recorded(move |own| own.store().passages(id));
+                encoding::encode(&Passages(found.await?))
+            }
+            PeerRequest::Passage(id, number) => {
+                let found = self.recorded(move |own| own.store().passage(id, number));
+                encoding::encode(&Piece(found.await?))
+            }
+            PeerRequest::Spoken(spoken) => {
+                let held = match self.voices.get() {
+                    Some(voices) => voices.take_in(spoken).await,
+                    None => false,
+                };
+                encoding::encode(&Held(held))
+            }
+            PeerRequest::Ladder(threads) => {
+                let endpoint = self.signalling.get().cloned();
+                // Many long texts are looked through.
+                let reading = tokio::task::spawn_blocking(move || {
+                    endpoint.map(|endpoint| endpoint.carried(&threads))
+                });
+                let carried = reading.await.map_err(|why| why.to_string())?;
+                encoding::encode(&SipMessages(carried.unwrap_or_default()))
+            }
+        })
+    }
+}
+
+impl PeerHandler for PeerService {
+    fn call(&self, from: NodeNumber, _lane: Lane, body: Vec<u8>) -> Answering<'_> {
+        let own = self.own.upgrade();
+        let work = self.daemon.spawn(async move {
+            match (own, body.split_first()) {
+                (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
+                (Some(own), Some((&ACTORS, rest))) => {
+                    let request: ActorRequest =
+                        encoding::decode(rest).map_err(|_| "unreadable request")?;
+                    let host = own.actors.get().ok_or("this node is starting")?;
+                    Ok(encoding::encode(&request.execute(host)))
+                }
+                _ => Err("no such service".to_owned()),
+            }
+        });
+        // When nobody waits for the answer any more, the work ends.
+        let work = AbortOnDropHandle::new(work);
+        Box::pin(async move { work.await.unwrap_or_else(|why| Err(why.to_string())) })
+    }
+
+    fn message(&self, from: NodeNumber, body: Vec<u8>) {
+        let queue = self.messages.get();
+        if queue.is_none_or(|queue| queue.try_send((from, body)).is_err()) {
+            tracing::debug!(from, "a message of another node was dropped");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The formula of a service level in words, as reports print it beside the number: companies divide by
+//! different callers, and a manager believes the figure that is known in the house.
+
+use strowger_core::statistics::tally::Formula;
+
+use super::Rule;
+
+/// Whole or broken seconds.
+fn seconds(ms: u64) -> String {
+    match ms % 1_000 {
+        0 => format!("{} s", ms / 1_000),
+        rest => format!("{}.{rest:03} s", ms / 1_000),
+    }
+}
+
+/// Says which callers are divided by which.
+pub(super) fn service_level(rule: Rule) -> String {
+    let within = rule.target_ms.map_or_else(
+        || "within the target of their queue".to_owned(),
+        |target| format!("within {}", seconds(target)),
+    );
+    let short = rule.short_ms.map_or_else(
+        || "soon".to_owned(),
+        |short| format!("within {}", seconds(short)),
+    );
+    match rule.formula {
+        Formula::A => format!("answered {within}, divided by all answered"),
+        Formula::B => {
+            format!("answered or gave up {within}, divided by all who were answered or gave up")
+        }
+        Formula::C => {
+            format!("answered {within}, divided by all offered without those who gave up {short}")
+        }
+        Formula::D => format!("answered {within}, divided by all offered"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_formula_says_what_is_divided_by_what() {
+        let rule = |formula, target_ms, short_ms| Rule {
+            formula,
+            target_ms,
+            short_ms,
+        };
+        for (rule, words) in [
+            (
+                rule(Formula::C, Some(20_000), Some(5_000)),
+                "answered within 20 s, divided by all offered without those who gave up within 5 s",
+            ),
+            (
+                rule(Formula::D, None, None),
+                "answered within the target of their queue, divided by all offered",
+            ),
+            (
+                rule(Formula::A, Some(1_500), None),
+                "answered within 1.500 s, divided by all answered",
+            ),
+        ] {
+            assert_eq!(service_level(rule), words);
+        }
+    }
+}

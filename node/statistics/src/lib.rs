@@ -1,0 +1,779 @@
+//! Figures for people and programs: the one place where counts are summed up, live and by
+//! intervals, for the console, the commands, the metrics and reports.
+//!
+//! The figures of queues and agents are stored; those of a team or tenant are sums made here.
+//! Hours, days and months are sums of quarters of an hour in the tenant's time zone, which the
+//! log does not know.
+
+pub mod erlang;
+mod formula_text;
+pub mod limits;
+pub mod mos;
+mod outcomes;
+pub mod rolling;
+
+use std::collections::BTreeMap;
+
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp, Zoned};
+use serde::de::DeserializeOwned;
+use strowger_api::{Figures, PauseTime, WaitClass};
+use strowger_core::acd::agent::AgentRow;
+use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{ClientSpec, Site};
+use strowger_core::state::{State, decode_row};
+use strowger_core::statistics::rules::count;
+use strowger_core::statistics::tally::{
+    Formula, QUARTER_MS, Subject, Tally, figure_key, interval_key, interval_quarter, permille,
+    quarter_of, wait_bound_ms,
+};
+use strowger_core::time::TimeMs;
+
+/// The subjects of figures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Of {
+    /// Each queue.
+    #[default]
+    Queue,
+    /// Each agent.
+    Agent,
+    /// Each team.
+    Team,
+    /// Each client company: the sum of its queues.
+    Client,
+    /// Each tier of customers with a goal for the wait. A caller counts when the wait is over.
+    Tier,
+    /// Each tenant.
+    Tenant,
+    /// Each IVR menu or flow in which calls start.
+    Ivr,
+}
+
+impl Of {
+    /// Its name in the interface.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Queue => "queue",
+            Self::Agent => "agent",
+            Self::Team => "team",
+            Self::Client => "client",
+            Self::Tier => "tier",
+            Self::Ivr => "ivr",
+            Self::Tenant => "tenant",
+        }
+    }
+}
+
+/// Length of the intervals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum By {
+    /// A quarter of an hour.
+    #[default]
+    Quarter,
+    /// An hour.
+    Hour,
+    /// A day of the tenant's time zone.
+    Day,
+    /// A month of the tenant's time zone.
+    Month,
+    /// All the time that is asked for, as one interval. It begins with a quarter of an hour.
+    Whole,
+}
+
+/// How the service level of a group is computed: the formula and target its queues share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Rule {
+    formula: Formula,
+    /// `None` if queues with different targets are added up.
+    target_ms: Option<u64>,
+    /// Callers who give up sooner do not count in SL-C. `None` if that differs.
+    short_ms: Option<u64>,
+}
+
+impl Rule {
+    fn of(site: Option<&Site>, queue: &QueueName) -> Self {
+        let spec = site.and_then(|site| site.queues.get(queue));
+        Self {
+            formula: spec.map_or(Formula::default(), |spec| spec.sl_formula),
+            target_ms: spec.map(|spec| spec.sl_ms),
+            short_ms: spec.map(|spec| spec.short_abandon_ms),
+        }
+    }
+
+    /// The rule of all queues of a site, where they agree.
+    fn shared(site: Option<&Site>) -> Self {
+        let queues = site.into_iter().flat_map(|site| site.queues.keys());
+        Self::of_several(site, queues)
+    }
+
+    /// The rule of several queues, where they agree.
+    fn of_several<'q>(site: Option<&Site>, queues: impl Iterator<Item = &'q QueueName>) -> Self {
+        let rules = queues.map(|queue| Self::of(site, queue));
+        let shared = rules.reduce(|shared, next| Self {
+            formula: if shared.formula == next.formula {
+                shared.formula
+            } else {
+                Formula::default()
+            },
+            target_ms: shared
+                .target_ms
+                .filter(|target| Some(*target) == next.target_ms),
+            short_ms: shared
+                .short_ms
+                .filter(|short| Some(*short) == next.short_ms),
+        });
+        shared.unwrap_or(Self {
+            formula: Formula::default(),
+            target_ms: None,
+            short_ms: None,
+        })
+    }
+}
+
+/// One line of figures: the sum of its subjects.
+struct Group {
+    tenant: TenantId,
+    name: String,
+    rule: Rule,
+    /// The subjects, and whether only what no queue counts is added.
+    parts: Vec<(Subject, bool)>,
+}
+
+/// Everything that has figures of this kind, each with its tenant. Queues and agents that the site has no more
+/// are among them.
+pub fn subjects(state: &State, of: Of) -> Vec<(TenantId, String)> {
+    let groups = groups(state, of).into_iter();
+    groups.map(|group| (group.tenant, group.name)).collect()
+}
+
+/// The lines for `of`, ordered by name.
+fn groups(state: &State, of: Of) -> Vec<Group> {
+    match of {
+        Of::Queue => queues(state),
+        Of::Agent => agents(state),
+        Of::Team => teams(state),
+        Of::Client => clients(state),
+        Of::Tier => tiers(state),
+        Of::Ivr => ivr_entries(state),
+        Of::Tenant => tenants(state),
+    }
+}
+
+fn queues(state: &State) -> Vec<Group> {
+    let known = state.figures.keys().filter_map(|(tenant, subject)| {
+        let Subject::Queue(queue) = subject else {
+            return None;
+        };
+        Some(Group {
+            tenant: tenant.clone(),
+            name: queue.to_string(),
+            rule: Rule::of(state.site(tenant).map(|site| &**site), queue),
+            parts: vec![(subject.clone(), false)],
+        })
+    });
+    known.collect()
+}
+
+/// Agents of the sites, and agents that have figures.
+fn agent_keys(state: &State) -> std::collections::BTreeSet<(TenantId, AgentId)> {
+    let counted = state.figures.keys().filter_map(|(tenant, subject)| {
+        let Subject::Agent(agent) = subject else {
+            return None;
+        };
+        Some((tenant.clone(), agent.clone()))
+    });
+    state.agents.keys().cloned().chain(counted).collect()
+}
+
+fn agents(state: &State) -> Vec<Group> {
+    let group = |(tenant, agent): (TenantId, AgentId)| Group {
+        name: agent.to_string(),
+        rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
+        tenant,
+        parts: vec![(Subject::Agent(agent), false)],
+    };
+    agent_keys(state).into_iter().map(group).collect()
+}
+
+/// Teams with their present members. Agents without a team are left out.
+fn teams(state: &State) -> Vec<Group> {
+    let mut teams: BTreeMap<(TenantId, String), Vec<(Subject, bool)>> = BTreeMap::new();
+    for (tenant, agent) in agent_keys(state) {
+        let site = state.site(&tenant);
+        let spec = site.and_then(|site| site.agents.get(&agent));
+        if let Some(team) = spec.and_then(|spec| spec.team.as_ref()) {
+            let team = teams.entry((tenant, team.to_string())).or_default();
+            team.push((Subject::Agent(agent), false));
+        }
+    }
+    let group = |((tenant, name), parts): ((TenantId, String), _)| Group {
+        rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
+        tenant,
+        name,
+        parts,
+    };
+    teams.into_iter().map(group).collect()
+}
+
+/// The calls of a client company are those of its queues. Its agents may serve others too.
+fn clients(state: &State) -> Vec<Group> {
+    let sites = state.sites.iter();
+    let all = sites.flat_map(|(tenant, row)| {
+        let clients = row.site.clients.iter();
+        clients.map(move |client| (tenant, &*row.site, client))
+    });
+    let group = |(tenant, site, (name, spec)): (&TenantId, &Site, (&ClientName, &ClientSpec))| {
+        let queues = spec.queues.iter();
+        Group {
+            tenant: tenant.clone(),
+            name: name.to_string(),
+            rule: Rule::of_several(Some(site), queues.clone()),
+            parts: queues
+                .map(|queue| (Subject::Queue(queue.clone()), false))
+                .chain([(Subject::Client(name.clone()), false)])
+                .collect(),
+        }
+    };
+    all.map(group).collect()
+}
+
+/// Tiers that have figures, each with its own goal.
+fn tiers(state: &State) -> Vec<Group> {
+    let known = state.figures.keys().filter_map(|(tenant, subject)| {
+        let Subject::Tier(tier) = subject else {
+            return None;
+        };
+        let site = state.site(tenant);
+        let goal = site.and_then(|site| site.tier_spec(Some(tier.as_str()))?.goal_ms);
+        Some(Group {
+            tenant: tenant.clone(),
+            name: tier.clone(),
+            rule: Rule {
+                target_ms: goal,
+                ..Rule::shared(site.map(|site| &**site))
+            },
+            parts: vec![(subject.clone(), false)],
+        })
+    });
+    known.collect()
+}
+
+fn ivr_entries(state: &State) -> Vec<Group> {
+    let entries = state
+        .figures
+        .keys()
+        .filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
+    let groups = entries.map(|(tenant, subject)| Group {
+        tenant: tenant.clone(),
+        name: subject.name().to_owned(),
+        rule: Rule::shared(None),
+        parts: vec![(subject.clone(), false)],
+    });
+    groups.collect()
+}
+
+/// Inbound calls are counted by queues and IVR; agents add their working times and outbound calls.
+fn tenants(state: &State) -> Vec<Group> {
+    let mut tenants: BTreeMap<TenantId, Vec<(Subject, bool)>> = BTreeMap::new();
+    for tenant in state.sites.keys() {
+        tenants.insert(tenant.clone(), Vec::new());
+    }
+    for (tenant, subject) in state.figures.keys() {
+        if matches!(subject, Subject::Queue(_) | Subject::Ivr(_)) {
+            let parts = tenants.entry(tenant.clone()).or_default();
+            parts.push((subject.clone(), false));
+        }
+    }
+    for (tenant, agent) in agent_keys(state) {
+        let parts = tenants.entry(tenant).or_default();
+        parts.push((Subject::Agent(agent), true));
+    }
+    let group = |(tenant, parts): (TenantId, _)| Group {
+        name: tenant.to_string(),
+        rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
+        tenant,
+        parts,
+    };
+    tenants.into_iter().map(group).collect()
+}
+
+/// The counts of a subject up to `now`, including the present state of an agent.
+fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> Tally {
+    let row = state.figures.get(&(tenant.clone(), subject.clone()));
+    let mut tally = row.map(|row| row.tally.clone()).unwrap_or_default();
+    for (_, running) in running(state, tenant, subject, now) {
+        tally.add(&running);
+    }
+    tally
+}
+
+/// The time that an agent has spent in the present state, by quarters of an hour. It is not
+/// stored yet.
+fn running(
+    state: &State,
+    tenant: &TenantId,
+    subject: &Subject,
+    now: TimeMs,
+) -> Vec<(TimeMs, Tally)> {
+    let Subject::Agent(agent) = subject else {
+        return Vec::new();
+    };
+    let agent = state.agents.get(&(tenant.clone(), agent.clone()));
+    agent.map_or_else(Vec::new, |agent| count::uncounted(agent, now))
+}
+
+/// Live figures.
+pub fn live(state: &State, of: Of, now: TimeMs) -> Vec<Figures> {
+    let groups = groups(state, of).into_iter();
+    groups
+        .map(|group| {
+            let (tally, waiting) = sum(state, &group, now);
+            let mut figures = shown(&tally, waiting, group.rule);
+            of.as_str().clone_into(&mut figures.of);
+            figures.tenant = group.tenant.to_string();
+            figures.queue = (of == Of::Queue).then(|| group.name.clone());
+            figures.name = group.name;
+            figures
+        })
+        .collect()
+}
+
+/// When those callers of a queue arrived who wait and can still be answered within its target.
+fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<TimeMs> {
+    let site = state.site(&queue.0);
+    let Some(spec) = site.and_then(|site| site.queues.get(&queue.1)) else {
+        return Vec::new();
+    };
+    let visits = state.waiting(queue).filter_map(|call| call.visit.as_ref());
+    let entered = visits.map(|visit| visit.entered_at);
+    entered
+        .filter(|entered| now.since(*entered) <= spec.sl_ms)
+        .collect()
+}
+
+/// Waiting callers.
+#[derive(Clone, Copy, Default)]
+struct Waiting {
+    all: u64,
+    /// Those of them who can still be answered within the target.
+    in_time: u64,
+}
+
+impl Waiting {
+    fn add(&mut self, other: Self) {
+        self.all += other.all;
+        self.in_time += other.in_time;
+    }
+}
+
+fn sum(state: &State, group: &Group, now: TimeMs) -> (Tally, Waiting) {
+    let mut sum = Tally::default();
+    let mut waiting = Waiting::default();
+    for (subject, outside_queues) in &group.parts {
+        let tally = live_tally(state, &group.tenant, subject, now);
+        sum.add(&if *outside_queues {
+            tally.outside_queues()
+        } else {
+            tally
+        });
+        if let Subject::Queue(queue) = subject {
+            let queue = (group.tenant.clone(), queue.clone());
+            let in_time = in_time(state, &queue, now).len();
+            waiting.add(Waiting {
+                all: state.waiting_count(&queue),
+                in_time: u64::try_from(in_time).unwrap_or(u64::MAX),
+            });
+        }
+    }
+    (sum, waiting)
+}
+
+/// Live figures of all tenants together, of the queues and agents that `counts` names.
+pub fn total(state: &State, now: TimeMs, counts: impl Fn(&Subject) -> bool) -> Figures {
+    let mut sum_all = Tally::default();
+    let mut waiting_all = Waiting::default();
+    let mut rules = Vec::new();
+    for mut group in tenants(state) {
+        group.parts.retain(|(subject, _)| counts(subject));
+        let (tally, waiting) = sum(state, &group, now);
+        sum_all.add(&tally);
+        waiting_all.add(waiting);
+        rules.push(group.rule);
+    }
+    rules.dedup();
+    let rule = match rules.as_slice() {
+        [one] => *one,
+        _ => Rule::shared(None),
+    };
+    let mut figures = shown(&sum_all, waiting_all, rule);
+    "all".clone_into(&mut figures.of);
+    figures
+}
+
+/// Counts as figures of the interface, without a name.
+fn shown(tally: &Tally, waiting: Waiting, rule: Rule) -> Figures {
+    let offered = tally.left() + waiting.all;
+    let judged = offered.saturating_sub(waiting.in_time);
+    let level = |formula| tally.service_level(formula, judged);
+    let pause = |(reason, ms): (&String, &u64)| PauseTime {
+        reason: reason.clone(),
+        paused_ms: *ms,
+    };
+    Figures {
+        offered,
+        answered: tally.answered,
+        abandoned: tally.abandoned,
+        overflowed: tally.overflowed,
+        callback_taken: tally.callback_taken,
+        node_lost: tally.node_lost,
+        waiting: waiting.all,
+        answered_in_target: tally.answered_in_target,
+        abandoned_in_target: tally.abandoned_in_target,
+        short_abandoned: tally.short_abandoned,
+        sl_formula: rule.formula.as_str().to_owned(),
+        sl_target_ms: rule.target_ms,
+        sl_permille: level(rule.formula),
+        sl_a_permille: level(Formula::A),
+        sl_b_permille: level(Formula::B),
+        sl_c_permille: level(Formula::C),
+        sl_d_permille: level(Formula::D),
+        sl_words: formula_text::service_level(rule),
+        asa_ms: tally.mean_wait_ms(),
+        wait_p90_ms: tally.wait_p90_ms(),
+        wait_max_ms: tally.wait_max_ms,
+        answered_wait_ms: tally.answered_wait_ms,
+        aht_ms: tally.mean_handling_ms(),
+        talk_ms: tally.talk_ms,
+        hold_ms: tally.hold_ms,
+        wrap_ms: tally.wrap_ms,
+        ring_ms: tally.ring_ms,
+        offers: tally.offers,
+        missed: tally.missed,
+        missed_permille: tally.missed_share(),
+        adverts: tally.adverts,
+        foretold: tally.foretold,
+        foretold_wait_ms: tally.foretold_wait_ms,
+        foretold_off_ms: tally.foretold_off_ms,
+        transfers: tally.transfers,
+        staffed_ms: tally.staffed_ms,
+        paused_ms: tally.paused_ms,
+        busy_ms: tally.busy_ms,
+        occupancy_permille: tally.occupancy(),
+        surveys: tally.surveys,
+        satisfied_permille: tally.satisfied_share(),
+        called_again: tally.called_again,
+        resolved_permille: tally.resolved_share(),
+        outbound: tally.outbound,
+        outbound_connected: tally.outbound_connected,
+        outbound_talk_ms: tally.outbound_talk_ms,
+        outbound_wrap_ms: tally.outbound_wrap_ms,
+        ivr_calls: tally.ivr_calls,
+        self_service: tally.self_service,
+        containment_permille: permille(tally.self_service, tally.ivr_calls),
+        pauses: tally.pauses.iter().map(pause).collect(),
+        waits: tally
+            .waits
+            .iter()
+            .map(|(class, count)| WaitClass {
+                le_ms: wait_bound_ms(*class),
+                count: *count,
+            })
+            .collect(),
+        ..Figures::default()
+    }
+}
+
+/// The intervals that are asked for.
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    /// Their subjects.
+    pub of: Of,
+    /// Only this one.
+    pub name: Option<String>,
+    /// Their length.
+    pub by: By,
+    /// From the interval that contains this time.
+    pub from: TimeMs,
+    /// Up to this time, without it.
+    pub to: TimeMs,
+}
+
+/// One line of figures, with all that is needed to read its intervals after the state is
+/// unlocked.
+pub struct Source {
+    group: Group,
+    /// The subjects that have the outcomes of the calls.
+    outcomes_of: Vec<Subject>,
+    zone: TimeZone,
+    running: Vec<(TimeMs, Tally)>,
+    /// When those callers arrived who wait and can still be answered within the target.
+    in_time: Vec<TimeMs>,
+    /// When those callers arrived who wait.
+    waiting: Vec<TimeMs>,
+}
+
+/// The part of the state that intervals need. It is cheap, since it is read under the lock.
+pub fn sources(state: &State, wanted: &Wanted, now: TimeMs) -> Vec<Source> {
+    let mut zones: BTreeMap<TenantId, TimeZone> = BTreeMap::new();
+    let groups = groups(state, wanted.of).into_iter();
+    groups
+        .filter(|group| wanted.name.as_ref().is_none_or(|name| *name == group.name))
+        .map(|group| {
+            let zone = zones.entry(group.tenant.clone());
+            let zone = zone
+                .or_insert_with(|| zone_of(state, &group.tenant))
+                .clone();
+            let parts = group.parts.iter();
+            let running = parts
+                .flat_map(|(subject, _)| running(state, &group.tenant, subject, now))
+                .collect();
+            let queues = group.parts.iter().filter_map(|(subject, _)| match subject {
+                Subject::Queue(queue) => Some((group.tenant.clone(), queue.clone())),
+                Subject::Agent(_) | Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => None,
+            });
+            let queues: Vec<_> = queues.collect();
+            let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));
+            let in_time = in_time.collect();
+            let waiting = queues.iter().flat_map(|queue| state.waiting(queue));
+            let waiting = waiting.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
+            let waiting = waiting.collect();
+            Source {
+                outcomes_of: outcomes::subjects(wanted.of, &group),
+                group,
+                zone,
+                running,
+                in_time,
+                waiting,
+            }
+        })
+        .collect()
+}
+
+/// The same for one agent, without a look at the others, and without the outcomes of the calls.
+pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
+    let (tenant, subject) = (agent.tenant.clone(), Subject::Agent(agent.id.clone()));
+    Source {
+        outcomes_of: Vec::new(),
+        zone: zone_of(state, &tenant),
+        running: running(state, &tenant, &subject, now),
+        in_time: Vec::new(),
+        waiting: Vec::new(),
+        group: Group {
+            rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
+            name: agent.id.to_string(),
+            tenant,
+            parts: vec![(subject, false)],
+        },
+    }
+}
+
+/// The time zone of a tenant.
+pub fn zone_of(state: &State, tenant: &TenantId) -> TimeZone {
+    let name = state.site(tenant).map(|site| site.timezone.as_str());
+    let zone = name.and_then(|name| TimeZone::get(name).ok());
+    zone.unwrap_or(TimeZone::UTC)
+}
+
+/// One response would have to read too many quarters of an hour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "more than {} quarters of an hour would have to be read",
+    limits::QUARTERS_READ_MAX
+)]
+pub struct TooMany;
+
+/// The figures of each interval in which something was counted, by group and time.
+///
+/// # Errors
+/// [`TooMany`] when the range is too wide.
+pub fn intervals(
+    rows: &dyn RowsRead,
+    sources: Vec<Source>,
+    wanted: &Wanted,
+) -> Result<Vec<Figures>, TooMany> {
+    let (mut left, mut outcomes_left) = (limits::QUARTERS_READ_MAX, limits::QUARTERS_READ_MAX);
+    let mut list = Vec::new();
+    for source in sources {
+        let mut sums: BTreeMap<(TimeMs, TimeMs), Tally> = BTreeMap::new();
+        let begin = bounds(wanted.from, wanted.by, &source.zone).0;
+        let is_whole = wanted.by == By::Whole;
+        if is_whole {
+            // It has a line even if nothing was counted.
+            sums.insert((begin, wanted.to), Tally::default());
+        }
+        let interval = |quarter: TimeMs| match is_whole {
+            true => (begin, wanted.to),
+            false => bounds(quarter, wanted.by, &source.zone),
+        };
+        let mut take = |quarter: TimeMs, tally: &Tally| {
+            if quarter >= begin && quarter < wanted.to {
+                sums.entry(interval(quarter)).or_default().add(tally);
+            }
+        };
+        let quarters = (begin, wanted.to);
+        for (subject, outside_queues) in &source.group.parts {
+            let of = (Table::Interval, &source.group.tenant, subject);
+            scan(rows, of, quarters, &mut left, |at, tally: Tally| {
+                if *outside_queues {
+                    take(at, &tally.outside_queues());
+                } else {
+                    take(at, &tally);
+                }
+            })?;
+        }
+        for (quarter, tally) in &source.running {
+            take(*quarter, tally);
+        }
+        let mut ended = outcomes::read(rows, &source, quarters, &mut outcomes_left, interval)?;
+        for interval in ended.keys() {
+            // The agent may have talked in an earlier interval than the one in which the call ended.
+            sums.entry(*interval).or_default();
+        }
+        for ((from, to), tally) in sums {
+            let mut figures = shown(&tally, Waiting::default(), source.group.rule);
+            let ended = ended.remove(&(from, to)).unwrap_or_default();
+            figures.outcomes = outcomes::tree(&ended);
+            // A caller counts as offered in the interval of arrival, even if the call ended later.
+            figures.offered = tally.entered;
+            let came = |arrivals: &[TimeMs]| {
+                let came = arrivals.iter().filter(|at| (from..to).contains(at));
+                u64::try_from(came.count()).unwrap_or(u64::MAX)
+            };
+            figures.waiting = came(&source.waiting);
+            let in_time = came(&source.in_time);
+            let judged = tally.entered.saturating_sub(in_time);
+            let level = |formula| tally.service_level(formula, judged);
+            figures.sl_permille = level(source.group.rule.formula);
+            figures.sl_c_permille = level(Formula::C);
+            figures.sl_d_permille = level(Formula::D);
+            wanted.of.as_str().clone_into(&mut figures.of);
+            figures.tenant = source.group.tenant.to_string();
+            figures.name.clone_from(&source.group.name);
+            figures.queue = (wanted.of == Of::Queue).then(|| source.group.name.clone());
+            figures.from_at = Some(from.rfc3339());
+            figures.to_at = Some(to.rfc3339());
+            list.push(figures);
+        }
+    }
+    Ok(list)
+}
+
+/// Reads the stored quarters of a subject in a table, at most `left`.
+fn scan<T: DeserializeOwned>(
+    rows: &dyn RowsRead,
+    (table, tenant, subject): (Table, &TenantId, &Subject),
+    (from, to): (TimeMs, TimeMs),
+    left: &mut usize,
+    mut take: impl FnMut(TimeMs, T),
+) -> Result<(), TooMany> {
+    let prefix = figure_key(tenant, subject);
+    let before = TimeMs(quarter_of(from).0.saturating_sub(1));
+    let mut after = interval_key(tenant, subject, before);
+    loop {
+        let page = rows.scan(table, &prefix, Some(&after), limits::QUARTERS_PER_READ);
+        let Some((last, _)) = page.last() else {
+            return Ok(());
+        };
+        after.clone_from(last);
+        for (key, value) in page {
+            let Some(quarter) = interval_quarter(&key).filter(|quarter| *quarter < to) else {
+                return Ok(());
+            };
+            *left = left.checked_sub(1).ok_or(TooMany)?;
+            if let Some(tally) = decode_row(&value) {
+                take(quarter, tally);
+            }
+        }
+    }
+}
+
+/// Beginning and end of the interval that contains `at`.
+fn bounds(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
+    let quarter = quarter_of(at);
+    let local = || {
+        let ms = i64::try_from(quarter.0).unwrap_or(i64::MAX);
+        let stamp = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+        stamp.to_zoned(zone.clone())
+    };
+    let ms = |zoned: &Zoned| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
+    let found = match by {
+        By::Quarter | By::Whole => None,
+        // Go back by minutes, so that the hour that the clock shows twice counts as two.
+        By::Hour => {
+            let past = u64::try_from(local().minute()).unwrap_or(0) * 60_000;
+            let begin = TimeMs(quarter.0.saturating_sub(past));
+            Some((begin, begin.plus(4 * QUARTER_MS)))
+        }
+        By::Day => {
+            let begin = local().start_of_day().ok();
+            // Go on by one day, whatever the clock does, and then back to the beginning of that
+            // day.
+            let next = |begin: &Zoned| {
+                let day = begin.checked_add(jiff::Span::new().days(1)).ok()?;
+                day.start_of_day().ok()
+            };
+            begin.and_then(|begin| Some((ms(&begin), ms(&next(&begin)?))))
+        }
+        By::Month => {
+            let first = local().first_of_month().and_then(|day| day.start_of_day());
+            let next = |first: &Zoned| {
+                let month = first.checked_add(jiff::Span::new().months(1)).ok()?;
+                month.start_of_day().ok()
+            };
+            let first = first.ok();
+            first.and_then(|first| Some((ms(&first), ms(&next(&first)?))))
+        }
+    };
+    found.unwrap_or_else(|| (quarter, quarter.plus(QUARTER_MS)))
+}
+
+/// The beginning of the day in which `at` lies.
+pub fn day_of(at: TimeMs, zone: &TimeZone) -> TimeMs {
+    bounds(at, By::Day, zone).0
+}
+
+/// The day or month in which `at` lies: its beginning, and that of the next one.
+pub fn period_of(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
+    bounds(at, by, zone)
+}
+
+/// A time by the clock of a time zone, in a form such as `%Y-%m-%d`.
+pub fn written(at: TimeMs, zone: &TimeZone, form: &str) -> String {
+    let ms = i64::try_from(at.0).unwrap_or(i64::MAX);
+    let stamp = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+    stamp.to_zoned(zone.clone()).strftime(form).to_string()
+}
+
+/// How a service level with this target is counted, in words.
+pub fn level_words(formula: Formula, target_ms: u64) -> String {
+    formula_text::service_level(Rule {
+        formula,
+        target_ms: Some(target_ms),
+        short_ms: None,
+    })
+}
+
+/// A time as requested: RFC 3339, or in the time zone, a day such as `2026-11-22` or a time such as
+/// `2026-11-22T09:00` or `2026-11-22 09:00`.
+pub fn moment(text: &str, zone: &TimeZone) -> Option<TimeMs> {
+    let stamp = text.parse::<Timestamp>().ok().or_else(|| {
+        let local = text.parse::<jiff::civil::DateTime>().ok()?;
+        Some(local.to_zoned(zone.clone()).ok()?.timestamp())
+    })?;
+    u64::try_from(stamp.as_millisecond()).ok().map(TimeMs)
+}
+
+/// How far back intervals go by default.
+pub fn default_span(by: By) -> SignedDuration {
+    match by {
+        By::Quarter | By::Hour | By::Whole => SignedDuration::from_hours(24),
+        By::Day => SignedDuration::from_hours(31 * 24),
+        By::Month => SignedDuration::from_hours(366 * 24),
+    }
+}
+
+#[cfg(test)]
+mod tests;

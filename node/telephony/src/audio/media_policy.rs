@@ -1,0 +1,207 @@
+//! The terms of a leg's sound, by the site and before the far end describes its own: the address
+//! that the far end is told, whether the sound is encrypted, and for a trunk its codecs and the way of its
+//! keys.
+
+use std::net::IpAddr;
+
+use strowger_core::call::{Caller, Codec};
+use strowger_core::ids::{CallId, LegId, TrunkName};
+use strowger_core::site::{KeysAs, Secure, Site};
+use strowger_core::state::Of;
+use strowger_media::NewLeg;
+
+use super::playback::key_of;
+use super::session::Offer;
+use crate::Shared;
+
+/// The terms of a session.
+#[derive(Clone, Debug)]
+pub struct Terms {
+    /// The call of the leg.
+    pub call: CallId,
+    /// The service address whose ports it has.
+    pub address: IpAddr,
+    /// That address as the far end knows it.
+    pub seen_as: IpAddr,
+    /// The codecs of the trunk, the preferred one first; empty without such a wish.
+    pub codecs: Vec<Codec>,
+    /// All that may be agreed without such a wish.
+    pub usual: &'static [Codec],
+    /// How keys travel.
+    pub keys: KeysAs,
+    /// How much the sound has to be encrypted.
+    pub secure: Secure,
+}
+
+impl Terms {
+    /// The terms for a far end at `host`, which is reached over this trunk or is a phone.
+    pub fn new(
+        shared: &Shared,
+        call: CallId,
+        (address, host): (IpAddr, IpAddr),
+        trunk: Option<&Of<TrunkName>>,
+    ) -> Self {
+        let (codecs, keys) = {
+            let state = shared.state.read();
+            let spec = trunk.and_then(|(tenant, name)| state.site(tenant)?.trunks.get(name));
+            spec.map_or_else(Default::default, |spec| (spec.codecs.clone(), spec.keys))
+        };
+        Self {
+            call,
+            address: shared.face(address, host).unwrap_or(address),
+            seen_as: shared.seen_from(host, address),
+            codecs,
+            usual: usual(trunk.is_some()),
+            keys,
+            secure: Secure::Off,
+        }
+    }
+
+    /// A leg with these terms, as the RTP engine opens it.
+    pub fn leg(&self, leg: LegId) -> NewLeg {
+        let (key, call) = (key_of(leg), Some(self.call.0));
+        NewLeg { key, call }
+    }
+
+    /// The same terms with this wish of the site for encryption.
+    #[must_use]
+    pub fn secured(self, secure: Secure) -> Self {
+        Self { secure, ..self }
+    }
+
+    /// The codecs to offer, if the other party of the call has `liked`. G.722 and Opus are among them
+    /// only if that party has them too, or the trunk has nothing else.
+    pub fn codecs(&self, mut liked: Vec<Codec>) -> Vec<Codec> {
+        if self.codecs.is_empty() {
+            liked.retain(|codec| self.usual.contains(codec));
+            return and(liked, &Codec::G711);
+        }
+        let fits = |codec: &Codec| !codec.is_wide() || liked.contains(codec);
+        let fitting: Vec<Codec> = self.codecs.iter().copied().filter(fits).collect();
+        if fitting.is_empty() {
+            self.codecs.clone()
+        } else {
+            fitting
+        }
+    }
+
+    /// The same for a session that goes on: those agreed `before` stay, even if the site has
+    /// changed.
+    pub fn codecs_after(&self, before: Vec<Codec>) -> Vec<Codec> {
+        if self.codecs.is_empty() {
+            and(before, &Codec::G711)
+        } else {
+            and(before, &self.codecs)
+        }
+    }
+
+    /// The codecs that the far end may offer.
+    pub fn accepted(&self) -> &[Codec] {
+        if self.codecs.is_empty() {
+            self.usual
+        } else {
+            &self.codecs
+        }
+    }
+}
+
+/// Codecs that may be agreed where the site names none. Phones may have any. A trunk has Opus only if
+/// the site names it, because few carriers take it.
+fn usual(is_trunk: bool) -> &'static [Codec] {
+    if is_trunk {
+        &Codec::UNNAMED
+    } else {
+        &Codec::ALL
+    }
+}
+
+/// These codecs first, then the others of `more`.
+pub fn and(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
+    for codec in more {
+        if !codecs.contains(codec) {
+            codecs.push(*codec);
+        }
+    }
+    codecs
+}
+
+/// True if the offer of a caller has a codec that the caller's trunk may have.
+pub fn is_offered(site: &Site, from: &Caller, offer: &Offer) -> bool {
+    let trunk = from.trunk.as_ref().and_then(|name| site.trunks.get(name));
+    let wanted = match trunk {
+        Some(trunk) if !trunk.codecs.is_empty() => &*trunk.codecs,
+        _ => usual(trunk.is_some()),
+    };
+    wanted.iter().any(|codec| offer.codecs.contains(codec))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use strowger_core::site::TrunkSpec;
+
+    use super::*;
+
+    const A: Codec = Codec::Pcma;
+    const U: Codec = Codec::Pcmu;
+    const W: Codec = Codec::G722;
+    const O: Codec = Codec::Opus;
+
+    #[test]
+    fn codecs_of_a_trunk_come_in_its_order_and_no_others() {
+        for (own, liked, offered, resumed) in [
+            (&[][..], &[A][..], &[A, U][..], &[A, U][..]),
+            (&[], &[U, A], &[U, A], &[U, A]),
+            (&[A, U], &[U, A], &[A, U], &[U, A]),
+            (&[A], &[U], &[A], &[U, A]),
+            // G.722 comes only with a party that has it.
+            (&[], &[W, A], &[W, A, U], &[W, A, U]),
+            (&[W, A], &[A, U], &[A], &[A, U, W]),
+            (&[A, W], &[W, U], &[A, W], &[W, U, A]),
+            (&[W], &[U], &[W], &[U, W]),
+            // So does Opus, on a trunk only if the site names it.
+            (&[], &[O, U], &[U, A], &[O, U, A]),
+            (&[O, A], &[O, U], &[O, A], &[O, U, A]),
+            (&[O, A], &[W, U], &[A], &[W, U, O, A]),
+        ] {
+            let terms = Terms {
+                call: CallId(1),
+                address: Ipv4Addr::LOCALHOST.into(),
+                seen_as: Ipv4Addr::LOCALHOST.into(),
+                codecs: own.to_vec(),
+                usual: usual(true),
+                keys: KeysAs::Events,
+                secure: Secure::Off,
+            };
+            assert_eq!(terms.codecs(liked.to_vec()), offered, "{own:?} {liked:?}");
+            assert_eq!(terms.codecs_after(liked.to_vec()), resumed, "{own:?}");
+        }
+    }
+
+    #[test]
+    fn trunk_with_one_codec_takes_only_offers_that_have_it() {
+        let spec = TrunkSpec {
+            codecs: vec![A],
+            ..TrunkSpec::default()
+        };
+        let mut site = Site::default();
+        site.trunks.insert("telco".into(), spec);
+        let from = |trunk: Option<&str>| Caller {
+            trunk: trunk.map(TrunkName::from),
+            ..Caller::at_extension("1001".into())
+        };
+        let offer = |codecs: &[Codec]| Offer {
+            sdp: None,
+            codecs: codecs.to_vec(),
+        };
+        let over = from(Some("telco"));
+        assert!(is_offered(&site, &over, &offer(&[U, A])));
+        assert!(!is_offered(&site, &over, &offer(&[U])));
+        assert!(is_offered(&site, &from(None), &offer(&[U])));
+        assert!(is_offered(&site, &from(None), &offer(&[O])));
+        site.trunks.insert("other".into(), TrunkSpec::default());
+        assert!(is_offered(&site, &from(Some("other")), &offer(&[O, W])));
+        assert!(!is_offered(&site, &from(Some("other")), &offer(&[O])));
+    }
+}

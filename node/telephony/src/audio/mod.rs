@@ -1,0 +1,10 @@
+//! The media of a leg: SDP negotiation, policies, prompts and quality monitoring.
+
+pub mod allowed_hosts;
+pub mod media_policy;
+pub mod no_audio_alarm;
+pub mod playback;
+pub mod quality;
+pub mod rtp_timeout;
+pub mod session;
+pub mod srtp_policy;

@@ -1,0 +1,337 @@
+//! An alarm when talk after talk has no sound in either direction, as when a firewall drops all RTP. Nobody is missed
+//! by somebody who is heard then, so that no single call looks wrong.
+//!
+//! One such talk proves nothing: both phones may be muted, or a program tests the signalling alone. So several talks
+//! of phones at several hosts are needed, and no far end heard at the same node since. Every node looks at the calls of
+//! all nodes, because phones use the addresses of several; the one that leads tells.
+//!
+//! The same for the carrier of a trunk, if only the house is heard in talk after talk. A single one is an alarm while it
+//! lasts; this one stays until the carrier is heard.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_core::call::quality::LiveQuality;
+use strowger_core::call::{CallRow, LegRole, LegRow};
+use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::fault::code;
+use strowger_sip::message::Uri;
+
+use super::quality;
+use crate::Shared;
+
+/// How often the calls are looked at. People soon hang up when they hear nothing.
+const LOOK: Duration = Duration::from_secs(2);
+/// So many talks without sound raise the alarm.
+const TALKS_MIN: usize = 3;
+/// Phones at so many hosts have to take part in them: programs that test the signalling run at one or two.
+const HOSTS_MIN: usize = 3;
+/// They have to lie within this time, ms.
+const WITHIN_MS: u64 = 600_000;
+/// The alarm ends this long after the last of them even if nobody is heard, ms.
+const STANDS_MS: u64 = 86_400_000;
+/// Talks that are remembered, the newest.
+const TALKS_MAX: usize = 64;
+/// A carrier that was missed for so long in a talk, ms, is missed alone: the other party would be missed by now too.
+const MISSED_MS: u64 = 3_000;
+/// The key of the alarm about all talks.
+const KEY: &str = "talks";
+
+/// A talk in which neither far end was ever heard.
+struct Talk {
+    node: NodeId,
+    /// The hosts of its phones, as they have named them.
+    phones: Vec<String>,
+    /// When it was seen last.
+    at: TimeMs,
+}
+
+/// The calls of all nodes at one moment.
+#[derive(Default)]
+struct Seen {
+    silent: BTreeMap<CallId, Talk>,
+    /// Nodes to which a far end has sent something in the last seconds.
+    heard: BTreeSet<NodeId>,
+    /// Talks over trunks, each with whether the carrier is heard. If it is not, the house is.
+    over: Vec<(TrunkName, CallId, bool)>,
+}
+
+/// Talks over each trunk in which only the house was heard, since its carrier was heard last; with the time of each.
+#[derive(Default)]
+struct Carriers(BTreeMap<TrunkName, BTreeMap<CallId, TimeMs>>);
+
+impl Carriers {
+    fn note(&mut self, over: &[(TrunkName, CallId, bool)], now: TimeMs) {
+        for (name, call, _) in over.iter().filter(|(.., is_heard)| !is_heard) {
+            let talks = self.0.entry(name.clone()).or_default();
+            talks.insert(*call, now);
+            if talks.len() > TALKS_MAX {
+                talks.pop_first();
+            }
+        }
+        for (name, ..) in over.iter().filter(|(.., is_heard)| *is_heard) {
+            // The name stays, so that the end of the alarm is told.
+            self.0.entry(name.clone()).or_default().clear();
+        }
+        for talks in self.0.values_mut() {
+            talks.retain(|_, at| now.since(*at) < STANDS_MS);
+        }
+    }
+
+    fn tell(&self, conditions: &Conditions, ports: &str, leads: bool) {
+        for (name, talks) in &self.0 {
+            if !leads || talks.len() < TALKS_MIN {
+                conditions.clear(code::NO_SOUND, name.as_str());
+                continue;
+            }
+            let what = format!(
+                "the last {} talks over trunk {name} had no sound from the carrier",
+                talks.len()
+            );
+            let next = format!(
+                "open {ports} (UDP) in the firewall for the carrier, and lead them to the service addresses; behind a \
+                 router, write its address into `[public]` of the site"
+            );
+            conditions.raise(
+                code::NO_SOUND,
+                name.as_str(),
+                Severity::Critical,
+                what,
+                next,
+            );
+        }
+    }
+}
+
+/// The talks without sound since somebody was heard at their node.
+#[derive(Default)]
+struct Soundless {
+    talks: BTreeMap<CallId, Talk>,
+}
+
+impl Soundless {
+    fn stands(&self) -> bool {
+        let phones = self.talks.values().flat_map(|talk| &talk.phones);
+        let phones: BTreeSet<&String> = phones.collect();
+        self.talks.len() >= TALKS_MIN && phones.len() >= HOSTS_MIN
+    }
+
+    fn note(&mut self, seen: Seen, now: TimeMs) {
+        let kept_ms = if self.stands() { STANDS_MS } else { WITHIN_MS };
+        self.talks.extend(seen.silent);
+        self.talks
+            .retain(|_, talk| !seen.heard.contains(&talk.node) && now.since(talk.at) < kept_ms);
+        while self.talks.len() > TALKS_MAX {
+            // Later calls have higher ids.
+            self.talks.pop_first();
+        }
+    }
+
+    fn tell(&self, conditions: &Conditions, ports: &str, leads: bool) {
+        if !leads || !self.stands() {
+            return conditions.clear(code::NO_SOUND, KEY);
+        }
+        let nodes: BTreeSet<NodeId> = self.talks.values().map(|talk| talk.node).collect();
+        let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+        let what = format!(
+            "talks have no sound in either direction: the last {} at {}",
+            self.talks.len(),
+            nodes.join(", ")
+        );
+        let next = format!(
+            "open {ports} (UDP) in the firewall, to and from the service addresses, for phones and carriers"
+        );
+        conditions.raise(code::NO_SOUND, KEY, Severity::Critical, what, next);
+    }
+}
+
+/// The ports of the sound, in words.
+fn named(ports: Option<RangeInclusive<u16>>) -> String {
+    ports.map_or_else(
+        || "the ports of `[listen] rtp`".to_owned(),
+        |ports| format!("ports {} to {}", ports.start(), ports.end()),
+    )
+}
+
+/// The trunk beyond which the far end of a leg is.
+fn trunk_of<'c>(call: &'c CallRow, leg: &'c LegRow) -> Option<&'c TrunkName> {
+    match &leg.role {
+        LegRole::Trunk(name, _) => Some(name),
+        LegRole::Caller => call.from.trunk.as_ref(),
+        LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
+    }
+}
+
+/// The host in a Contact.
+fn host(contact: &str) -> Option<String> {
+    Uri::parse(contact).map(|uri| uri.host)
+}
+
+/// Finds talks without sound, and nodes at which somebody is heard.
+fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
+    let mut seen = Seen::default();
+    for call in state.calls.values() {
+        let mut unheard = Vec::new();
+        let (mut carriers, mut house, mut is_quiet) = (Vec::new(), false, false);
+        for leg in call.legs.iter().filter(|leg| leg.ended_at.is_none()) {
+            let trunk = trunk_of(call, leg);
+            house |= trunk.is_none() && leg.answered_at.is_some();
+            let Some(sound) = sounds.get(&leg.id) else {
+                continue;
+            };
+            let so_far = &sound.so_far;
+            let is_missed = so_far.no_sound && so_far.silent_ms >= MISSED_MS;
+            match trunk {
+                Some(name) if so_far.from.is_known() => carriers.push((name, true)),
+                Some(name) if is_missed => carriers.push((name, false)),
+                Some(_) => {}
+                None => is_quiet |= sound.is_silent,
+            }
+            if sound.mos > 0 {
+                seen.heard.insert(call.owner);
+            } else if sound.is_silent && sound.so_far.no_sound {
+                unheard.push(leg);
+            }
+        }
+        // If the house is silent as well, a program may test the signalling.
+        let is_told = |is_heard: bool| is_heard || house && !is_quiet;
+        let carriers = carriers
+            .into_iter()
+            .filter(|(_, is_heard)| is_told(*is_heard));
+        let over = carriers.map(|(name, is_heard)| (name.clone(), call.id, is_heard));
+        seen.over.extend(over);
+        if unheard.len() < 2 {
+            continue;
+        }
+        let contacts = unheard.iter().filter_map(|leg| leg.remote.as_deref());
+        let talk = Talk {
+            node: call.owner,
+            phones: contacts.filter_map(host).collect(),
+            at: state.meta.now,
+        };
+        seen.silent.insert(call.id, talk);
+    }
+    seen
+}
+
+/// Looks for talks without sound, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    let (mut soundless, mut carriers) = (Soundless::default(), Carriers::default());
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let sounds = quality::sounds(&shared);
+        let (seen, now) = {
+            let state = shared.state.read();
+            (look(&state, &sounds), state.meta.now)
+        };
+        carriers.note(&seen.over, now);
+        soundless.note(seen, now);
+        let ports = named(shared.engine.ports_of(0, 1));
+        let leads = shared.cluster.leads_up_to_date();
+        soundless.tell(&shared.conditions, &ports, leads);
+        carriers.tell(&shared.conditions, &ports, leads);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: u64 = 1_000;
+
+    /// A look that finds one silent talk of these phones at a node.
+    fn silent(call: u64, node: u64, phones: [&str; 2], at: TimeMs) -> Seen {
+        let talk = Talk {
+            node: NodeId(node),
+            phones: phones.map(str::to_owned).to_vec(),
+            at,
+        };
+        Seen {
+            silent: [(CallId(call), talk)].into(),
+            ..Seen::default()
+        }
+    }
+
+    fn heard(node: u64) -> Seen {
+        Seen {
+            heard: [NodeId(node)].into(),
+            ..Seen::default()
+        }
+    }
+
+    fn told(soundless: &Soundless) -> Vec<String> {
+        let conditions = Conditions::default();
+        soundless.tell(&conditions, &named(Some(20_000..=29_999)), true);
+        let list = conditions.list().into_iter();
+        list.map(|one| format!("{} {}; {}", one.code, one.what, one.next))
+            .collect()
+    }
+
+    #[test]
+    fn talks_without_any_sound_are_told_until_somebody_is_heard() {
+        let mut soundless = Soundless::default();
+        for (call, node, phones) in [(1, 1, ["a", "b"]), (2, 2, ["a", "c"]), (3, 1, ["b", "c"])] {
+            assert!(told(&soundless).is_empty(), "before talk {call}");
+            let at = TimeMs(call * 60 * SECOND);
+            soundless.note(silent(call, node, phones, at), at);
+        }
+        let night = TimeMs(10 * 3_600 * SECOND);
+        soundless.note(Seen::default(), night);
+        let all = told(&soundless).join("\n");
+        let what = "SW0644 talks have no sound in either direction: the last 3 at node_1, node_2;";
+        assert!(all.starts_with(what), "{all}");
+        assert!(all.contains("ports 20000 to 29999 (UDP)"), "{all}");
+        soundless.note(heard(3), night);
+        assert_eq!(told(&soundless).len(), 1, "that was at another node");
+        soundless.note(heard(1), night);
+        assert!(told(&soundless).is_empty());
+    }
+
+    #[test]
+    fn silent_carrier_is_told_until_it_is_heard() {
+        let mut carriers = Carriers::default();
+        let conditions = Conditions::default();
+        let mut told = |call: u64, is_heard: bool| {
+            let over = [(TrunkName::from("telco"), CallId(call), is_heard)];
+            carriers.note(&over, TimeMs(call * 60 * SECOND));
+            // The call is over by now.
+            carriers.note(&[], TimeMs(call * 61 * SECOND));
+            carriers.tell(&conditions, "ports 20000 to 29999", true);
+            conditions.list().into_iter().next().map(|one| one.what)
+        };
+        assert_eq!([1, 2].map(|call| told(call, false)), [None, None]);
+        let what = "the last 3 talks over trunk telco had no sound from the carrier";
+        assert_eq!(told(3, false).as_deref(), Some(what));
+        assert_eq!(told(4, true), None);
+        assert_eq!(told(5, false), None, "it takes three again");
+    }
+
+    #[test]
+    fn odd_silent_talks_and_tests_of_signalling_are_not_told() {
+        let mut soundless = Soundless::default();
+        for call in 1..=200 {
+            let at = TimeMs(call * SECOND);
+            soundless.note(silent(call, 1, ["caller", "called"], at), at);
+        }
+        assert!(told(&soundless).is_empty(), "two programs");
+        assert_eq!(soundless.talks.len(), TALKS_MAX);
+
+        let mut soundless = Soundless::default();
+        for (call, phones) in [(1, ["a", "b"]), (2, ["c", "d"]), (3, ["e", "f"])] {
+            let at = TimeMs(call * SECOND);
+            soundless.note(silent(call, 1, phones, at), at);
+            soundless.note(heard(1), at);
+        }
+        assert!(told(&soundless).is_empty(), "others were heard in between");
+        for (call, phones) in [(4, ["a", "b"]), (5, ["c", "d"]), (6, ["e", "f"])] {
+            let at = TimeMs(call * WITHIN_MS);
+            soundless.note(silent(call, 1, phones, at), at);
+        }
+        assert!(told(&soundless).is_empty(), "one now and then");
+    }
+}

@@ -1,0 +1,257 @@
+//! The part of a session that only browsers have: the credentials with which they check the way to us, and the
+//! keys of the sound.
+//!
+//! Another node goes on with both when ours dies. The credentials stand in the descriptions that the leg's
+//! row has anyway, and the keys are added to them when the handshake is over. So the browser notices no more
+//! than a short gap: its next packet and its next check are answered at the same address.
+//! If it had to find the way anew, that would wait for its signalling, whose connection has ended with the
+//! node.
+//!
+//! Without the keys, because the node died during the handshake, the browser is offered another way and shakes
+//! hands again.
+
+use strowger_core::srtp::SrtpKeys;
+use strowger_media::{BrowserMedia, Engine, webrtc};
+use strowger_sip::sdp::{self, Answered, LocalMedia, Media, WebRtc};
+
+use super::Session;
+use crate::audio::playback::key_of;
+
+/// Our side of a way that no browser knows yet. `None` if this process can make no certificate.
+fn own_side() -> Option<WebRtc> {
+    let name = hex::encode(rand::random::<[u8; 4]>());
+    let password = hex::encode(rand::random::<[u8; 16]>());
+    Some(WebRtc::new(name, password, webrtc::fingerprint()?))
+}
+
+/// Another way with the same certificate. That stays as long as the keys do (RFC 8842 §5.5).
+fn other_way(before: Option<WebRtc>) -> Option<WebRtc> {
+    let (before, new) = before.zip(own_side())?;
+    Some(WebRtc {
+        name: new.name,
+        password: new.password,
+        ..before
+    })
+}
+
+impl Session {
+    /// The far end is a browser, and gets an offer for one.
+    pub fn face_browser(&mut self) {
+        self.local.web = own_side();
+    }
+
+    /// Our side for an answer to this offer. The credentials are new for a browser that was not in this session
+    /// before, and for one that seeks another way.
+    pub(super) fn facing(&self, offer: &str, ours: LocalMedia) -> LocalMedia {
+        let Some(theirs) = sdp::webrtc_of(offer) else {
+            return ours;
+        };
+        let agreed = self.agreed.as_ref();
+        let before = agreed.and_then(|agreed| Some(&agreed.web.as_ref()?.theirs));
+        let web = match before {
+            Some(before) if before.has_same_way(&theirs) => ours.web,
+            Some(before) if before.fingerprint == theirs.fingerprint => other_way(ours.web),
+            Some(_) | None => own_side(),
+        };
+        LocalMedia { web, ..ours }
+    }
+
+    /// Tells the engine what was agreed with a browser.
+    pub(super) fn connect_browser(&mut self, engine: &Engine, answered: &Answered) {
+        let Some(both) = &answered.web else {
+            return;
+        };
+        let fingerprint = both.theirs.fingerprint;
+        let agreed = self.agreed.as_ref();
+        let before = agreed.and_then(|agreed| agreed.web.as_ref());
+        if before.is_some_and(|before| before.theirs.fingerprint != fingerprint) {
+            self.browser_keys = None;
+        }
+        let media = BrowserMedia {
+            name: both.ours.name.clone(),
+            password: both.ours.password.clone(),
+            their_name: both.theirs.name.clone(),
+            fingerprint: fingerprint.unwrap_or_default(),
+            keys: self.browser_keys,
+        };
+        // Only an engine that is stopping refuses this, and then the call is ending too.
+        let _ = engine.connect_browser(key_of(self.leg), media);
+        let mid = both.theirs.mid.clone();
+        self.local.web = Some(WebRtc {
+            mid: mid.or_else(|| both.ours.mid.clone()),
+            ..both.ours.clone()
+        });
+    }
+
+    /// Both sides have agreed on keys.
+    pub fn keep_keys(&mut self, keys: SrtpKeys) {
+        self.browser_keys = Some(keys);
+    }
+
+    /// The keys on which a browser has agreed.
+    pub fn browser_keys(&self) -> Option<SrtpKeys> {
+        self.browser_keys
+    }
+
+    /// Goes on with the keys of the node before. Without them, or at another address, the next offer names
+    /// another way.
+    pub fn go_on_with(&mut self, engine: &Engine, keys: Option<SrtpKeys>) {
+        let agreed = self.agreed.as_ref().filter(|agreed| agreed.web.is_some());
+        let Some(agreed) = agreed.cloned() else {
+            return;
+        };
+        if keys.is_none() {
+            let mid = self.local.web.take().and_then(|web| web.mid);
+            self.local.web = own_side().map(|web| WebRtc { mid, ..web });
+            return;
+        }
+        self.browser_keys = keys;
+        self.connect_browser(engine, &agreed);
+        if self.is_moved() {
+            self.local.web = other_way(self.local.web.take());
+        }
+    }
+
+    /// True if the site wants nothing in the clear, and the far end is no browser, which never has that.
+    pub fn must_be_encrypted(&self) -> bool {
+        self.local.protection.is_required() && self.local.web.is_none()
+    }
+
+    /// True if the far end may have T.38, which has no encryption and is not known to browsers.
+    pub fn may_have_fax(&self) -> bool {
+        !self.local.protection.is_required() && self.local.web.is_none()
+    }
+
+    /// True if the far end is a browser that knows another way than ours.
+    pub(super) fn has_other_way(&self, known: &Media) -> bool {
+        let both = known.web.as_ref().zip(self.local.web.as_ref());
+        both.is_some_and(|(known, ours)| !known.has_same_way(ours))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::call::Codec;
+    use strowger_core::ids::LegId;
+    use strowger_core::site::{KeysAs, Secure};
+    use strowger_media::{EngineConfig, MasterKey, Need, Suite};
+    use strowger_sip::dialog::Role;
+
+    use super::super::Heard;
+    use super::*;
+    use crate::audio::allowed_hosts::FarEnd;
+    use crate::audio::media_policy::Terms;
+
+    /// The description of a browser with this name in checks, and this byte in its certificate's hash.
+    fn browser_with(name: &str, hash: u8) -> String {
+        let hash = vec![format!("{hash:02X}"); 32].join(":");
+        format!(
+            "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\nm=audio 9 UDP/TLS/RTP/SAVPF 0\r\n\
+             c=IN IP4 0.0.0.0\r\na=ice-ufrag:{name}\r\na=ice-pwd:{}\r\na=mid:a\r\na=rtcp-mux\r\n\
+             a=fingerprint:sha-256 {hash}\r\na=setup:active\r\n",
+            "p".repeat(24)
+        )
+    }
+
+    fn terms() -> Terms {
+        Terms {
+            call: strowger_core::ids::CallId(1),
+            address: [127, 0, 0, 1].into(),
+            seen_as: [127, 0, 0, 1].into(),
+            codecs: Vec::new(),
+            usual: &Codec::ALL,
+            keys: KeysAs::Events,
+            secure: Secure::Off,
+        }
+    }
+
+    fn engine(first: u16) -> Engine {
+        let config = EngineConfig {
+            ports: first..=first + 19,
+            ..EngineConfig::default()
+        };
+        Engine::start(config).expect("starts").0
+    }
+
+    fn keys() -> SrtpKeys {
+        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
+        SrtpKeys {
+            ours: key(1),
+            theirs: key(2),
+            mki: 0,
+        }
+    }
+
+    /// Our side in the last description.
+    fn ours(session: &Session) -> WebRtc {
+        let (ours, _) = session.descriptions();
+        sdp::webrtc_of(&ours.expect("described")).expect("for a browser")
+    }
+
+    #[test]
+    fn credentials_change_only_with_those_of_the_browser() {
+        let engine = engine(32_020);
+        let (terms, far) = (terms(), FarEnd::UNKNOWN);
+        let place = (&terms, Need::Ordinary);
+        let session = Session::open(&engine, LegId(1), place, far, vec![Codec::Pcmu]);
+        let mut session = session.expect("opens");
+        session
+            .answer(&engine, &browser_with("first", 1))
+            .expect("fits");
+        session.keep_keys(keys());
+        assert!(!session.may_have_fax());
+        let first = ours(&session);
+        for (name, hash, has_same_way, has_keys) in [
+            ("first", 1, true, true),
+            ("other", 1, false, true),
+            ("third", 2, false, false),
+        ] {
+            let before = ours(&session);
+            let same = session.consider(&browser_with(name, hash)).expect("fits");
+            session.agree(&engine).expect("an answer");
+            let now = ours(&session);
+            assert_eq!(
+                (same, now.has_same_way(&before)),
+                (has_same_way, has_same_way)
+            );
+            assert_eq!(session.browser_keys().is_some(), has_keys, "{name}");
+            assert_eq!(now.fingerprint, first.fingerprint, "of this process");
+        }
+        let offer = session.offer();
+        assert!(offer.contains("a=mid:a\r\n") && offer.contains("a=setup:actpass\r\n"));
+    }
+
+    #[test]
+    fn next_node_goes_on_with_the_keys_or_seeks_another_way() {
+        let (terms, far) = (terms(), FarEnd::UNKNOWN);
+        let first = engine(32_000);
+        let place = (&terms, Need::Ordinary);
+        let before = Session::open(&first, LegId(1), place, far, vec![Codec::Pcmu]);
+        let mut before = before.expect("opens");
+        before.face_browser();
+        assert!(before.offer().contains("UDP/TLS/RTP/SAVPF"));
+        let answer = browser_with("there", 1);
+        before.accept(&first, &answer).expect("fits");
+        let known = ours(&before);
+        let (ours, theirs) = before.descriptions();
+        let heard = Heard {
+            ours: ours.as_deref().expect("offered"),
+            theirs: theirs.as_deref(),
+            role: Role::Uac,
+        };
+        first.stop();
+        for keys in [Some(keys()), None] {
+            let next = engine(32_000);
+            let after = Session::resume(&next, LegId(1), &terms, far, &heard, false);
+            let mut after = after.expect("resumes");
+            assert!(!after.is_moved(), "its port is free again");
+            let goes_on = keys.is_some();
+            after.go_on_with(&next, keys);
+            assert_eq!(after.is_moved(), !goes_on, "the browser has to be told");
+            assert_eq!(after.browser_keys().is_some(), goes_on);
+            let offered = sdp::webrtc_of(&after.offer_moved()).expect("for a browser");
+            assert_eq!(offered.has_same_way(&known), goes_on);
+            next.stop();
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! Whether the sound of a leg is encrypted (SRTP): what the site wants, what a far end offers, and which
+//! messages may carry the keys.
+
+use strowger_core::call::{Caller, Cause};
+use strowger_core::pbx::dial_plan::emergency_service;
+use strowger_core::security::rules::encryption::media_security;
+use strowger_core::site::{Secure, Site};
+use strowger_sip::sdp::{self, Media, NegotiateError, OwnKeys, Protection, Refused};
+use strowger_sip::transport::Flow;
+
+use super::session::{Offer, SessionError};
+use crate::security::auth::NOT_SECURE;
+
+/// True if nobody on the way can read messages on this path, and so neither the keys in them.
+pub fn is_private(flow: &Flow) -> bool {
+    flow.protocol.is_secure()
+}
+
+/// Our side of a new leg, with new keys.
+pub fn protection(secure: Secure) -> Protection {
+    match secure {
+        Secure::Off => Protection::Off,
+        Secure::Wanted => Protection::Wanted(OwnKeys::draw()),
+        Secure::Required => Protection::Required(OwnKeys::draw()),
+    }
+}
+
+/// Our side of a leg that goes on with what this description of ours says, even if the site has changed.
+pub fn protection_again(secure: Secure, ours: &Media) -> Protection {
+    if ours.fax.is_some() {
+        // Sound comes again behind it, on new terms.
+        return match secure {
+            Secure::Off => Protection::Off,
+            Secure::Wanted | Secure::Required => protection(Secure::Wanted),
+        };
+    }
+    if ours.crypto.is_empty() {
+        return Protection::Off;
+    }
+    match secure {
+        Secure::Required if ours.is_secured() => protection(Secure::Required),
+        Secure::Off | Secure::Wanted | Secure::Required => protection(Secure::Wanted),
+    }
+}
+
+/// True if a caller offers encrypted sound alone, with keys in the description.
+pub fn is_encrypted_only(offer: &Offer) -> bool {
+    let is_refused = |sdp: &str| {
+        let refused = sdp::check_protection(sdp, &Protection::Off);
+        refused == Err(Refused::Encrypted.into())
+    };
+    let sdp = offer.sdp.as_deref();
+    sdp.is_some_and(|sdp| sdp.contains("RTP/SAVP") && is_refused(sdp))
+}
+
+/// The wish of the site for the sound of a caller, who `insists` on encryption or not. Help is called from whatever
+/// phone there is: one that insists is answered with keys, even if the line has none and others can read them.
+pub fn suited(secure: Secure, is_emergency: bool, insists: bool) -> Secure {
+    match secure {
+        Secure::Off if is_emergency && insists => Secure::Wanted,
+        Secure::Off | Secure::Wanted | Secure::Required => secure,
+    }
+}
+
+/// Why the signalling or the sound of a caller cannot travel as the caller's line needs it: the cause, and the
+/// reason in words. `None` if they can. Help is called from whatever phone there is.
+pub fn refusal(
+    site: &Site,
+    (from, to): (&Caller, &str),
+    offer: &Offer,
+    flow: &Flow,
+) -> Option<(Cause, String)> {
+    let sdp = offer.sdp.as_deref();
+    let is_usual = sdp.is_none_or(|sdp| !sdp.contains("RTP/SAVP"));
+    if is_usual && media_security(site, from, false) != Secure::Required {
+        return None;
+    }
+    let is_emergency = emergency_service(site, to).is_some();
+    let secure = media_security(site, from, is_emergency);
+    let terms = match suited(secure, is_emergency, is_encrypted_only(offer)) {
+        Secure::Required if !is_private(flow) => {
+            return Some((Cause::NOT_SECURE, NOT_SECURE.to_owned()));
+        }
+        Secure::Required => Protection::Required(OwnKeys::default()),
+        Secure::Wanted => Protection::Wanted(OwnKeys::default()),
+        Secure::Off => Protection::Off,
+    };
+    // Without an offer of the caller, ours says how.
+    let why = SessionError::from(sdp::check_protection(sdp?, &terms).err()?);
+    Some((cause_of(&why), why.to_string()))
+}
+
+/// The cause for the record of a leg that has no sound.
+pub fn cause_of(why: &SessionError) -> Cause {
+    match why {
+        SessionError::Open(_) => Cause::CONGESTION,
+        SessionError::Negotiate(NegotiateError::Refused(
+            Refused::InTheClear | Refused::NoCommonSuite,
+        )) => Cause::UNENCRYPTED,
+        SessionError::Negotiate(_) => Cause::NO_CODEC,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use strowger_core::call::Codec;
+    use strowger_core::ids::LegId;
+    use strowger_core::site::{ExtensionSpec, KeysAs};
+    use strowger_media::{Engine, EngineConfig, Need};
+    use strowger_sip::dialog::Role;
+    use strowger_sip::transport::Protocol;
+
+    use super::super::session::{Heard, Session};
+    use super::*;
+    use crate::audio::allowed_hosts::FarEnd;
+    use crate::audio::media_policy::Terms;
+    use crate::audio::playback::key_of;
+
+    /// A phone with optional encryption, whose key is made of this letter.
+    fn phone(transport: &str, letter: &str) -> String {
+        let key = letter.repeat(40);
+        format!(
+            "v=0\r\no=- 1 1 IN IP4 127.0.0.9\r\ns=-\r\nc=IN IP4 127.0.0.9\r\nt=0 0\r\n\
+             m=audio 4000 {transport} 8\r\n\
+             a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:{key}\r\n"
+        )
+    }
+
+    fn plain() -> String {
+        let text = phone("RTP/AVP", "A");
+        let (text, _) = text.split_once("a=crypto").expect("a key");
+        text.to_owned()
+    }
+
+    #[test]
+    fn caller_is_refused_whose_sound_cannot_travel_as_it_must() {
+        let mut site = Site::default();
+        site.emergency.insert("112".to_owned());
+        for (name, secure) in [
+            ("1000", Secure::Off),
+            ("1001", Secure::Wanted),
+            ("1002", Secure::Required),
+        ] {
+            let spec = ExtensionSpec {
+                secure,
+                ..ExtensionSpec::default()
+            };
+            site.extensions.insert(name.into(), spec);
+        }
+        let address = |text: &str| text.parse().expect("an address");
+        let over = |protocol| {
+            let (ours, theirs) = (address("192.0.2.10:5060"), address("192.0.2.20:5060"));
+            Flow::new(protocol, ours, theirs)
+        };
+        let (udp, tls, wss) = (Protocol::Udp, Protocol::Tls, Protocol::Wss);
+        let (open, clear, other) = (Cause::NOT_SECURE, Cause::UNENCRYPTED, Cause::NO_CODEC);
+        let (plain, optional) = (plain(), phone("RTP/AVP", "A"));
+        let [only, unknown] = ["A", "?"].map(|letter| phone("RTP/SAVP", letter));
+        let browser = phone("UDP/TLS/RTP/SAVPF", "A");
+        for (extension, to, protocol, sdp, refused) in [
+            ("1000", "1001", udp, &plain, None),
+            ("1000", "1001", udp, &optional, None),
+            ("1000", "1001", udp, &only, Some((other, "off"))),
+            ("1000", "1001", wss, &browser, None),
+            ("1001", "1000", udp, &plain, None),
+            ("1001", "1000", udp, &only, None),
+            ("1001", "1000", udp, &unknown, Some((clear, "no key"))),
+            ("1001", "1000", wss, &browser, None),
+            ("1002", "1000", udp, &only, Some((open, "use TLS"))),
+            (
+                "1002",
+                "1000",
+                Protocol::Ws,
+                &browser,
+                Some((open, "use TLS")),
+            ),
+            ("1002", "1000", tls, &only, None),
+            ("1002", "1000", tls, &plain, Some((clear, "encrypted"))),
+            ("1002", "1000", wss, &browser, None),
+            ("1002", "112", udp, &plain, None),
+            ("1000", "112", udp, &only, None),
+            ("1001", "112", udp, &only, None),
+            ("1002", "112", udp, &only, None),
+        ] {
+            let from = Caller::at_extension(extension.into());
+            let offer = Offer::read(Some(sdp)).expect("a codec of ours");
+            let found = refusal(&site, (&from, to), &offer, &over(protocol));
+            let fits = match (&found, refused) {
+                (Some((own, why)), Some((cause, part))) => *own == cause && why.contains(part),
+                (found, refused) => found.is_none() && refused.is_none(),
+            };
+            assert!(
+                fits,
+                "{extension} {to} {protocol:?}: {found:?}, not {refused:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_help_is_called_with_encryption_where_the_line_has_none() {
+        let offer = |transport| Offer::read(Some(&phone(transport, "A"))).expect("a codec of ours");
+        for (transport, insists) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
+            assert_eq!(is_encrypted_only(&offer(transport)), insists, "{transport}");
+            assert_eq!(suited(Secure::Off, false, insists), Secure::Off);
+        }
+        assert_eq!(suited(Secure::Off, true, true), Secure::Wanted);
+        let usual = suited(Secure::Off, true, false);
+        assert_eq!(usual, Secure::Off, "as in any other call of that phone");
+    }
+
+    #[test]
+    fn keys_stay_through_a_takeover() {
+        let config = EngineConfig {
+            ports: 31_700..=31_759,
+            ..EngineConfig::default()
+        };
+        let engine = Engine::start(config).expect("starts").0;
+        for secure in Secure::ALL {
+            let encrypts = secure != Secure::Off;
+            let terms = |secure| Terms {
+                call: strowger_core::ids::CallId(1),
+                address: Ipv4Addr::LOCALHOST.into(),
+                seen_as: Ipv4Addr::LOCALHOST.into(),
+                codecs: Vec::new(),
+                usual: &Codec::ALL,
+                keys: KeysAs::Events,
+                secure,
+            };
+            let (own, far) = (terms(secure), FarEnd::UNKNOWN);
+            let (place, codecs) = ((&own, Need::Ordinary), vec![Codec::Pcma]);
+            let mut before = Session::open(&engine, LegId(1), place, far, codecs).expect("opens");
+            let transport = match secure {
+                Secure::Required => "RTP/SAVP",
+                Secure::Off | Secure::Wanted => "RTP/AVP",
+            };
+            assert!(before.offer().contains(transport));
+            let answer = phone(transport, "A");
+            before.accept(&engine, &answer).expect("fits");
+            assert_eq!(before.is_encrypted(), Some(encrypts));
+            let (ours, theirs) = before.descriptions();
+            let heard = Heard {
+                ours: ours.as_deref().expect("offered"),
+                theirs: theirs.as_deref(),
+                role: Role::Uac,
+            };
+            // The site has changed meanwhile: the leg goes on as it was.
+            for changed in Secure::ALL {
+                let terms = terms(changed);
+                let after = Session::resume(&engine, LegId(2), &terms, far, &heard, false);
+                let after = after.expect("resumes");
+                let keys = |session: &Session| session.agreed.as_ref().and_then(|one| one.srtp);
+                assert_eq!(keys(&after), keys(&before), "{secure:?} {changed:?}");
+                let insists = encrypts && changed == Secure::Required;
+                assert_eq!(after.must_be_encrypted(), insists, "{secure:?} {changed:?}");
+                engine.close(key_of(LegId(2))).expect("open");
+            }
+            if encrypts {
+                let same = before.consider(&answer).expect("fits");
+                let other = before.consider(&phone(transport, "B")).expect("fits");
+                assert_eq!((same, other), (true, false), "a new key is a change");
+            }
+            engine.close(key_of(LegId(1))).expect("open");
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Asks the service addresses of the other nodes by OPTIONS whether they answer. A node whose firewall drops SIP
+//! notices nothing of that itself: it is up, holds its addresses, and is only never called.
+//!
+//! Silence counts only while a third node answers. Otherwise the fault may lie here, or all firewalls let in only the
+//! networks of phones and carriers. So this needs three nodes, and all of them in one network (`takeover = "address"`).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use strowger_cluster::beat;
+use strowger_core::ids::NodeId;
+use strowger_core::site::TakeoverMode;
+use strowger_core::state::State;
+use strowger_platform::alarms::Severity;
+use strowger_platform::fault::code;
+use strowger_sip::message::host_of;
+use tokio::net::UdpSocket;
+
+use crate::Shared;
+
+/// How often each address is asked.
+const EVERY: Duration = Duration::from_secs(4);
+/// How long an answer is awaited.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// So many silences in a row raise the alarm. The addresses of a dead node have moved long before.
+const SILENCES: u32 = 3;
+
+/// A service address at its holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Held {
+    address: IpAddr,
+    holder: NodeId,
+}
+
+/// How often in a row each address has not answered.
+#[derive(Default)]
+struct Silences(BTreeMap<Held, u32>);
+
+impl Silences {
+    /// Notes one round of questions, each with whether it was answered.
+    fn note(&mut self, round: &[(Held, bool)]) {
+        let is_telling = |silent: &Held| {
+            round.iter().any(|(other, answers)| {
+                let is_alike = other.address.is_ipv4() == silent.address.is_ipv4();
+                *answers && is_alike && other.holder != silent.holder
+            })
+        };
+        let silent = round.iter().filter(|(_, answers)| !answers);
+        let counted = silent.filter(|(held, _)| is_telling(held));
+        let counted = counted.map(|(held, _)| {
+            let before = self.0.get(held).copied().unwrap_or_default();
+            (*held, before.saturating_add(1))
+        });
+        self.0 = counted.collect();
+    }
+
+    /// The addresses that count as closed.
+    fn closed(&self) -> impl Iterator<Item = Held> {
+        let closed = self.0.iter().filter(|(_, times)| **times >= SILENCES);
+        closed.map(|(held, _)| *held)
+    }
+}
+
+/// Asks, and raises and ends the alarms, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    let (mut silences, mut raised) = (Silences::default(), Vec::new());
+    let port = shared.ports.udp;
+    loop {
+        tokio::time::sleep_until(beat::within(EVERY)).await;
+        let asked = held_elsewhere(&shared.state.read(), shared.node);
+        let round = asked.into_iter().map(|held| async move {
+            let answer = tokio::time::timeout(PATIENCE, ask((held.address, port).into())).await;
+            (held, matches!(answer, Ok(Ok(()))))
+        });
+        silences.note(&join_all(round).await);
+        let closed: Vec<Held> = {
+            let state = shared.state.read();
+            let is_ours = |held: &Held| teller(&state, held.holder) == Some(shared.node);
+            silences.closed().filter(is_ours).collect()
+        };
+        for Held { address, .. } in raised.iter().filter(|held| !closed.contains(held)) {
+            let key = address.to_string();
+            shared.conditions.clear(code::ADDRESS_SILENT, &key);
+        }
+        for Held { address, holder } in &closed {
+            shared.conditions.raise(
+                code::ADDRESS_SILENT,
+                address.to_string(),
+                Severity::Critical,
+                format!("{address} at {holder} does not answer SIP: nobody can call there"),
+                format!(
+                    "open port {port} in the firewall of {holder}; until then: `strowger node drain {holder}`"
+                ),
+            );
+        }
+        raised = closed;
+    }
+}
+
+/// The service addresses that other nodes serve.
+fn held_elsewhere(state: &State, own: NodeId) -> Vec<Held> {
+    let mut sites = state.sites.values();
+    if sites.any(|row| row.site.takeover == TakeoverMode::Reinvite) {
+        return Vec::new();
+    }
+    let rows = state.addresses.values();
+    let served = rows.filter(|row| row.trouble.is_none());
+    let held = served.filter_map(|row| {
+        let holder = row.holder.filter(|holder| *holder != own)?;
+        let address = row.address;
+        Some(Held { address, holder })
+    });
+    held.collect()
+}
+
+/// The one node that raises the alarm about the addresses of `holder`.
+fn teller(state: &State, holder: NodeId) -> Option<NodeId> {
+    let up = state.nodes.values().filter(|node| node.up);
+    up.map(|node| node.id).find(|node| *node != holder)
+}
+
+/// Sends an OPTIONS and waits for any answer. It comes from a port of its own: a firewall lets answers in to the port
+/// from which its machine has sent, so that questions between SIP ports would open the way for each other.
+async fn ask(to: SocketAddr) -> io::Result<()> {
+    let any: IpAddr = match to {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((any, 0)).await?;
+    socket.connect(to).await?;
+    let (own, unique) = (socket.local_addr()?, rand::random::<u64>());
+    if own.ip() == Ipv4Addr::LOCALHOST || own.ip() == to.ip() {
+        // No firewall stands between the nodes of one machine.
+        return Ok(());
+    }
+    let host = host_of(own.ip());
+    let request = format!(
+        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {own};branch=z9hG4bK{unique:x};rport\r\n\
+         Max-Forwards: 70\r\nFrom: <sip:{host}>;tag={unique:x}\r\nTo: <sip:{to}>\r\n\
+         Call-ID: {unique:x}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
+    );
+    socket.send(request.as_bytes()).await?;
+    socket.recv(&mut [0; 16]).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The addresses that count as closed after these rounds. Node 2 holds the first address and
+    /// node 3 the second.
+    fn closed_after(rounds: &[[bool; 2]]) -> Vec<IpAddr> {
+        let mut silences = Silences::default();
+        for answers in rounds {
+            let round = [2, 3].into_iter().zip(answers);
+            let round = round.map(|(node, answers)| {
+                let (address, holder) = (at(node), NodeId(node.into()));
+                (Held { address, holder }, *answers)
+            });
+            silences.note(&round.collect::<Vec<_>>());
+        }
+        silences.closed().map(|held| held.address).collect()
+    }
+
+    fn at(last: u8) -> IpAddr {
+        IpAddr::from([192, 0, 2, last])
+    }
+
+    #[test]
+    fn silence_counts_while_a_third_node_answers() {
+        let (silent, both, none) = ([false, true], [true, true], [false, false]);
+        assert_eq!(closed_after(&[silent; 3]), [at(2)]);
+        assert!(closed_after(&[silent, silent, both, silent]).is_empty());
+        assert!(closed_after(&[silent, silent, silent, both]).is_empty());
+        assert!(closed_after(&[none; 5]).is_empty(), "the fault may be here");
+    }
+}

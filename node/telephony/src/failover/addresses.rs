@@ -1,0 +1,588 @@
+//! Binds the service addresses that this node holds, and no others.
+//!
+//! Level-triggered: after every change, and until nothing is left to do, the bound addresses
+//! are made equal to those that the state gives this node. An address that another process
+//! still has is tried again: its old holder is about to close it, or is dead. An address that
+//! this machine does not have is put on the interface of its network (`takeover = "address"`,
+//! see `interface`).
+//!
+//! If this node cannot have an address, it gives the address up and tells the others why, and
+//! another node gets it. When the reason is gone, it tells them that as well.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use socket2::{Domain, Protocol, Socket, Type};
+use strowger_actors::wake::WakeHub;
+use strowger_cluster::FencedOff;
+use strowger_core::cluster::address::AddressRow;
+use strowger_core::cluster::host::Bar;
+use strowger_core::ids::{LegId, NodeId};
+use strowger_core::state::command::Command;
+use strowger_platform::alarms::Severity;
+use strowger_platform::fault::code;
+use strowger_platform::systemd::{self, Duty};
+use strowger_sip::endpoint::Endpoint;
+use strowger_sip::sdp;
+use strowger_sip::transport::{BindError, Vacated};
+use tracing::{debug, info, warn};
+
+use super::checkpoint::Checkpoint;
+use super::interface::{self, LiftError, RENEWAL};
+use super::stale_connections;
+use crate::network::nat;
+use crate::{Shared, SipPorts, legs};
+
+/// Pause between two attempts to bind an address that is in use.
+const RETRY: Duration = Duration::from_millis(50);
+/// How often the addresses are checked without a wake-up.
+const LOOK: Duration = RENEWAL;
+/// How long one report may take.
+const PROPOSE: Duration = Duration::from_secs(1);
+/// Some troubles with an address usually pass by themselves. After this time the address is
+/// given up.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// How often this node checks whether it can have an address again.
+const RECONSIDER: Duration = Duration::from_secs(3);
+/// If another node has held an address for this long, no foreign machine has it.
+const SETTLED: Duration = Duration::from_secs(10);
+/// Phones whose connection ends with an address connect again within this time, or so late that the next holder
+/// serves it.
+const CONNECT_AGAIN: Duration = Duration::from_millis(200);
+
+/// Watches for other machines that claim a service address.
+pub(crate) async fn judge(shared: Arc<Shared>) {
+    shared.interfaces.judge(|| shared.cluster.may_act()).await;
+}
+
+/// Keeps the bound addresses equal to those this node holds, for ever.
+pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
+    let (mut changed, mut site) = (wakes.cluster(), wakes.site());
+    let interfaces = shared.interfaces.clone();
+    let (mut renewed, mut asked) = (Instant::now(), Instant::now());
+    let mut notes = Notes::default();
+    loop {
+        nat::settle(&shared);
+        let done = settle(&shared, &mut notes).await;
+        if renewed.elapsed() >= RENEWAL {
+            renewed = Instant::now();
+            interfaces.renew(shared.cluster.may_act()).await;
+            leave_unreachable(&shared, &mut notes).await;
+            leave_vanished(&shared).await;
+            tell_taken(&shared, &mut notes.taken);
+            tell_rivals(&shared, &mut notes.rivals);
+        }
+        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.may_act() {
+            asked = Instant::now();
+            interfaces.question_all();
+        }
+        systemd::turned(Duty::Addresses);
+        let pause = if done { LOOK } else { RETRY };
+        tokio::select! {
+            _ = changed.changed() => {}
+            _ = site.changed() => {}
+            () = tokio::time::sleep(pause) => {}
+        }
+    }
+}
+
+/// Remembered from one check to the next.
+#[derive(Default)]
+struct Notes {
+    /// Addresses that an earlier process left on the interfaces have been removed.
+    swept: bool,
+    /// Addresses still to be bound whose RTP ports are reserved already.
+    kept: BTreeSet<IpAddr>,
+    /// Since when there is trouble with an address, or when it was last reported.
+    trouble: BTreeMap<IpAddr, Instant>,
+    /// Since when another program has a port at which only some phones connect.
+    taken: BTreeMap<SocketAddr, Instant>,
+    /// Addresses that other machines use too, and that are told.
+    rivals: BTreeSet<IpAddr>,
+}
+
+/// True when nothing is left to do.
+async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
+    let Some(endpoint) = shared.endpoint() else {
+        return false;
+    };
+    if shared.stopped.load(std::sync::atomic::Ordering::SeqCst) {
+        return true;
+    }
+    // The process is about to end. Until then the audio of its calls needs the addresses.
+    if matches!(shared.cluster.fenced_off(), Some(FencedOff::Disk(_))) {
+        return true;
+    }
+    let (rows, all): (BTreeMap<IpAddr, AddressRow>, BTreeSet<IpAddr>) = {
+        let state = shared.state.read();
+        // A fenced-off node does not learn any more that others have its addresses.
+        let up = shared.cluster.fenced_off().is_none()
+            && state
+                .nodes
+                .get(&shared.node)
+                .is_some_and(|node| node.up && node.incarnation == shared.cluster.incarnation());
+        let rows = state
+            .addresses
+            .values()
+            .filter(|row| up && row.holder == Some(shared.node));
+        let held = rows.map(|row| (row.address, row.clone())).collect();
+        (held, state.addresses.keys().copied().collect())
+    };
+    let held: BTreeSet<IpAddr> = rows.keys().copied().collect();
+    if !notes.swept && !all.is_empty() {
+        notes.swept = true;
+        shared.interfaces.sweep(&all, &held).await;
+    }
+    let bound: BTreeSet<IpAddr> = endpoint.bound().into_iter().collect();
+    for address in bound.difference(&held) {
+        release(shared, endpoint, *address).await;
+    }
+    for address in shared.interfaces.lifted() {
+        // The address was put on an interface and could not be bound since.
+        if !held.contains(&address) {
+            shared.interfaces.lower(address).await;
+        }
+    }
+    notes.kept.retain(|address| held.contains(address));
+    notes.trouble.retain(|address, _| held.contains(address));
+    let mut done = true;
+    for address in shared.interfaces.yielded() {
+        // The address was given up while this node was cut off, and this node still holds it after
+        // all.
+        if shared.cluster.may_act()
+            && held.contains(&address)
+            && let Err(why) = shared.interfaces.lift(address).await
+        {
+            done = false;
+            trouble(shared, notes, address, Trouble::of_lift(&why)).await;
+        }
+    }
+    for (address, row) in rows.iter().filter(|(address, _)| !bound.contains(address)) {
+        if notes.kept.insert(*address) {
+            // In parallel: binding must not wait for this.
+            let (shared, address) = (Arc::clone(shared), *address);
+            tokio::task::spawn_blocking(move || keep_ports(&shared, address));
+        }
+        match take(shared, row).await {
+            Ok(()) => {
+                info!(%address, "service address taken");
+                notes.kept.remove(address);
+                notes.trouble.remove(address);
+                let (shared, address, epoch) = (Arc::clone(shared), *address, row.epoch);
+                tokio::spawn(async move {
+                    // Before the address is announced, phones would connect to its last machine, and be refused.
+                    legs::talks_connected(Arc::clone(&shared), address, epoch).await;
+                    stale_connections::tell(shared, address).await;
+                });
+            }
+            Err(why) => {
+                done = false;
+                trouble(shared, notes, *address, why).await;
+            }
+        }
+    }
+    done
+}
+
+/// Stops serving an address that this node does not hold any more. Phones that lose their connection with it
+/// connect again at once, and are not refused: the address leaves this machine first. Nodes on one machine share
+/// their addresses, so there the next holder can serve it a moment later.
+async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
+    let vacated = endpoint.unbind(address).await;
+    shared.interfaces.lower(address).await;
+    if let Some(vacated) = vacated.filter(Vacated::had_connections) {
+        tokio::spawn(async move {
+            tokio::time::sleep(CONNECT_AGAIN).await;
+            drop(vacated);
+        });
+    }
+    info!(%address, "service address released");
+}
+
+/// Why an address could not be taken.
+struct Trouble {
+    bar: Bar,
+    /// The system's own error text.
+    why: String,
+    /// The trouble may pass by itself.
+    may_pass: bool,
+}
+
+impl Trouble {
+    fn of_lift(why: &LiftError) -> Self {
+        let bar = why.bar();
+        Self {
+            may_pass: !matches!(bar, Bar::NoRights | Bar::Answers(_)),
+            why: why.to_string(),
+            bar,
+        }
+    }
+
+    fn of_bind(why: &BindError) -> Self {
+        Self {
+            bar: if why.is_in_use() {
+                Bar::PortTaken
+            } else {
+                Bar::Refused
+            },
+            why: why.to_string(),
+            may_pass: true,
+        }
+    }
+}
+
+/// Binds an address that this node holds, and first puts it on an interface where that is
+/// needed.
+async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
+    let address = row.address;
+    let Some(endpoint) = shared.endpoint() else {
+        return Ok(());
+    };
+    let moves = !shared.state.read().may_be_barred(address);
+    let bind = || endpoint.bind_ports(address, &shared.ports.at(address));
+    match bind() {
+        Ok(_) if moves => {
+            let interfaces = Arc::clone(&shared.interfaces);
+            tokio::spawn(async move { interfaces.adopt(address).await });
+            Ok(())
+        }
+        Ok(_) => Ok(()),
+        Err(why) if why.is_absent() && moves => {
+            // No node has had this address so far: a foreign machine may have it.
+            let first = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
+            let answered = row
+                .barred
+                .values()
+                .any(|why| matches!(why, Bar::Answers(_)));
+            if first || answered {
+                let asked = shared.interfaces.probe(address).await;
+                asked.map_err(|why| Trouble::of_lift(&why))?;
+            }
+            let connected = legs::talks_connected(Arc::clone(shared), address, row.epoch);
+            let lifted = shared.interfaces.lift_quietly(address, connected).await;
+            lifted.map_err(|why| Trouble::of_lift(&why))?;
+            bind().map(drop).map_err(|why| Trouble::of_bind(&why))
+        }
+        Err(why) if why.is_absent() => Err(Trouble {
+            bar: Bar::NotHere,
+            why: why.to_string(),
+            may_pass: false,
+        }),
+        Err(why) => Err(Trouble::of_bind(&why)),
+    }
+}
+
+/// Reports that this node cannot have an address: at once, or when the trouble has lasted.
+async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: Trouble) {
+    let Trouble { bar, why, may_pass } = trouble;
+    let now = Instant::now();
+    let since = *notes.trouble.entry(address).or_insert(now);
+    if may_pass && since.elapsed() < PATIENCE {
+        return;
+    }
+    notes.trouble.insert(address, now);
+    if bar != Bar::NotHere {
+        let next = bar.next();
+        warn!(code = code::BIND, %address, why, next, "a service address cannot be had");
+    }
+    // The nodes of a demonstration share all of 127.0.0.0/8. If the port is taken there, another
+    // of these nodes has it and is about to end.
+    let is_on_wire = || {
+        !matches!(
+            interface::unreachable(address),
+            Some(LiftError::NoNetwork(_))
+        )
+    };
+    let is_shared = address.is_loopback() && !is_on_wire();
+    if !(is_shared && bar == Bar::PortTaken) {
+        give_up(shared, address, bar).await;
+    }
+}
+
+/// Tells the other nodes that this node cannot have an address.
+async fn give_up(shared: &Shared, address: IpAddr, why: Bar) {
+    let command = Command::AddressBarred {
+        node: shared.node,
+        incarnation: shared.cluster.incarnation(),
+        address,
+        why,
+    };
+    match shared.commands.propose(&command, PROPOSE).await {
+        Ok(_) => info!(%address, "the others know that this node cannot have a service address"),
+        Err(why) => debug!(%address, %why, "nobody hears yet that an address is not here"),
+    }
+}
+
+/// Gives up addresses whose interface has been down for a while, so that a node with a working
+/// interface gets them. Without a lease this node does nothing: the others act for it anyway.
+async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
+    for address in shared.interfaces.lifted() {
+        let Some(why) = interface::unreachable(address) else {
+            notes.trouble.remove(&address);
+            let kept = {
+                let state = shared.state.read();
+                let row = state.addresses.get(&address);
+                row.is_some_and(|row| row.holder == Some(shared.node) && row.trouble.is_some())
+            };
+            if kept {
+                say_free(shared, address).await;
+            }
+            continue;
+        };
+        // If all nodes know that no other node can have the address, there is nothing to report.
+        let known = {
+            let state = shared.state.read();
+            let row = state.addresses.get(&address);
+            row.is_some_and(|row| {
+                let mut others = state.nodes.values().filter(|node| node.id != shared.node);
+                row.trouble.is_some()
+                    && others.all(|node| !node.up || row.barred.contains_key(&node.id))
+            })
+        };
+        if shared.cluster.may_act() && !known {
+            let trouble = Trouble {
+                bar: Bar::LinkDown,
+                why: why.to_string(),
+                may_pass: true,
+            };
+            self::trouble(shared, notes, address, trouble).await;
+        }
+    }
+}
+
+/// Closes the sockets of addresses that have disappeared from their interface, so that the next
+/// check takes them anew. This happens when an earlier process put them there and this one
+/// could not renew them.
+async fn leave_vanished(shared: &Shared) {
+    let Some(endpoint) = shared.endpoint() else {
+        return;
+    };
+    for address in endpoint.bound() {
+        let on_wire = !matches!(
+            interface::unreachable(address),
+            Some(LiftError::NoNetwork(_))
+        );
+        if on_wire && !interface::is_here(address) && shared.cluster.may_act() {
+            warn!(code = code::BIND, %address, "a service address is gone from its interface");
+            endpoint.unbind(address).await;
+        }
+    }
+}
+
+/// Tells operators about ports for TLS or WebSocket that another program has. The address itself is
+/// served, so that it stays here.
+fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
+    let taken = shared.endpoint().map(Endpoint::taken_ports);
+    let taken = taken.unwrap_or_default();
+    let key = |port: &SocketAddr| format!("port {port}");
+    known.retain(|port, _| {
+        let stays = taken.contains(port);
+        if !stays {
+            shared.conditions.clear(code::BIND, &key(port));
+        }
+        stays
+    });
+    for port in taken {
+        let since = *known.entry(port).or_insert_with(Instant::now);
+        if since.elapsed() >= PATIENCE {
+            let what = format!("{port} is not free: no phone or browser can connect there");
+            let next = "end the program that has it, or give this node another port in node.toml";
+            let severity = Severity::Warning;
+            let conditions = &shared.conditions;
+            conditions.raise(code::BIND, key(&port), severity, what, next);
+        }
+    }
+}
+
+/// Tells operators about other machines that use service addresses of this node.
+fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
+    let rivals = shared.interfaces.rivals();
+    let conditions = &shared.conditions;
+    known.retain(|address| {
+        let stays = rivals.contains_key(address);
+        if !stays {
+            conditions.clear(code::ADDRESS_USED_TWICE, &address.to_string());
+        }
+        stays
+    });
+    for (address, mac) in rivals {
+        known.insert(address);
+        let mac = mac.map(|byte| format!("{byte:02x}")).join(":");
+        let what = format!(
+            "another machine, {mac}, uses the service address {address} too: phones reach now this node, now \
+             that machine"
+        );
+        let next = "give that machine another address; the switch knows at which port it is";
+        let (key, severity) = (address.to_string(), Severity::Critical);
+        conditions.raise(code::ADDRESS_USED_TWICE, key, severity, what, next);
+    }
+}
+
+/// Reports which addresses this node can have again, for ever.
+pub(crate) async fn reconsider(shared: Arc<Shared>) {
+    // For addresses at which a foreign machine answered: the present holder and epoch, and since
+    // when.
+    let mut holders: BTreeMap<IpAddr, (Option<NodeId>, u32, Instant)> = BTreeMap::new();
+    // Addresses of other nodes that this node could not have at the last look.
+    let mut doubts = BTreeSet::new();
+    let mut every = tokio::time::interval(RECONSIDER);
+    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        every.tick().await;
+        let barred: Vec<(AddressRow, Bar)> = {
+            let state = shared.state.read();
+            let rows = state.addresses.values();
+            let barred = rows.filter_map(|row| Some((row, row.barred.get(&shared.node)?)));
+            barred
+                .map(|(row, why)| (row.clone(), why.clone()))
+                .collect()
+        };
+        holders.retain(|address, _| barred.iter().any(|(row, _)| row.address == *address));
+        for (row, why) in barred {
+            let address = row.address;
+            let now = Instant::now();
+            let seen = holders
+                .entry(address)
+                .or_insert((row.holder, row.epoch, now));
+            if (seen.0, seen.1) != (row.holder, row.epoch) {
+                *seen = (row.holder, row.epoch, now);
+            }
+            let settled = seen.2.elapsed() >= SETTLED;
+            if !can_have(&shared, &row, &why, settled).await {
+                continue;
+            }
+            say_free(&shared, address).await;
+        }
+        foresee(&shared, &mut doubts).await;
+    }
+}
+
+/// Reports the service addresses of other nodes that this node could not take over. So the others
+/// give them to nodes that can have them, and operators learn it before a node fails.
+async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
+    let others: Vec<IpAddr> = {
+        let state = shared.state.read();
+        let rows = state.addresses.values().filter(|row| {
+            row.holder.is_some_and(|holder| holder != shared.node)
+                && !row.barred.contains_key(&shared.node)
+                && !state.may_be_barred(row.address)
+        });
+        rows.map(|row| row.address).collect()
+    };
+    doubts.retain(|address| others.contains(address));
+    for address in others {
+        // Nodes on one machine share its addresses: one that is here can be had.
+        if address.is_loopback() || interface::is_here(address) {
+            continue;
+        }
+        let bar = match interface::unreachable(address) {
+            Some(why) => Some(why.bar()),
+            None if !strowger_platform::networks::may_move_addresses() => Some(Bar::NoRights),
+            None if !port_is_free(address, shared.ports) => Some(Bar::PortTaken),
+            None => None,
+        };
+        let Some(bar) = bar else {
+            doubts.remove(&address);
+            continue;
+        };
+        // Rights stay as they are. Anything else may pass by itself, so look twice.
+        if bar == Bar::NoRights || !doubts.insert(address) {
+            give_up(shared, address, bar).await;
+        }
+    }
+}
+
+/// Tells the other nodes that this node can have an address again.
+async fn say_free(shared: &Shared, address: IpAddr) {
+    let command = Command::AddressFree {
+        node: shared.node,
+        incarnation: shared.cluster.incarnation(),
+        address,
+    };
+    match shared.commands.propose(&command, PROPOSE).await {
+        Ok(_) => info!(%address, "this node can have a service address again"),
+        Err(why) => debug!(%address, %why, "nobody hears yet that an address is free"),
+    }
+}
+
+/// Whether the reason why this node could not have an address is gone. `settled` says that the
+/// address has had the same holder for a while.
+async fn can_have(shared: &Shared, row: &AddressRow, why: &Bar, settled: bool) -> bool {
+    let address = row.address;
+    let is_reachable = || interface::unreachable(address).is_none();
+    match why {
+        // A running process gains no capabilities.
+        Bar::NoRights => false,
+        Bar::NotHere => interface::is_here(address),
+        Bar::NoNetwork | Bar::LinkDown => is_reachable(),
+        Bar::Refused => settled && is_reachable(),
+        Bar::PortTaken => port_is_free(address, shared.ports),
+        Bar::Answers(_) if row.holder.is_some() => settled,
+        Bar::Answers(_) => shared.interfaces.probe(address).await.is_ok(),
+    }
+}
+
+/// Whether the SIP ports are free at an address, which this machine need not have.
+fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
+    let try_port = |kind: Type, protocol: Protocol, port: u16| -> std::io::Result<()> {
+        let at = SocketAddr::new(address, port);
+        let socket = Socket::new(Domain::for_address(at), kind, Some(protocol))?;
+        match address {
+            IpAddr::V4(_) => socket.set_freebind_v4(true)?,
+            IpAddr::V6(_) => socket.set_freebind_v6(true)?,
+        }
+        socket.set_reuse_address(kind == Type::STREAM)?;
+        socket.bind(&at.into())
+    };
+    try_port(Type::STREAM, Protocol::TCP, ports.tcp).is_ok()
+        && try_port(Type::DGRAM, Protocol::UDP, ports.udp).is_ok()
+}
+
+/// The first of these addresses that a foreign machine answers for. They are not service
+/// addresses yet. Where the network cannot be asked, no machine answers.
+pub async fn answering(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
+    for address in addresses {
+        if let Err(LiftError::Answers(address, mac)) = shared.interfaces.probe(*address).await {
+            return Some((address, mac));
+        }
+    }
+    None
+}
+
+/// Reserves the RTP ports of calls that came here with an address. Their legs are resumed one
+/// after the other, and a new caller must not get one of their ports meanwhile.
+fn keep_ports(shared: &Shared, address: IpAddr) {
+    let checkpoints: Vec<(LegId, Vec<u8>)> = {
+        let state = shared.state.read();
+        // It may have calls of its own from before it began to accompany another one.
+        let own = [address, state.lead_address(address)];
+        let calls = state.calls.values();
+        let calls = calls.filter(|call| own.contains(&call.address));
+        let calls = calls.filter(|call| !shared.legs.is_ready_for(call));
+        let legs = calls.flat_map(|call| &call.legs);
+        let legs = legs.filter(|leg| leg.is_live());
+        legs.filter_map(|leg| Some((leg.id, leg.checkpoint.clone()?)))
+            .collect()
+    };
+    let port = |(leg, checkpoint): &(LegId, Vec<u8>)| {
+        if shared.legs.call_of(*leg).is_some() {
+            // It has its ports by now.
+            return None;
+        }
+        let checkpoint = Checkpoint::read(checkpoint, &shared.vault)?;
+        let ours = sdp::parse(checkpoint.local_sdp()?).ok()?;
+        let port = ours.stream()?.port;
+        let here = shared.audio_address(&ours).is_none_or(|at| at == address);
+        here.then_some(port)
+    };
+    let ports: Vec<u16> = checkpoints.iter().filter_map(port).collect();
+    if ports.is_empty() {
+        return;
+    }
+    debug!(%address, ports = ports.len(), "ports are kept for legs to be taken up");
+    if let Err(why) = shared.engine.keep_ports(address, ports) {
+        debug!(%address, %why, "no port can be kept for legs to be taken up");
+    }
+}

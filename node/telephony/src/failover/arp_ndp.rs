@@ -1,0 +1,211 @@
+//! The frames with which machines tell their neighbours which address they have: ARP for IPv4 (RFC 826,
+//! RFC 5227), neighbour discovery for IPv6 (RFC 4861).
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use socket2::SockFilter;
+
+/// The hardware address of a machine.
+pub(crate) type Mac = [u8; 6];
+
+/// The machine and the IP address that it claims.
+pub(crate) type Claim = (Mac, IpAddr);
+
+/// EtherType of ARP.
+pub(crate) const ARP: u16 = 0x0806;
+/// EtherType of IPv6.
+pub(crate) const IPV6: u16 = 0x86dd;
+/// Longer than every frame that is of interest here.
+pub(crate) const FRAME_MAX: usize = 128;
+
+/// ICMPv6, as the header of IPv6 names it.
+const ICMP: u8 = 58;
+const SOLICITATION: u8 = 135;
+const ADVERTISEMENT: u8 = 136;
+/// An Ethernet header and one of IPv6.
+const HEADERS: usize = 14 + 40;
+/// Every machine of a network (RFC 4291 §2.7.1).
+const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
+
+/// The frames that announce an address, so that neighbours send to this machine from now on.
+pub(crate) fn announcements(address: IpAddr, mac: Mac) -> Vec<Vec<u8>> {
+    match address {
+        IpAddr::V4(address) => vec![arp(address, address, mac, 1), arp(address, address, mac, 2)],
+        IpAddr::V6(address) => {
+            // It takes the place of what neighbours know (Override).
+            let mut body = vec![ADVERTISEMENT, 0, 0, 0, 0x20, 0, 0, 0];
+            body.extend(address.octets());
+            // Its hardware address.
+            body.extend([2, 1]);
+            body.extend(mac);
+            vec![icmp((address, ALL_NODES), mac, body)]
+        }
+    }
+}
+
+/// The frame that asks whether a machine has an address, and claims nothing.
+pub(crate) fn question(address: IpAddr, mac: Mac) -> Vec<u8> {
+    match address {
+        IpAddr::V4(address) => arp(Ipv4Addr::UNSPECIFIED, address, mac, 1),
+        IpAddr::V6(address) => {
+            let mut body = vec![SOLICITATION, 0, 0, 0, 0, 0, 0, 0];
+            body.extend(address.octets());
+            // The machines whose addresses end like this one listen there.
+            let [.., a, b, c] = address.octets();
+            let low = [0, 0, 0, 1, 0xff, a, b, c];
+            let mut group = [0; 16];
+            group[..2].copy_from_slice(&[0xff, 2]);
+            group[8..].copy_from_slice(&low);
+            icmp((Ipv6Addr::UNSPECIFIED, group.into()), mac, body)
+        }
+    }
+}
+
+/// An ARP frame to everybody.
+fn arp(from: Ipv4Addr, address: Ipv4Addr, mac: Mac, operation: u8) -> Vec<u8> {
+    const EVERYBODY: Mac = [0xff; 6];
+    let mut frame = Vec::with_capacity(42);
+    frame.extend(EVERYBODY);
+    frame.extend(mac);
+    frame.extend(ARP.to_be_bytes());
+    // Ethernet, IPv4, the lengths of their addresses.
+    frame.extend([0, 1, 8, 0, 6, 4, 0, operation]);
+    frame.extend(mac);
+    frame.extend(from.octets());
+    let target = if operation == 2 { EVERYBODY } else { [0; 6] };
+    frame.extend(target);
+    frame.extend(address.octets());
+    frame
+}
+
+/// A frame with this ICMPv6 message, whose checksum is filled in.
+fn icmp((from, to): (Ipv6Addr, Ipv6Addr), mac: Mac, mut body: Vec<u8>) -> Vec<u8> {
+    let sum = !checksum((from.into(), to.into()), ICMP, &body);
+    body[2..4].copy_from_slice(&sum.to_be_bytes());
+    let mut frame = Vec::with_capacity(HEADERS + body.len());
+    // The hardware address of a group ends like the group (RFC 2464 §7).
+    let [.., a, b, c, d] = to.octets();
+    frame.extend([0x33, 0x33, a, b, c, d]);
+    frame.extend(mac);
+    frame.extend(IPV6.to_be_bytes());
+    let length = u8::try_from(body.len()).unwrap_or(u8::MAX);
+    frame.extend([0x60, 0, 0, 0, 0, length, ICMP, 255]);
+    frame.extend(from.octets());
+    frame.extend(to.octets());
+    frame.extend(body);
+    frame
+}
+
+/// The sum of a message and what it is sent with (RFC 4443 §2.3, RFC 9293 §3.1), before it is turned
+/// round. `protocol` is its number in the header of IP.
+pub(crate) fn checksum((from, to): (IpAddr, IpAddr), protocol: u8, body: &[u8]) -> u16 {
+    let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
+    let words = |bytes: &[u8]| -> u32 {
+        let pairs = bytes.chunks(2);
+        let word = |pair: &[u8]| {
+            let high = pair.first().copied().unwrap_or(0);
+            u32::from(high) << 8 | u32::from(pair.get(1).copied().unwrap_or(0))
+        };
+        pairs.map(word).sum()
+    };
+    let address = |address: IpAddr| match address {
+        IpAddr::V4(address) => words(&address.octets()),
+        IpAddr::V6(address) => words(&address.octets()),
+    };
+    let mut sum = address(from) + address(to) + words(body);
+    sum += length + u32::from(protocol);
+    while sum > 0xffff {
+        sum = (sum & 0xffff) + (sum >> 16);
+    }
+    u16::try_from(sum).unwrap_or(u16::MAX)
+}
+
+/// The machine and address from which a frame says it comes.
+pub(crate) fn sender(frame: &[u8]) -> Option<Claim> {
+    let kind = frame.get(12..14)?;
+    if kind == ARP.to_be_bytes() {
+        let about = frame.get(14..20)?;
+        let mac = frame.get(22..28)?.try_into().ok()?;
+        let address: [u8; 4] = frame.get(28..32)?.try_into().ok()?;
+        return (about == [0, 1, 8, 0, 6, 4]).then(|| (mac, IpAddr::from(address)));
+    }
+    // A hop limit of 255 proves that it comes from this network (RFC 4861 §7.1.2).
+    let is_told = kind == IPV6.to_be_bytes()
+        && frame.get(20..22)? == [ICMP, 255]
+        && *frame.get(HEADERS)? == ADVERTISEMENT;
+    if !is_told {
+        return None;
+    }
+    let address: [u8; 16] = frame.get(HEADERS + 8..HEADERS + 24)?.try_into().ok()?;
+    let option = frame.get(HEADERS + 24..HEADERS + 32);
+    let named = option.filter(|option| option.starts_with(&[2, 1]));
+    let mac = named.map_or(frame.get(6..12)?, |named| &named[2..]);
+    Some((mac.try_into().ok()?, IpAddr::from(address)))
+}
+
+/// Lets a socket for IPv6 frames hear only neighbours that tell their addresses: the sound of calls
+/// does not reach this process twice.
+pub(crate) fn only_neighbours() -> [SockFilter; 8] {
+    // Instructions of the classic packet filter (bpf(4)): load two bytes or one, compare, return.
+    let (half, byte, is, end) = (0x28, 0x30, 0x15, 0x06);
+    let at = u32::try_from(HEADERS).unwrap_or(u32::MAX);
+    [
+        SockFilter::new(half, 0, 0, 12),
+        SockFilter::new(is, 0, 5, u32::from(IPV6)),
+        SockFilter::new(byte, 0, 0, 20),
+        SockFilter::new(is, 0, 3, u32::from(ICMP)),
+        SockFilter::new(byte, 0, 0, at),
+        SockFilter::new(is, 0, 1, u32::from(ADVERTISEMENT)),
+        SockFilter::new(end, 0, 0, u32::MAX),
+        SockFilter::new(end, 0, 0, 0),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MAC: Mac = [2, 0, 0, 0, 0, 7];
+
+    #[test]
+    fn an_announcement_names_the_address_as_sender_and_target() {
+        let address = Ipv4Addr::new(192, 0, 2, 10);
+        for (frame, operation) in announcements(address.into(), MAC).iter().zip([1, 2]) {
+            assert_eq!(sender(frame), Some((MAC, address.into())));
+            assert_eq!(frame[38..42], address.octets());
+            assert_eq!(frame[20..22], [0, operation]);
+        }
+    }
+
+    #[test]
+    fn an_ipv6_address_is_announced_to_all_neighbours() {
+        let address: Ipv6Addr = "2001:db8::a:10".parse().expect("an address");
+        let frames = announcements(address.into(), MAC);
+        let [frame] = frames.as_slice() else {
+            panic!("{frames:?}");
+        };
+        assert_eq!(sender(frame), Some((MAC, address.into())));
+        assert_eq!(
+            (frame.len(), &frame[..6]),
+            (86, &[0x33, 0x33, 0, 0, 0, 1][..])
+        );
+        let body = &frame[HEADERS..];
+        let ends = (address.into(), ALL_NODES.into());
+        assert_eq!(checksum(ends, ICMP, body), u16::MAX);
+        let asked = question(address.into(), MAC);
+        assert_eq!(asked[..6], [0x33, 0x33, 0xff, 0x0a, 0, 0x10]);
+        assert_eq!(sender(&asked), None, "a question claims nothing");
+        assert!(frame.len().max(asked.len()) <= FRAME_MAX);
+    }
+
+    #[test]
+    fn other_frames_have_no_sender() {
+        let mut frame = arp(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST, MAC, 1);
+        assert_eq!(sender(&frame[..30]), None, "cut short");
+        frame[17] = 6;
+        assert_eq!(sender(&frame), None, "not of IPv4");
+        let mut frame = announcements(Ipv6Addr::LOCALHOST.into(), MAC).remove(0);
+        frame[21] = 64;
+        assert_eq!(sender(&frame), None, "from beyond a router");
+    }
+}

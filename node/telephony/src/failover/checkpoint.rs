@@ -1,0 +1,299 @@
+//! The part of a leg that is stored in its row, so that another node can resume it.
+//!
+//! For a caller's leg that is the INVITE without the proof of a password, with our answer if there is
+//! one. The next owner answers it again; a caller who has received the answer before merely acknowledges
+//! it again. For any other leg, and for a caller's leg after its session has changed, it is the
+//! dialog.
+//!
+//! The descriptions in it may have keys for encrypted sound, and those on which a browser has agreed stand
+//! beside them. Such a checkpoint is sealed before it is proposed, so that neither log nor disk nor backup has a
+//! key that can be read.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use strowger_core::encoding;
+use strowger_core::ids::LegId;
+use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
+use strowger_platform::secrets::Vault;
+use strowger_sip::dialog::Dialog;
+use strowger_sip::endpoint::{Endpoint, IncomingInvite};
+use strowger_sip::message::parse;
+use strowger_sip::message::{HeaderName, Message, Request};
+use strowger_sip::token::LegToken;
+use strowger_sip::transport::Flow;
+
+/// A longer INVITE is not stored: if the node dies before the call is answered, the call ends.
+const INVITE_MAX: usize = 4_096;
+
+/// The beginnings of lines of a description that have a secret: a key (RFC 4568), and the password with which a
+/// browser proves where its sound comes from (RFC 8839).
+const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
+
+/// The caller's INVITE.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeptInvite {
+    /// The message as it arrived, without the proof that the caller knows a password.
+    #[serde(with = "strowger_core::encoding::bytes")]
+    pub raw: Vec<u8>,
+    /// The path it arrived on.
+    pub flow: Flow,
+    /// The epoch in the To tag that we gave it.
+    pub epoch: u32,
+    /// Our SDP answer, once there is one.
+    pub answer: Option<String>,
+}
+
+/// The part of a leg's row from which its next owner resumes it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Checkpoint {
+    /// A caller's INVITE.
+    Invite(KeptInvite),
+    /// An established dialog.
+    Dialog(Box<Dialog>),
+}
+
+/// The part of a leg's encryption that stands in no description.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Encryption {
+    /// How far the encrypted streams of the far end had counted, the latest last.
+    pub rollovers: Vec<Rollover>,
+    /// The keys on which a browser has agreed.
+    pub keys: Option<SrtpKeys>,
+}
+
+/// A checkpoint with keys, as it is sealed.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WithKeys {
+    /// The checkpoint.
+    checkpoint: Checkpoint,
+    /// How far the encrypted streams of the far end had counted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rollovers: Vec<Rollover>,
+    /// The keys on which a browser has agreed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    keys: Option<KeptKeys>,
+}
+
+/// Keys of both sides.
+#[derive(Serialize, Deserialize)]
+struct KeptKeys {
+    /// The name of their suite.
+    suite: String,
+    /// For the packets that we send: the key with the salt behind it.
+    ours: Vec<u8>,
+    /// For the packets that the far end sends.
+    theirs: Vec<u8>,
+}
+
+impl fmt::Debug for KeptKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "KeptKeys({}, …)", self.suite)
+    }
+}
+
+impl KeptKeys {
+    fn of(keys: &SrtpKeys) -> Self {
+        Self {
+            suite: keys.ours.suite().as_str().to_owned(),
+            ours: keys.ours.as_bytes().to_vec(),
+            theirs: keys.theirs.as_bytes().to_vec(),
+        }
+    }
+
+    /// `None` for keys of a suite that this program does not know.
+    fn keys(&self) -> Option<SrtpKeys> {
+        let suite = Suite::from_name(&self.suite)?;
+        Some(SrtpKeys {
+            ours: MasterKey::new(suite, &self.ours)?,
+            theirs: MasterKey::new(suite, &self.theirs)?,
+            mki: 0,
+        })
+    }
+}
+
+impl KeptInvite {
+    /// Keeps an INVITE; `None` when it is too long.
+    pub fn of(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
+        let raw = without_proof(invite.request().clone());
+        (raw.len() <= INVITE_MAX).then(|| Self {
+            raw,
+            flow: invite.flow(),
+            epoch,
+            answer: None,
+        })
+    }
+
+    /// How often the call may still be passed on (Max-Forwards, RFC 7332 §4), if the caller says so.
+    pub fn max_forwards(&self) -> Option<u32> {
+        match parse(&self.raw).ok()? {
+            Message::Request(request) => request.headers.max_forwards(),
+            Message::Response(_) => None,
+        }
+    }
+
+    /// The token of its leg.
+    pub fn token(&self, leg: LegId) -> LegToken {
+        LegToken {
+            index: leg.index(),
+            n: leg.n(),
+            epoch: self.epoch,
+        }
+    }
+}
+
+/// The bytes of a request without the proof of a password. Nobody asks for it again, and each node would
+/// write it several times.
+fn without_proof(mut request: Request) -> Vec<u8> {
+    for proof in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
+        request.headers.remove(&proof);
+    }
+    request.to_bytes().to_vec()
+}
+
+impl Checkpoint {
+    /// Reads a row's checkpoint; `None` when it cannot be read.
+    pub fn read(bytes: &[u8], vault: &Vault) -> Option<Self> {
+        let (checkpoint, _) = Self::read_whole(bytes, vault)?;
+        Some(checkpoint)
+    }
+
+    /// The same, with the leg's encryption.
+    pub fn read_whole(bytes: &[u8], vault: &Vault) -> Option<(Self, Encryption)> {
+        let Some(plain) = vault.open_checkpoint(bytes) else {
+            return Some((encoding::decode(bytes).ok()?, Encryption::default()));
+        };
+        let whole: WithKeys = encoding::decode(&plain).ok()?;
+        let encryption = Encryption {
+            rollovers: whole.rollovers,
+            keys: whole.keys.and_then(|kept| kept.keys()),
+        };
+        Some((whole.checkpoint, encryption))
+    }
+
+    /// As a row holds it: sealed if there are keys in it or beside it.
+    pub fn bytes(self, encryption: Encryption, vault: &Vault) -> Vec<u8> {
+        if encryption.keys.is_none() && !self.has_secrets() {
+            return encoding::encode_in_order(&self);
+        }
+        let whole = WithKeys {
+            checkpoint: self,
+            rollovers: encryption.rollovers,
+            keys: encryption.keys.as_ref().map(KeptKeys::of),
+        };
+        vault.seal_checkpoint(&encoding::encode(&whole))
+    }
+
+    fn has_secrets(&self) -> bool {
+        let has = |text: &[u8]| {
+            let is_there = |line: &&str| {
+                let mut parts = text.windows(line.len());
+                parts.any(|part| part == line.as_bytes())
+            };
+            SECRETS.iter().any(is_there)
+        };
+        let says = |sdp: &Option<String>| sdp.as_ref().is_some_and(|sdp| has(sdp.as_bytes()));
+        match self {
+            Self::Invite(kept) => has(&kept.raw) || says(&kept.answer),
+            Self::Dialog(dialog) => says(&dialog.local_sdp) || says(&dialog.remote_sdp),
+        }
+    }
+
+    /// The path to the far end.
+    pub fn flow(&self) -> Flow {
+        match self {
+            Self::Invite(kept) => kept.flow,
+            Self::Dialog(dialog) => dialog.flow,
+        }
+    }
+
+    /// Our last SDP.
+    pub fn local_sdp(&self) -> Option<&str> {
+        match self {
+            Self::Invite(kept) => kept.answer.as_deref(),
+            Self::Dialog(dialog) => dialog.local_sdp.as_deref(),
+        }
+    }
+
+    /// The dialog, for a node that only has to end it. `None` for a caller who was not answered.
+    pub fn dialog(self, endpoint: &Endpoint, leg: LegId) -> Option<Dialog> {
+        match self {
+            Self::Dialog(dialog) => Some(*dialog),
+            Self::Invite(kept) => {
+                kept.answer.as_ref()?;
+                endpoint.dialog_of(&kept.raw, kept.flow, kept.token(leg))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn proof_of_a_password_is_not_stored() {
+        let head = "INVITE sip:1002@demo.invalid SIP/2.0\r\n\
+                    Via: SIP/2.0/UDP 192.0.2.9;branch=z9hG4bKx\r\n\
+                    From: <sip:1001@demo.invalid>;tag=a\r\nTo: <sip:1002@demo.invalid>\r\n\
+                    Call-ID: x\r\nCSeq: 2 INVITE\r\nMax-Forwards: 70\r\n";
+        let read = |text: String| match parse(text.as_bytes()) {
+            Ok(Message::Request(request)) => request,
+            _ => panic!("no request: {text}"),
+        };
+        let proof = "Authorization: Digest username=\"1001\", response=\"5ca1ab1e\"\r\n";
+        let proved = read(format!("{head}{proof}Proxy-{proof}\r\n"));
+        let open = read(format!("{head}\r\n"));
+        assert_eq!(without_proof(proved), without_proof(open));
+    }
+
+    #[test]
+    fn keys_for_sound_are_stored_only_sealed() {
+        let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
+        let address = |text: &str| text.parse().expect("an address");
+        let kept = |raw: &str, answer: Option<&str>| {
+            let flow = Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"));
+            Checkpoint::Invite(KeptInvite {
+                raw: raw.into(),
+                flow,
+                epoch: 1,
+                answer: answer.map(str::to_owned),
+            })
+        };
+        let counts = Encryption {
+            rollovers: vec![Rollover { ssrc: 7, count: 2 }],
+            keys: None,
+        };
+        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
+        let keys = SrtpKeys {
+            ours: key(b'o'),
+            theirs: key(b't'),
+            mki: 0,
+        };
+        let agreed = Encryption {
+            keys: Some(keys),
+            ..counts.clone()
+        };
+        let (own, other) = (vault(1), vault(2));
+        let line = "a=crypto:1 AEAD_AES_128_GCM inline:geheim\r\n";
+        let password = "a=ice-pwd:geheim\r\n";
+        for (checkpoint, encryption, is_secret) in [
+            (kept("v=0\r\n", None), &counts, false),
+            (kept("v=0\r\n", None), &agreed, true),
+            (kept(line, None), &counts, true),
+            (kept("v=0\r\n", Some(line)), &counts, true),
+            (kept(password, None), &agreed, true),
+        ] {
+            let bytes = checkpoint.bytes(encryption.clone(), &own);
+            let shown = String::from_utf8_lossy(&bytes);
+            for secret in ["geheim", "oooo", "tttt"] {
+                assert!(!shown.contains(secret), "{shown}");
+            }
+            assert_eq!(Checkpoint::read(&bytes, &other).is_none(), is_secret);
+            let (again, known) = Checkpoint::read_whole(&bytes, &own).expect("ours");
+            assert_eq!(again.flow().remote, address("192.0.2.20:5060"));
+            let wanted = is_secret.then(|| encryption.clone());
+            assert_eq!(known, wanted.unwrap_or_default());
+        }
+    }
+}

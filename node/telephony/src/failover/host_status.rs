@@ -1,0 +1,136 @@
+//! Reports this machine's networks, its backups and the free room on its disk to the other nodes.
+//!
+//! `apply` decides what follows from that: which service addresses a site may use, which node
+//! holds them, and whether the exchange takes new work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_cluster::beat;
+use strowger_core::cluster::host::{Backups, Disk, Host};
+use strowger_core::state::command::Command;
+use strowger_platform::alarms::Severity;
+use strowger_platform::backup_status;
+use strowger_platform::disk::STORE_NEEDS;
+use strowger_platform::fault::code;
+use tokio::time::Instant;
+use tracing::debug;
+
+use crate::Shared;
+use crate::survivability::Survivor;
+
+/// How often the disk is checked. A flood of requests or a large copy fills a disk within
+/// seconds.
+const LOOK: Duration = Duration::from_millis(100);
+/// The same while at least [`PLENTY`] is free: nothing writes that much in between.
+const LOOK_IN_PEACE: Duration = Duration::from_millis(500);
+/// Free room, in bytes.
+const PLENTY: u64 = 16 << 30;
+/// How often the networks and the note about backups are read.
+const REST_LOOK: Duration = Duration::from_secs(2);
+/// How long one report may take.
+const PROPOSE: Duration = Duration::from_secs(1);
+
+impl Shared {
+    /// True while this node may begin new work: its own disk has room, and so have the disks of a
+    /// majority.
+    pub fn has_room(&self) -> bool {
+        self.disk.state() != Disk::Full && self.state.read().has_room()
+    }
+}
+
+/// Raises and clears the operator's alarms about the disk.
+fn tell(shared: &Shared, disk: Disk) {
+    let conditions = &shared.conditions;
+    let free = shared.disk.free().unwrap_or_default();
+    let free_mb = free >> 20;
+    if disk == Disk::Full {
+        let what = format!("the disk is nearly full ({free_mb} MB left): it refuses new work");
+        let next = "make room on the disk; new work is taken again by itself";
+        conditions.raise(code::DISK_FULL, "disk", Severity::Critical, what, next);
+    } else {
+        conditions.clear(code::DISK_FULL, "disk");
+    }
+    if disk == Disk::Low {
+        let what = format!("little room is left on the disk ({free_mb} MB)");
+        let next = "make room, before new calls are refused";
+        let severity = if free < STORE_NEEDS {
+            Severity::Critical
+        } else {
+            Severity::Warning
+        };
+        conditions.raise(code::DISK_LOW, "disk", severity, what, next);
+    } else {
+        conditions.clear(code::DISK_LOW, "disk");
+    }
+}
+
+/// Reports every change, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    let (mut networks, mut backups) = (Vec::new(), Backups::default());
+    let mut rest_read: Option<Instant> = None;
+    loop {
+        let disk = Arc::clone(&shared.disk);
+        let looked = tokio::task::spawn_blocking(move || disk.look()).await;
+        tell(&shared, looked.as_ref().copied().unwrap_or_default());
+        if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
+            rest_read = Some(Instant::now());
+            networks = strowger_platform::networks::networks();
+            networks.truncate(strowger_core::limits::NETWORKS_PER_NODE);
+            let disk = Arc::clone(&shared.disk);
+            let noted = tokio::task::spawn_blocking(move || backup_status::read(disk.folder()));
+            backups = noted.await.unwrap_or_default().bounded();
+        }
+        let survivor = shared
+            .survivor()
+            .filter(|_| shared.state.read().has_level(2));
+        let pinned = survivor.map(Survivor::pinned);
+        let host = Host {
+            networks: networks.clone(),
+            disk: looked.unwrap_or_default(),
+            backups: backups.clone(),
+            wiped: shared.cluster.wiped(),
+            pinned: pinned.unwrap_or_default(),
+        };
+        let incarnation = shared.cluster.incarnation();
+        let (is_up, is_known) = {
+            let state = shared.state.read();
+            let own = state.nodes.get(&shared.node);
+            let own = own.filter(|node| node.up && node.incarnation == incarnation);
+            (own.is_some(), own.is_some_and(|node| node.host == host))
+        };
+        if is_up && !is_known {
+            let command = Command::HostTold {
+                node: shared.node,
+                incarnation,
+                host,
+            };
+            if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
+                debug!(%why, "nobody hears yet what this machine is like");
+            }
+        }
+        let has_plenty = shared.disk.free().is_some_and(|free| free >= PLENTY);
+        let pause = if is_known && has_plenty {
+            LOOK_IN_PEACE
+        } else {
+            LOOK
+        };
+        tokio::time::sleep_until(beat::within(pause)).await;
+    }
+}
+
+/// Waits until the other nodes know this machine's networks, at most `PROPOSE` and one `LOOK`.
+pub async fn told(shared: &Shared) {
+    let known = || {
+        let state = shared.state.read();
+        let own = state.nodes.get(&shared.node).filter(|node| node.up);
+        own.is_some_and(|own| !own.host.networks.is_empty())
+    };
+    let until = tokio::time::Instant::now() + PROPOSE + LOOK;
+    while !known()
+        && !strowger_platform::networks::networks().is_empty()
+        && tokio::time::Instant::now() < until
+    {
+        tokio::time::sleep(LOOK / 4).await;
+    }
+}

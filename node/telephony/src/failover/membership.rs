@@ -1,0 +1,221 @@
+//! The duties of this node in the cluster: those of [`strowger_actors::membership`], working out
+//! opening hours ahead, and sending no SIP without a lease.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_actors::membership::{ClusterDuties, LOOK, Membership, PROPOSE};
+use strowger_actors::wake::WakeHub;
+use strowger_cluster::{Cluster, Liveness, beat};
+use strowger_core::ids::{NodeId, TenantId};
+use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
+use strowger_dialplan::business_hours;
+use strowger_platform::fault::code;
+use strowger_platform::systemd::{self, Duty};
+use tracing::{debug, info, warn};
+
+use crate::Shared;
+use crate::limits;
+
+/// How often the reason why this node may not come up is repeated in the log.
+const TELL_AGAIN: Duration = Duration::from_secs(60);
+/// How often it is checked whether a node without a lease has one again.
+const LEASE_AWAITED: Duration = Duration::from_millis(20);
+/// The same while only the lease of the voters is missing, which takes a second at most.
+const ECHO_AWAITED: Duration = Duration::from_millis(2);
+/// How often a lease that still lasts is checked.
+const LEASE_LOOK: Duration = Duration::from_millis(50);
+
+/// This node's place in its cluster.
+struct Member(Cluster);
+
+impl Membership for Member {
+    fn incarnation(&self) -> u64 {
+        self.0.incarnation()
+    }
+
+    fn lease_valid(&self) -> bool {
+        self.0.may_act()
+    }
+
+    fn surrender_lease(&self, declared: TimeMs) {
+        self.0.surrender_lease(declared.0);
+    }
+
+    fn leads(&self) -> bool {
+        self.0.leader() == Some(self.0.node())
+    }
+
+    fn leads_up_to_date(&self) -> bool {
+        self.0.leads_up_to_date()
+    }
+
+    fn over(&self, node: NodeId) -> Option<u64> {
+        match self.0.liveness(node.0) {
+            Liveness::Dead {
+                incarnation,
+                certain: true,
+            } => Some(incarnation),
+            // Leases belong to a node, not to an incarnation. 0 means: no incarnation of it holds
+            // one.
+            Liveness::Dead { certain: false, .. } => Some(0),
+            Liveness::Alive { .. } | Liveness::Suspect { .. } => None,
+        }
+    }
+
+    fn declares(&self, node: NodeId, begins: bool) {
+        self.0.declares(node.0, begins);
+    }
+
+    fn turn_within(&self, pause: Duration) -> tokio::time::Instant {
+        beat::within(pause)
+    }
+
+    fn now(&self) -> TimeMs {
+        TimeMs(self.0.clock_ms())
+    }
+
+    fn fence_off(&self, index: u64) {
+        self.0.fence_off(index);
+    }
+}
+
+/// Starts the tasks of the duties.
+pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
+    let cluster_duties = ClusterDuties {
+        witness,
+        node: shared.node,
+        address: shared.address,
+        version: env!("CARGO_PKG_VERSION"),
+        state: shared.state.clone(),
+        commands: shared.commands.clone(),
+        cluster: Arc::new(Member(shared.cluster.clone())),
+    };
+    let wakes = wakes.clone();
+    strowger_supervisor::spawn("timers", &cluster_duties, move |duties| {
+        duties.tick(wakes.clone())
+    });
+    strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
+    shared.spawn("lease", lease);
+    shared.spawn("business-hours", hours);
+    shared.spawn("membership", move |shared| {
+        membership(shared, cluster_duties.clone())
+    });
+}
+
+/// Announces this node, declares others down, and raises the feature level.
+async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
+    let mut events = shared.cluster.events();
+    let mut applied = shared.cluster.applied();
+    let mut noted = None;
+    loop {
+        applied.mark_unchanged();
+        // A new leader declares nodes down as soon as it has applied what earlier leaders
+        // committed.
+        let catches_up = shared.cluster.leader() == Some(shared.cluster.node())
+            && !shared.cluster.leads_up_to_date();
+        let taken = shared.state.read().own_address_taken(shared.address);
+        match &taken {
+            None => cluster_duties.announce().await,
+            Some(why) if noted.is_none_or(|at: Instant| at.elapsed() > TELL_AGAIN) => {
+                noted = Some(Instant::now());
+                warn!(code = code::OWN_ADDRESS, why, "this node may not come up");
+            }
+            Some(_) => {}
+        }
+        cluster_duties.declare().await;
+        cluster_duties.raise().await;
+        systemd::turned(Duty::Cluster);
+        tokio::select! {
+            _ = applied.changed(), if catches_up => {}
+            // If this reader falls behind it loses events, but no state: it checks again at once.
+            _ = events.recv() => {}
+            () = tokio::time::sleep_until(beat::within(LOOK)) => {}
+        }
+    }
+}
+
+/// As leader, works out opening hours for further days before the known ones run out.
+async fn hours(shared: Arc<Shared>) {
+    let mut every = tokio::time::interval(limits::HOURS_LOOK);
+    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        every.tick().await;
+        if shared.cluster.leader() != Some(shared.node.0) {
+            continue;
+        }
+        let (now, sites) = {
+            let state = shared.state.read();
+            let now = state.meta.now.max(TimeMs(shared.cluster.clock_ms()));
+            let ripe = |tenant: &TenantId| {
+                let mut own = state.hours.values().filter(|row| row.tenant == *tenant);
+                own.any(|row| row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS)
+            };
+            let sites = state.sites.iter().filter(|(tenant, _)| ripe(tenant));
+            let sites: Vec<_> = sites.map(|(_, row)| Arc::clone(row)).collect();
+            (now, sites)
+        };
+        for row in sites {
+            let command = Command::HoursSet {
+                tenant: row.site.tenant.clone(),
+                site_version: row.version,
+                times: business_hours::times(&row.site, now),
+            };
+            if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
+                debug!(%why, "opening hours are not worked out further yet");
+            }
+        }
+    }
+}
+
+/// Sends no SIP without a lease, and sends again with one. Audio goes on, except to phones that
+/// exchange audio with another node by now.
+async fn lease(shared: Arc<Shared>) {
+    let mut quiet = false;
+    // A node that has just started has had no lease to lose.
+    let mut held = false;
+    loop {
+        systemd::turned(Duty::Lease);
+        let now = Instant::now();
+        let left = shared.cluster.lease_left();
+        let valid = !left.is_zero() || shared.cluster.lease_valid();
+        let survivor = shared
+            .survivor()
+            .inspect(|survivor| survivor.note_lease(valid));
+        // A silent party of an emergency call has not moved to another node, and must go on hearing.
+        let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned().is_empty());
+        shared.engine.set_in_doubt(left.is_zero() && no_emergency());
+        if let Some(endpoint) = shared.endpoint() {
+            endpoint.send_until(now + left, shared.cluster.lease_checks());
+        }
+        shared.silent.majority_is(valid, std::time::Instant::now());
+        let lost = held && !valid;
+        held |= valid;
+        if let Some(endpoint) = shared.endpoint()
+            && quiet == valid
+        {
+            quiet = !valid;
+            endpoint.set_quiet(quiet);
+            if lost && shared.cluster.is_ending() {
+                info!("lease given up: this node ends");
+            } else if lost {
+                warn!("without a lease: this node sends no SIP, audio goes on");
+            } else if quiet {
+                info!("no lease yet: this node sends no SIP");
+            } else {
+                info!("lease held: this node sends SIP");
+            }
+        }
+        // Its end is not missed: a lease that ends soon is waited for.
+        if !valid {
+            tokio::time::sleep(LEASE_AWAITED).await;
+        } else if left.is_zero() {
+            tokio::time::sleep(ECHO_AWAITED).await;
+        } else if left <= LEASE_LOOK {
+            tokio::time::sleep(left).await;
+        } else {
+            tokio::time::sleep_until(beat::within(LEASE_LOOK)).await;
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! Orphaned legs: the far ends of calls that were lost with their node, or that were ringing
+//! when it died. The node named by `State::teller` ends them and reports their final answers.
+//!
+//! Level-triggered: the rows say which far ends are still to be told. If one is told twice, by
+//! another node or after a restart, it answers 481 and no harm is done.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::wake::WakeHub;
+use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_core::ids::LegId;
+use strowger_core::state::command::Command;
+use strowger_sip::credentials::Credentials;
+use strowger_sip::endpoint::{OrphanedInvite, Revival, StartError};
+use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
+use strowger_sip::token::LegToken;
+use strowger_sip::transport::Flow;
+use strowger_supervisor::Inbox;
+use tokio::sync::mpsc;
+use tracing::{debug, info};
+
+use super::checkpoint::{Checkpoint, KeptInvite};
+use crate::Shared;
+use crate::legs::{NodeLegs, flow_of, route_of};
+use crate::signalling::{caller_id, leg_events};
+use crate::trunk::carrier::{self, Way};
+
+/// Without a wake-up, look this often.
+const LOOK: Duration = Duration::from_secs(1);
+/// The same while an address is still being bound.
+const LOOK_SOON: Duration = Duration::from_millis(20);
+/// Far ends told at once. The rest follow after [`LOOK_SOON`], so that there is room for the
+/// answers.
+const TOLD_AT_ONCE: usize = 256;
+/// Answers that arrive within this time are reported together.
+const GATHER: Duration = Duration::from_millis(10);
+/// Orphaned legs in one report.
+const REPORTED_AT_ONCE: usize = 1_024;
+/// How long one report may take, and the pause before it is repeated.
+const PROPOSE: Duration = Duration::from_secs(1);
+const AGAIN: Duration = Duration::from_millis(100);
+
+/// Ends the orphaned legs that are this node's to end, for ever.
+pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
+    let mut changed = wakes.cluster();
+    loop {
+        let more = tell_all(&shared);
+        let has_any =
+            !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
+        tokio::select! {
+            _ = changed.changed() => {}
+            () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }), if has_any => {}
+            () = shared.cluster.until(|| !shared.state.read().orphaned_legs.is_empty()), if !has_any => {}
+        }
+    }
+}
+
+/// Ends the orphaned legs that are due. True when more are due soon.
+pub fn tell_all(shared: &Arc<Shared>) -> bool {
+    let mut told = shared.told.lock();
+    if told.is_empty() && shared.state.read().orphaned_legs.is_empty() {
+        return false;
+    }
+    let Some(endpoint) = shared.endpoint() else {
+        return true;
+    };
+    let bound = endpoint.bound();
+    let mut more = false;
+    let rows: Vec<(OrphanedLegRow, IpAddr)> = {
+        let state = shared.state.read();
+        told.retain(|leg| state.orphaned_legs.contains_key(leg));
+        let untold = state.orphaned_legs.values();
+        let untold = untold.filter(|row| !told.contains(&row.leg));
+        let mine = untold.filter_map(|row| {
+            let (teller, address) = state.teller(row)?;
+            (teller == shared.node).then_some((row, address))
+        });
+        let mut rows = Vec::new();
+        for (row, address) in mine {
+            if bound.contains(&address) && rows.len() < TOLD_AT_ONCE {
+                rows.push((row.clone(), address));
+            } else {
+                more = true;
+            }
+        }
+        rows
+    };
+    if !rows.is_empty() {
+        info!(legs = rows.len(), "telling far ends of lost calls");
+    }
+    for (row, address) in rows {
+        told.insert(row.leg);
+        tell(shared, row, address);
+    }
+    more
+}
+
+fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
+    let checkpoint = row.checkpoint.as_deref();
+    let checkpoint = checkpoint.and_then(|bytes| Checkpoint::read(bytes, &shared.vault));
+    if let Some(Checkpoint::Invite(kept)) = &checkpoint
+        && kept.answer.is_none()
+    {
+        return refuse(shared, &row, kept, address);
+    }
+    let endpoint = shared.endpoint();
+    let dialog = checkpoint
+        .zip(endpoint)
+        .and_then(|(checkpoint, endpoint)| checkpoint.dialog(endpoint, row.leg));
+    match dialog {
+        Some(mut dialog) => {
+            let legs = NodeLegs::new(Arc::clone(shared));
+            let sent_by = dialog.flow.local;
+            dialog.flow = legs.way_on(dialog.flow, row.address, address);
+            let shared = Arc::clone(shared);
+            tokio::spawn(async move {
+                let Some(endpoint) = shared.endpoint() else {
+                    return;
+                };
+                let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
+                let credentials = trunk.and_then(|trunk| carrier::credentials(&shared, &trunk));
+                let (epoch, q850) = (row.epoch + 1, row.cause.q850);
+                let moved = (dialog, sent_by);
+                let ended = endpoint.end_moved_dialog(moved, epoch, q850, credentials.as_ref());
+                match ended.await {
+                    Ok(_) => over(&shared, row.leg),
+                    Err(why) => debug!(leg = %row.leg, %why, "a far end was told in vain"),
+                }
+            });
+        }
+        None => cancel(shared, &row, address, None),
+    }
+}
+
+/// Refuses a caller who was never answered: the node that was to do it died first.
+fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address: IpAddr) {
+    let Some(endpoint) = shared.endpoint() else {
+        return;
+    };
+    let flow = NodeLegs::new(Arc::clone(shared)).way_on(kept.flow, row.address, address);
+    let epoch = row.epoch + 1;
+    let token = LegToken {
+        index: row.leg.index(),
+        n: row.leg.n(),
+        epoch,
+    };
+    let sink = leg_events::sink(shared, row.leg);
+    let invite = Revival::read(&kept.raw, flow).ok_or(StartError::Gone);
+    let refused = invite.and_then(|invite| endpoint.revive(invite, (token, epoch), sink));
+    let headers = [(HeaderName::Reason, ReasonValue::q850(row.cause.q850))];
+    match refused.map(|leg| leg.reject(480, "", &headers)) {
+        Ok(Ok(())) => {}
+        Ok(Err(why)) => debug!(leg = %row.leg, %why, "a caller is not to be refused any more"),
+        Err(why) => debug!(leg = %row.leg, %why, "a caller cannot be refused"),
+    }
+    over(shared, row.leg);
+}
+
+/// Cancels what still rings at the contact `uri`, over the connection that its phone has made since. The first CANCEL
+/// was lost with the old connection, and a phone that rings on may be busy for the next INVITE.
+pub fn cancel_again(shared: &Arc<Shared>, uri: &str, connection: Flow) {
+    let rows: Vec<OrphanedLegRow> = {
+        let state = shared.state.read();
+        let rings = |row: &&OrphanedLegRow| {
+            row.checkpoint.is_none() && row.target.as_ref().is_some_and(|at| at.uri == uri)
+        };
+        state
+            .orphaned_legs
+            .values()
+            .filter(rings)
+            .cloned()
+            .collect()
+    };
+    for row in rows {
+        cancel(shared, &row, row.address, Some(connection));
+    }
+}
+
+/// Cancels an INVITE that was not answered: the way it went, or over a new `connection`. Its final answer is reported when
+/// it arrives.
+fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connection: Option<Flow>) {
+    let Some((endpoint, target)) = shared.endpoint().zip(row.target.as_ref()) else {
+        // The caller's INVITE was too long to be stored: there is nothing to answer.
+        return;
+    };
+    let Some(uri) = Uri::parse(&target.uri) else {
+        return;
+    };
+    let legs = NodeLegs::new(Arc::clone(shared));
+    let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
+    let draw = carrier::draw(shared, trunk.as_ref(), row.call);
+    let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
+        Some(registered) => vec![flow_of(registered)],
+        None => legs.flows(row.address, target, &uri, draw),
+    };
+    let seen_as = shared.seen_over(&flows, row.address);
+    let mut way = Way::new(uri, flows, route_of(target), seen_as);
+    let mut shown = row.from.clone();
+    if let Some(trunk) = trunk {
+        shown = carrier::shown_over(shared, &trunk, shown);
+        way = way.over(shared, &trunk);
+    }
+    // The path on which the INVITE was sent. Its node may have known that the first address does
+    // not answer, and have taken another one.
+    let Some((flow, others)) = way.flows.split_first() else {
+        return;
+    };
+    let mut to = way.uri.clone();
+    to.params.clear();
+    to.headers.clear();
+    endpoint.cancel_orphaned(&OrphanedInvite {
+        token: LegToken {
+            index: row.leg.index(),
+            n: row.leg.n(),
+            epoch: row.epoch,
+        },
+        target: way.uri,
+        route: way.route,
+        sent_by: flow.local,
+        flow: connection.unwrap_or_else(|| legs.way_on(*flow, row.address, address)),
+        others: others.iter().map(|flow| flow.remote).collect(),
+        from: caller_id::sender(&shown, &way.host, way.account.as_deref()),
+        to: NameAddr::new(to),
+        q850: row.cause.q850,
+        // A carrier that challenges the first INVITE gets a second one.
+        sent_max: if way.credentials.is_some() { 2 } else { 1 },
+    });
+}
+
+/// The credentials for the carrier at the far end of an orphaned leg.
+pub fn credentials(shared: &Shared, leg: LegId) -> Option<Credentials> {
+    let trunk = {
+        let state = shared.state.read();
+        let row = state.orphaned_legs.get(&leg)?;
+        (row.tenant.clone(), row.trunk.clone()?)
+    };
+    carrier::credentials(shared, &trunk)
+}
+
+/// The far end of an orphaned leg has given its final answer.
+pub fn over(shared: &Shared, leg: LegId) {
+    if shared.state.read().orphaned_legs.contains_key(&leg) {
+        // If there is no room, the far end's next repetition is reported, or the row is deleted by
+        // its deadline. While no majority takes the report, the far end may repeat its answer.
+        let _ = shared.released.try_send(leg);
+    }
+}
+
+/// Reports final answers, several at a time, for ever.
+pub async fn report(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
+    while let Some(first) = released.recv().await {
+        tokio::time::sleep(GATHER).await;
+        let mut legs = vec![first];
+        while legs.len() < REPORTED_AT_ONCE
+            && let Ok(leg) = released.try_recv()
+        {
+            legs.push(leg);
+        }
+        let command = Command::Released { legs: legs.clone() };
+        loop {
+            // Without a majority nobody takes the report. Then the rows are deleted by their
+            // deadlines.
+            let waited = {
+                let state = shared.state.read();
+                legs.iter().any(|leg| state.orphaned_legs.contains_key(leg))
+            };
+            if !waited || shared.commands.propose(&command, PROPOSE).await.is_ok() {
+                break;
+            }
+            tokio::time::sleep(AGAIN).await;
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Lets phones notice that their connection died with another node.
+//!
+//! A phone over TCP, TLS or WebSocket is called over the connection that it has made. If the machine at
+//! the other end dies, nothing tells the phone: it notices only when it sends something next, perhaps
+//! minutes later, and nobody can call it until then. So the next holder of the service address sends it an
+//! empty TCP segment from the address and port of the lost connection, with sequence numbers outside the window. The
+//! phone answers with the numbers that it expects (RFC 9293 §3.10.7.4). This machine has no such connection
+//! and resets it (§3.5.2), and the phone connects and registers anew at once.
+//!
+//! The connections are known from the registrations. A segment for a connection that is gone at the phone
+//! as well does no harm. Some NATs drop segments outside the window: phones behind them notice later.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use strowger_core::call::Transport;
+use strowger_core::state::State;
+use strowger_sip::transport::Flow;
+use tokio::time::Instant;
+use tracing::{debug, info};
+
+use super::arp_ndp::checksum;
+use crate::{Shared, legs};
+
+/// When phones are told, counted from when their address is announced. The later times are for those that have
+/// not connected again: a segment may be lost, or the last holder's machine may still get the answer.
+const SENT_AFTER: [Duration; 3] = [
+    Duration::ZERO,
+    Duration::from_secs(1),
+    Duration::from_secs(3),
+];
+/// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
+const BURST: usize = 20;
+/// The pause between two bursts.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// Length of a TCP header without options, in bytes.
+const HEADER: usize = 20;
+/// The IP protocol number of TCP.
+const TCP: u8 = 6;
+/// The instruction of a socket filter that returns a constant: how many bytes of a packet are kept.
+const BPF_RET_K: u16 = 0x06;
+
+/// A connection: our address and port, and those of the phone.
+type Ends = (SocketAddr, SocketAddr);
+
+/// Tells the phones that were connected to this address, which has just been announced here.
+pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
+    let began = Instant::now();
+    for after in SENT_AFTER {
+        tokio::time::sleep_until(began + after).await;
+        let Some(endpoint) = shared.endpoint() else {
+            return;
+        };
+        if shared.held_epoch(address).is_none() {
+            return;
+        }
+        let flows = registered(&shared.state.read(), address);
+        let lost = flows.iter().filter(|flow| !endpoint.stands(flow));
+        let lost: BTreeSet<Ends> = lost.map(|flow| (flow.local, flow.remote)).collect();
+        if lost.is_empty() {
+            return;
+        }
+        // A node without a lease sends nothing: another one may have the address by now.
+        if endpoint.is_quiet() {
+            continue;
+        }
+        let socket = match open(address) {
+            Ok(socket) => socket,
+            Err(why) => {
+                static SAID: Once = Once::new();
+                SAID.call_once(|| {
+                    info!(%why, "phones over TCP and TLS are not told when their node has died; \
+                                 the daemon needs the capability CAP_NET_RAW for that");
+                });
+                return;
+            }
+        };
+        debug!(%address, phones = lost.len(), "phones are told that their connection is lost");
+        for (count, ends) in (1..).zip(lost) {
+            if let Err(why) = send(&socket, ends) {
+                debug!(phone = %ends.1, %why, "a phone is not told that its connection is lost");
+            }
+            if count % BURST == 0 {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+/// The connections to this address over which phones are registered.
+fn registered(state: &State, address: IpAddr) -> Vec<Flow> {
+    let bindings = state.registrations.values().flat_map(|row| &row.bindings);
+    let own = bindings.filter(|binding| {
+        binding.flow.transport != Transport::Udp
+            && binding.flow.local.ip() == address
+            && binding.expires_at > state.meta.now
+    });
+    own.map(|binding| legs::flow_of(&binding.flow)).collect()
+}
+
+/// A socket that sends TCP segments from this address as they are given to it.
+fn open(address: IpAddr) -> io::Result<Socket> {
+    let own = SocketAddr::new(address, 0);
+    let socket = Socket::new(Domain::for_address(own), Type::RAW, Some(Protocol::TCP))?;
+    // It only sends. Without this filter it would get a copy of every segment that arrives here.
+    let nothing = SockFilter::new(BPF_RET_K, 0, 0, 0);
+    socket.attach_filter(&[nothing])?;
+    socket.bind(&own.into())?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
+}
+
+fn send(socket: &Socket, (from, mut to): Ends) -> io::Result<()> {
+    let segment = segment((from, to));
+    // The port stands in the segment; a raw IPv6 socket would read the port of the address as a protocol number.
+    to.set_port(0);
+    socket.send_to(&segment, &to.into()).map(drop)
+}
+
+/// An empty segment (RFC 9293 §3.1) with the flag ACK, and zero as sequence and acknowledgment number.
+fn segment((from, to): Ends) -> [u8; HEADER] {
+    let mut segment = [0; HEADER];
+    segment[..2].copy_from_slice(&from.port().to_be_bytes());
+    segment[2..4].copy_from_slice(&to.port().to_be_bytes());
+    // The length of the header in words of four bytes, and the flag.
+    segment[12..14].copy_from_slice(&[5 << 4, 0x10]);
+    let sum = !checksum((from.ip(), to.ip()), TCP, &segment);
+    segment[16..18].copy_from_slice(&sum.to_be_bytes());
+    segment
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::net::{TcpListener, TcpStream};
+
+    use nix::sys::socket::{setsockopt, sockopt};
+
+    use super::*;
+
+    #[test]
+    fn segment_has_ports_ack_and_checksum() {
+        for (from, to, expected) in [
+            (
+                "192.0.2.10:5061",
+                "192.0.2.99:40001",
+                "13c59c410000000000000000501000007b600000",
+            ),
+            (
+                "[2001:db8::a]:5060",
+                "[2001:db8::7]:49152",
+                "13c4c000000000000000000050100000808d0000",
+            ),
+        ] {
+            let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
+            let made = segment((address(from), address(to)));
+            assert_eq!(hex::encode(made), expected, "{from} to {to}");
+        }
+    }
+
+    #[test]
+    fn phone_learns_that_its_connection_is_gone() {
+        let server = TcpListener::bind("127.0.0.81:0").expect("a free port");
+        let own = server.local_addr().expect("bound");
+        let mut phone = TcpStream::connect(own).expect("it listens");
+        let (lost, remote) = server.accept().expect("the phone has connected");
+        // Our end vanishes without a word, as with its machine.
+        if let Err(why) = setsockopt(&lost, sockopt::TcpRepair, &1) {
+            println!("NOT SEEN: a connection cannot vanish here ({why}); run this as root");
+            return;
+        }
+        drop(lost);
+        let mut read = |within: Duration| {
+            let set = phone.set_read_timeout(Some(within));
+            set.expect("a TCP socket takes a timeout");
+            phone.read(&mut [0]).map_err(|error| error.kind())
+        };
+        let before = read(Duration::from_millis(100));
+        assert_eq!(before, Err(io::ErrorKind::WouldBlock), "it knows nothing");
+        let socket = open(own.ip()).expect("root can open a raw socket");
+        send(&socket, (own, remote)).expect("loopback takes it");
+        let after = read(Duration::from_secs(5));
+        assert_eq!(after, Err(io::ErrorKind::ConnectionReset));
+    }
+}

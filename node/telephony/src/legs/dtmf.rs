@@ -1,0 +1,344 @@
+//! Key presses on their way to the other party: each far end gets them in its own way.
+//!
+//! Telephone events go on to a far end that takes them, and tones to one that listens for them,
+//! with the audio that the RTP engine relays. Every other way begins here.
+//!
+//! A phone may send each key in two ways. Telephone events are sure, so nothing else counts beside them:
+//! the engine does not even listen for tones then. Of an INFO and a tone, the first one counts.
+//!
+//! Keys of a code are for the exchange alone. So the engine holds back those that may belong to one, and each
+//! press waits here until the call's actor has said for whom it is. The other party gets every other key once,
+//! in the order in which they were pressed.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use strowger_actors::ports::KeysFor;
+use strowger_core::call::LegRole;
+use strowger_core::ids::LegId;
+use strowger_core::ivr::speech::Key;
+use strowger_core::site::KeysAs;
+use strowger_media::Digit;
+use tracing::debug;
+
+use super::super::Shared;
+use super::{Entry, comes_from};
+use crate::audio::playback::{self, key_of};
+use crate::audio::session::Session;
+use crate::signalling::info;
+
+/// The same key comes in the other way within this time.
+const SENT_TWICE: Duration = Duration::from_secs(2);
+/// Presses that are remembered for this. Nobody presses more keys within that time.
+const REMEMBERED: usize = 32;
+
+/// A key press.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Press {
+    /// The key.
+    pub digit: Digit,
+    /// How long it was held, in ms.
+    pub ms: u32,
+}
+
+/// A press that counts, on its way to the other party.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Waiting {
+    press: Press,
+    came: KeysAs,
+    /// The engine has not relayed it.
+    is_held: bool,
+}
+
+/// How a far end sends its keys.
+#[derive(Debug, Default)]
+pub struct KeysSent {
+    /// They come as telephone events, so an INFO says nothing new.
+    as_events: bool,
+    /// Some came as INFO.
+    as_info: bool,
+    /// Presses that have counted, and may still come in another way: the key, its way, and when it came.
+    counted: Vec<(Digit, KeysAs, Instant)>,
+    /// Presses of which it is not known yet for whom they are, the oldest first.
+    waiting: VecDeque<Waiting>,
+}
+
+impl KeysSent {
+    /// Notes a press. False if it has counted already, or counts only in another way.
+    fn note(&mut self, digit: Digit, came: KeysAs, now: Instant) -> bool {
+        self.as_info |= came == KeysAs::Info;
+        match came {
+            KeysAs::Info if self.as_events => return false,
+            // Only the first event may follow an INFO that has counted.
+            KeysAs::Events if std::mem::replace(&mut self.as_events, true) => return true,
+            KeysAs::Events | KeysAs::Info | KeysAs::Sound => {}
+        }
+        let is_young = |at: Instant| now.saturating_duration_since(at) < SENT_TWICE;
+        self.counted.retain(|(_, _, at)| is_young(*at));
+        let is_same = |(key, way, _): &(Digit, KeysAs, Instant)| *key == digit && *way != came;
+        if let Some(place) = self.counted.iter().position(is_same) {
+            self.counted.remove(place);
+            return false;
+        }
+        if self.counted.len() < REMEMBERED {
+            self.counted.push((digit, came, now));
+        }
+        true
+    }
+
+    /// Lets a press wait. Returns the oldest one if too many do.
+    fn wait(&mut self, one: Waiting) -> Option<Waiting> {
+        self.waiting.push_back(one);
+        let is_full = self.waiting.len() > REMEMBERED;
+        is_full.then(|| self.waiting.pop_front()).flatten()
+    }
+
+    /// Takes out the presses of these keys. Older ones, about which an actor that has failed said nothing, come
+    /// with them.
+    fn settle(&mut self, keys: &str) -> Vec<Waiting> {
+        let mut settled = Vec::new();
+        for key in keys.chars() {
+            let is_it = |one: &Waiting| one.press.digit.as_char() == key;
+            if let Some(place) = self.waiting.iter().position(is_it) {
+                settled.extend(self.waiting.drain(..=place));
+            }
+        }
+        settled
+    }
+}
+
+/// How a press gets to a far end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    /// With the audio, by itself. A mix never holds keys.
+    Relayed,
+    /// The RTP engine makes it anew.
+    Made,
+    /// In an INFO request.
+    Told,
+}
+
+fn way(came: KeysAs, goes: KeysAs) -> Way {
+    match (came, goes) {
+        (_, KeysAs::Info) => Way::Told,
+        (KeysAs::Events, KeysAs::Events) | (KeysAs::Sound, KeysAs::Sound) => Way::Relayed,
+        (_, KeysAs::Events | KeysAs::Sound) => Way::Made,
+    }
+}
+
+/// True if the phone of a leg may dial codes while it talks: one of the house, if the site has such codes.
+pub(super) fn may_dial(shared: &Shared, leg: LegId) -> bool {
+    let Some(call) = shared.legs.call_of(leg) else {
+        return false;
+    };
+    let state = shared.state.read();
+    let Some(row) = state.calls.get(&call) else {
+        return false;
+    };
+    let is_ours = row.leg(leg).is_some_and(|leg| match &leg.role {
+        LegRole::Caller => row.from.extension.is_some(),
+        LegRole::Extension(_) | LegRole::Agent(_) => true,
+        LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+    });
+    let has_codes = state.site(&row.tenant).is_some_and(|site| {
+        let codes = &site.codes;
+        let in_talk = [&codes.transfer, &codes.join, &codes.record].into_iter();
+        let secrets = site.workplace.secrets.values().map(|spec| &spec.code);
+        in_talk.chain(secrets).any(|code| !code.is_empty())
+    });
+    is_ours && has_codes
+}
+
+/// Notes a press of a leg. False if the far end sends the same press in another way too, and it counts
+/// there.
+fn counts(shared: &Shared, leg: LegId, digit: Digit, came: KeysAs) -> bool {
+    let note = |entry: &mut Entry| entry.keys_sent.note(digit, came, Instant::now());
+    shared.legs.with(leg, note) != Some(false)
+}
+
+/// Takes in a press that the RTP engine has received from a leg, and held back or relayed.
+pub fn received(shared: &Shared, leg: LegId, press: Press, is_held: bool) {
+    let keys = |entry: &mut Entry| entry.session.as_ref().map(Session::keys);
+    if let Some(came) = shared.legs.with(leg, keys).flatten() {
+        let one = Waiting {
+            press,
+            came,
+            is_held,
+        };
+        take(shared, leg, one);
+    }
+}
+
+/// Takes in a press that has come in an INFO.
+pub fn told(shared: &Shared, leg: LegId, press: Press) {
+    comes_from(shared, leg);
+    let one = Waiting {
+        press,
+        came: KeysAs::Info,
+        is_held: true,
+    };
+    take(shared, leg, one);
+}
+
+/// Passes a press to the call, whose actor says for whom it is.
+fn take(shared: &Shared, leg: LegId, one: Waiting) {
+    let digit = one.press.digit;
+    if !counts(shared, leg, digit, one.came) {
+        return;
+    }
+    let wait = |entry: &mut Entry| entry.keys_sent.wait(one);
+    if let Some(oldest) = shared.legs.with(leg, wait).flatten() {
+        pass_on(shared, leg, oldest);
+    }
+    let key = Key::parse(digit.as_char());
+    if !key.is_some_and(|key| playback::key_pressed(shared, leg, key)) {
+        settle(shared, leg, &digit.to_string(), KeysFor::OtherParty);
+    }
+}
+
+/// It is known for whom these keys of a leg are. Those for the other party go on to it.
+pub(super) fn settle(shared: &Shared, leg: LegId, keys: &str, party: KeysFor) {
+    let settle = |entry: &mut Entry| entry.keys_sent.settle(keys);
+    let settled = shared.legs.with(leg, settle).unwrap_or_default();
+    if party == KeysFor::OtherParty {
+        for one in settled {
+            pass_on(shared, leg, one);
+        }
+    }
+}
+
+/// Passes a press on to those with whom the far end of a leg talks.
+fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
+    for other in info::peers(shared, leg) {
+        if !pass(shared, other, one) {
+            debug!(leg = %other, "a key does not reach the far end of a leg");
+        }
+    }
+}
+
+/// How a far end takes its keys. One that knows no telephone events gets them as it sends them.
+fn taken_as(entry: &Entry) -> Option<KeysAs> {
+    let session = entry.session.as_ref()?;
+    let by_info = session.lacks_events() && entry.keys_sent.as_info;
+    Some(if by_info {
+        KeysAs::Info
+    } else {
+        session.keys()
+    })
+}
+
+/// Passes a press on to one far end. False if that has no way for it.
+fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
+    let Waiting {
+        press,
+        came,
+        is_held,
+    } = one;
+    let far = shared.legs.with(to, |entry| {
+        let keys = taken_as(entry)?;
+        Some((entry.sip.clone()?, keys, entry.mixed))
+    });
+    let Some((sip, goes, mixed)) = far.flatten() else {
+        return false;
+    };
+    match way(came, goes) {
+        Way::Relayed if !mixed && !is_held => true,
+        Way::Relayed | Way::Made => {
+            let engine = &shared.engine;
+            let made = engine.send_digit(key_of(to), press.digit, press.ms);
+            made.is_ok()
+        }
+        Way::Told => {
+            let told = sip.info(info::KEY_TYPE, info::key_body(press));
+            if let Err(why) = told {
+                debug!(leg = %to, %why, "a leg did not take a key");
+            }
+            true
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_that_comes_in_two_ways_counts_once() {
+        use KeysAs::{Events, Info, Sound};
+        for presses in [
+            vec![
+                ('5', Info, 0, true),
+                ('5', Events, 100, false),
+                ('5', Info, 300, false),
+                ('5', Events, 400, true),
+                ('6', Events, 500, true),
+                ('6', Info, 600, false),
+            ],
+            vec![('5', Info, 0, true), ('5', Info, 200, true)],
+            vec![('5', Events, 0, true), ('5', Events, 200, true)],
+            // Another phone has come to the far end meanwhile.
+            vec![('5', Info, 0, true), ('5', Events, 9_000, true)],
+            // An INFO comes when a key is pressed, and a tone is known at its end.
+            vec![
+                ('5', Info, 0, true),
+                ('5', Info, 200, true),
+                ('5', Sound, 210, false),
+                ('5', Sound, 400, false),
+                ('7', Sound, 600, true),
+                ('7', Info, 610, false),
+                ('7', Sound, 900, true),
+            ],
+            // A tone that was none does not keep the next key from counting.
+            vec![('5', Sound, 0, true), ('6', Info, 100, true)],
+            vec![('5', Sound, 0, true), ('5', Info, 3_000, true)],
+        ] {
+            let (mut sent, start) = (KeysSent::default(), Instant::now());
+            for (key, came, after_ms, counts) in presses {
+                let digit = Digit::from_char(key).expect("a key");
+                let now = start + Duration::from_millis(after_ms);
+                assert_eq!(sent.note(digit, came, now), counts, "{key} {after_ms}");
+            }
+        }
+    }
+
+    #[test]
+    fn keys_wait_in_their_order_until_they_are_settled() {
+        let mut sent = KeysSent::default();
+        let wait = |sent: &mut KeysSent, keys: &str| {
+            let overflow = keys.chars().filter_map(|key| {
+                let digit = Digit::from_char(key).expect("a key");
+                sent.wait(Waiting {
+                    press: Press { digit, ms: 100 },
+                    came: KeysAs::Events,
+                    is_held: true,
+                })
+            });
+            names(&overflow.collect::<Vec<_>>())
+        };
+        assert_eq!(wait(&mut sent, "*275"), "");
+        assert_eq!(names(&sent.settle("*2")), "*2");
+        // Nobody has said anything about the 7.
+        assert_eq!(names(&sent.settle("5")), "75");
+        assert_eq!(names(&sent.settle("5")), "");
+        let many = "123456789".repeat(4);
+        assert_eq!(wait(&mut sent, &many), "1234", "the oldest go on");
+    }
+
+    fn names(all: &[Waiting]) -> String {
+        all.iter().map(|one| one.press.digit.as_char()).collect()
+    }
+
+    #[test]
+    fn each_far_end_gets_keys_in_its_own_way() {
+        use KeysAs::{Events, Info, Sound};
+        use Way::{Made, Relayed, Told};
+        for (came, ways) in [
+            (Events, [Relayed, Told, Made]),
+            (Info, [Made, Told, Made]),
+            (Sound, [Made, Told, Relayed]),
+        ] {
+            let found = KeysAs::ALL.map(|goes| way(came, goes));
+            assert_eq!(found, ways, "{came:?}");
+        }
+    }
+}

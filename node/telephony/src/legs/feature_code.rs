@@ -1,0 +1,55 @@
+//! Plays the report on a feature code: the tone, recorded words, and names that a voice speaks.
+
+use std::sync::Arc;
+
+use strowger_core::call::Confirmation;
+use strowger_core::ids::LegId;
+use strowger_core::ivr::feature_code_result::{Report, Said};
+use strowger_media::{Clip, PlayToken, Tone};
+use strowger_speech::tts::Utterance;
+use tracing::debug;
+
+use super::super::Shared;
+use super::NodeLegs;
+use crate::limits;
+
+/// Samples of the tone, with the pause behind it: 600 ms.
+const TONE_SAMPLES: usize = 4_800;
+
+impl NodeLegs {
+    /// Plays a report as soon as all of it is there.
+    pub(super) fn report_on_code(&self, play: (LegId, PlayToken), report: Report) {
+        let own = Self::new(Arc::clone(&self.shared));
+        tokio::spawn(async move {
+            let clip = put_together(&own.shared, &report).await;
+            own.begin(play, clip);
+        });
+    }
+}
+
+async fn put_together(shared: &Shared, report: &Report) -> Clip {
+    let tone = match report.result {
+        Confirmation::Done => Tone::Confirmation,
+        Confirmation::Refused => Tone::Refusal,
+    };
+    let tone = tone.clip();
+    let mut samples: Vec<i16> = tone.pcm().iter().take(TONE_SAMPLES).copied().collect();
+    for said in &report.said {
+        samples.extend(say(shared, report, said).await);
+    }
+    Clip::from_pcm(samples)
+}
+
+async fn say(shared: &Shared, report: &Report, said: &Said) -> Vec<i16> {
+    if let Said::Name { text, .. } = said {
+        let utterance = Utterance::new(None, text);
+        let spoken = shared
+            .voices
+            .speak_for_all(&utterance, limits::VALUE_SPOKEN);
+        match spoken.await {
+            Ok(clip) => return clip.pcm().to_vec(),
+            Err(why) => debug!(%why, "a name is said by its place"),
+        }
+    }
+    shared.speech.reported(report.language, said)
+}

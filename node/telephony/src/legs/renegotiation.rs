@@ -1,0 +1,234 @@
+//! Changes of a session: those that the far end asks for by re-INVITE, UPDATE or PRACK, and the
+//! answers to our own re-INVITEs. Those that the other far end has to agree to are in `fax`.
+//!
+//! A change is answered after its commit. So the far end of a leg has an allowance for changes and
+//! transfers together: a stolen password does not fill the log of all nodes.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use strowger_actors::ports::LegEvent;
+use strowger_core::call::{Cause, LegRole};
+use strowger_core::ids::LegId;
+use tracing::{debug, info};
+
+use super::super::Shared;
+use super::{Entry, accept, end_sip, fax, log_refusal, renewed, report};
+use crate::audio::allowed_hosts::Contact;
+use crate::audio::session::Session;
+use crate::limits;
+use crate::registrar::bindings;
+
+impl Entry {
+    /// Takes a change or transfer from the allowance of the far end; false when nothing is left.
+    pub(super) fn may_change(&mut self, now: Instant) -> bool {
+        let (burst, every) = (limits::LEG_CHANGES_BURST, limits::LEG_CHANGE_EVERY);
+        self.changes.take(burst, every, now)
+    }
+
+    /// True while a phone whose connection was lost with its node may not have connected anew. It
+    /// does so at the latest when it registers again.
+    pub(super) fn may_connect_anew(&self) -> bool {
+        let resumed_at = self.resumed_at;
+        resumed_at.is_some_and(|at| at.elapsed() < limits::TCP_RETURN_MAX)
+    }
+}
+
+/// The far end wants to change the session.
+pub(super) fn asked(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
+    let Some(sip) = shared.legs.sip(leg) else {
+        return;
+    };
+    let Some(sdp) = sdp else {
+        // The far end asks us for an offer: offer the session in force again. The answer comes in
+        // the ACK and is committed.
+        let offer = shared.legs.with(leg, |entry| {
+            let may_change = entry.may_change(Instant::now());
+            may_change.then(|| entry.session.as_mut().map(Session::offer))
+        });
+        let done = match offer.flatten() {
+            Some(offer) => sip.accept_reinvite(offer),
+            None => sip.reject_reinvite(500),
+        };
+        return log_refusal(leg, done);
+    };
+    if fax::asked(shared, leg, sdp) {
+        return;
+    }
+    let considered = shared.legs.with(leg, |entry| {
+        entry.has_come_to(Contact::Confirmed, &shared.engine);
+        let session = entry.session.as_mut()?;
+        let same = session.consider(sdp);
+        Some(same.map(|same| (same, session.is_held(), Some(session.codec()))))
+    });
+    match considered.flatten() {
+        Some(Ok((true, ..))) => {
+            // A refresh of the session changes nothing, so it waits for no commit.
+            let answer = shared
+                .legs
+                .with(leg, |entry| entry.session.as_mut()?.agree(&shared.engine))
+                .flatten();
+            log_refusal(leg, sip.accept_reinvite(answer));
+            fax::follow(shared, leg);
+        }
+        Some(Ok((false, held, codec))) => {
+            let checkpoint = shared.legs.with(leg, |entry| {
+                if !entry.may_change(Instant::now()) {
+                    entry.session.as_mut()?.refuse();
+                    return None;
+                }
+                entry.kept = None;
+                Some(entry.checkpoint(&shared.vault))
+            });
+            match checkpoint.flatten() {
+                Some(checkpoint) => {
+                    let changed = LegEvent::Changed {
+                        held,
+                        codec,
+                        checkpoint,
+                    };
+                    report(shared, leg, changed);
+                }
+                None => log_refusal(leg, sip.reject_reinvite(500)),
+            }
+        }
+        Some(Err(why)) => {
+            debug!(%leg, %why, "a change of session is refused");
+            log_refusal(leg, sip.reject_reinvite(488));
+        }
+        None => log_refusal(leg, sip.reject_reinvite(500)),
+    }
+}
+
+/// The far end wants to change the session before the call is answered. Nothing of that session is
+/// committed yet, so the answer waits for nothing.
+pub(super) fn asked_early(shared: &Shared, leg: LegId, sdp: &str) {
+    let Some(sip) = shared.legs.sip(leg) else {
+        return;
+    };
+    let answer = shared.legs.with(leg, |entry| {
+        let session = entry.session.as_mut()?;
+        if let Err(why) = session.consider(sdp) {
+            debug!(%leg, %why, "an early change of session is refused");
+            return None;
+        }
+        session.agree(&shared.engine)
+    });
+    let done = match answer.flatten() {
+        Some(answer) => sip.accept_reinvite(Some(answer)),
+        None => sip.reject_reinvite(488),
+    };
+    log_refusal(leg, done);
+}
+
+/// A caller has acknowledged our answer. If the caller has changed the session before, another node
+/// has to know that too.
+pub(super) fn keep_early(shared: &Shared, leg: LegId) {
+    let has_changed = shared.legs.with(leg, |entry| {
+        let session = entry.session.as_ref().filter(|_| entry.kept.is_some());
+        let theirs = session.and_then(|session| session.descriptions().1);
+        theirs.is_some() && theirs != entry.offer.sdp
+    });
+    if has_changed == Some(true) {
+        renewed(shared, leg);
+    }
+}
+
+/// Asks a far end whether it knows the call, by a re-INVITE that offers the session as it is. A
+/// phone that has restarted answers 481, and the leg ends.
+pub(crate) fn ask_for_call(shared: &Shared, leg: LegId) {
+    let call_ids: Vec<String> = {
+        let state = shared.state.read();
+        let call = shared.legs.call_of(leg);
+        let ids = call.map(|call| bindings::call_ids(&state, call, leg));
+        ids.into_iter().flatten().map(str::to_owned).collect()
+    };
+    let asked = shared.legs.with(leg, |entry| {
+        // Between two pauses in speech it need not be asked again, unless its program has restarted.
+        let is_known = entry.questioned.as_ref().is_some_and(|(at, known)| {
+            at.elapsed() < limits::QUESTION_EVERY && call_ids.iter().all(|id| known.contains(id))
+        });
+        if is_known {
+            return None;
+        }
+        entry.questioned = Some((Instant::now(), call_ids));
+        // A far end that does not know yet where its leg has moved is told by another re-INVITE,
+        // which asks the same.
+        let is_settled = entry.answered && !entry.ended && entry.moved_at.is_none();
+        let sip = entry.sip.clone().filter(|_| is_settled)?;
+        Some((sip, entry.session.as_ref()?.in_force()?))
+    });
+    if let Some((sip, offer)) = asked.flatten() {
+        debug!(%leg, "a silent far end is asked whether it knows the call");
+        log_refusal(leg, sip.reinvite(Some(offer)));
+    }
+}
+
+/// A far end does not know the call about which we asked. If that is the phone of an agent, it has
+/// died and started again, and the leg ends as one whose phone does not answer: the caller goes back
+/// to the queue. After an outage the agent may have hung up instead.
+pub(super) fn refused(shared: &Shared, leg: LegId, status: u16) {
+    let is_agents = {
+        let state = shared.state.read();
+        let call = shared.legs.call_of(leg);
+        let row = call.and_then(|call| state.calls.get(&call)?.leg(leg));
+        row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+    };
+    if status == 481 && is_agents {
+        shared.legs.with(leg, |entry| {
+            if !entry.doubted {
+                entry.refused = Some(Cause::SILENCE);
+            }
+        });
+    }
+}
+
+/// The far end has answered our re-INVITE: it knows where its leg is now, or still knows the call.
+pub(super) fn answered(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
+    // It has not hung up while nobody heard it.
+    shared.legs.with(leg, |entry| entry.doubted = false);
+    if fax::answered(shared, leg, sdp) {
+        return;
+    }
+    if shared.legs.with(leg, |entry| entry.moved_at.is_some()) == Some(true) {
+        if let Err(why) = accept(shared, leg, sdp) {
+            info!(%leg, %why, "an answer to our change cannot be taken");
+            return end_sip(shared, leg, Some(65));
+        }
+        shared.legs.with(leg, |entry| entry.moved_at = None);
+        return renewed(shared, leg);
+    }
+    let confirmed = shared.legs.with(leg, |entry| {
+        let session = entry.session.as_mut()?;
+        Some(session.confirm(&shared.engine, sdp))
+    });
+    match confirmed.flatten() {
+        Some(Ok(true)) => renewed(shared, leg),
+        Some(Ok(false)) | None => {}
+        // The session stays as it was agreed before.
+        Some(Err(why)) => debug!(%leg, %why, "an answer to our question cannot be taken"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{IpAddr, Ipv4Addr};
+    use std::time::Duration;
+
+    use strowger_core::ids::CallId;
+
+    use super::*;
+    use crate::audio::session::Offer;
+
+    #[test]
+    fn leg_has_a_few_changes_at_once_and_then_one_a_second() {
+        let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
+        let mut entry = Entry::new(CallId(1), address, true, Offer::default());
+        let start = Instant::now();
+        let mut changes = |after_s: u64| {
+            let now = start + Duration::from_secs(after_s);
+            (0..1_000).filter(|_| entry.may_change(now)).count()
+        };
+        assert_eq!([changes(0), changes(1), changes(4)], [12, 1, 3]);
+    }
+}

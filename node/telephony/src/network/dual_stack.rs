@@ -1,0 +1,63 @@
+//! IPv4 and IPv6: each far end is spoken to from a service address of its own family.
+//!
+//! A call belongs to one service address. If the site has addresses of both families, that is an IPv4
+//! address, and its holder has the IPv6 address as well that accompanies it. So both parties of a call
+//! can be of different families, for signalling and for sound.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use crate::Shared;
+
+/// The families of the hosts that we reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Families {
+    /// IPv4.
+    pub four: bool,
+    /// IPv6.
+    pub six: bool,
+}
+
+impl Families {
+    /// True if this host is of one of them.
+    pub fn have(self, host: IpAddr) -> bool {
+        match host.to_canonical() {
+            IpAddr::V4(_) => self.four,
+            IpAddr::V6(_) => self.six,
+        }
+    }
+}
+
+impl Shared {
+    /// The address at which the far end at `host` is spoken to, in a call that belongs to `address`. `None`
+    /// if this node has none of its family.
+    pub fn face(&self, address: IpAddr, host: IpAddr) -> Option<IpAddr> {
+        let host = host.to_canonical();
+        if address.is_ipv4() == host.is_ipv4() {
+            return Some(address);
+        }
+        self.state.read().face(address, host)
+    }
+
+    /// The address to which calls belong that come to this one.
+    pub fn lead(&self, address: IpAddr) -> IpAddr {
+        self.state.read().lead_address(address)
+    }
+
+    /// The families of hosts that are reached in calls that belong to this address.
+    pub fn families_at(&self, address: IpAddr) -> Families {
+        let has = |host: IpAddr| self.face(address, host).is_some();
+        Families {
+            four: has(Ipv4Addr::UNSPECIFIED.into()),
+            six: has(Ipv6Addr::UNSPECIFIED.into()),
+        }
+    }
+
+    /// The families of all service addresses.
+    pub fn families(&self) -> Families {
+        let state = self.state.read();
+        Families {
+            four: state.addresses.keys().any(IpAddr::is_ipv4),
+            six: state.addresses.keys().any(IpAddr::is_ipv6),
+        }
+    }
+}

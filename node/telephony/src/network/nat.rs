@@ -1,0 +1,225 @@
+//! One public address in front of all service addresses (`[public]` of the site). Far ends outside
+//! are told that address, and each service address has SIP and RTP ports of its own there, so that
+//! a router can forward each port to one of them without looking into messages.
+//!
+//! The ports follow from the order of the service addresses in the site. So a call keeps what its
+//! far end was told when its address moves to another node.
+
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_sip::endpoint::Endpoint;
+use strowger_sip::sdp::Sdp;
+use strowger_sip::transport::{Flow, Network, PublicAddress};
+
+use crate::{Shared, SipPorts};
+
+/// By how much the port outside for TLS is higher than that for UDP and TCP.
+const TLS_ABOVE: u16 = 100;
+/// The port outside that leads to the first service address for secure WebSockets.
+const FIRST_WSS: u16 = 5_443;
+
+/// The public address of the site in force, if there is one.
+pub fn in_force(state: &State, ports: SipPorts) -> Option<PublicAddress> {
+    let mut sites = state.sites.values();
+    sites.find_map(|row| of_site(&row.site, ports))
+}
+
+fn of_site(site: &Site, ports: SipPorts) -> Option<PublicAddress> {
+    let public = site.public.as_ref()?;
+    let inside = public.inside.iter();
+    let secure = site.public_ports().zip(FIRST_WSS..);
+    let others = secure.flat_map(|((address, port), wss)| {
+        [
+            (SocketAddr::new(address, ports.tls), port + TLS_ABOVE),
+            (SocketAddr::new(address, ports.wss), wss),
+        ]
+    });
+    Some(PublicAddress {
+        address: public.address,
+        inside: inside
+            .map(|network| Network::new(network.addr(), network.prefix_len()))
+            .collect(),
+        ports: site.public_ports().collect(),
+        others: others.collect(),
+    })
+}
+
+/// Tells signalling and the RTP engine what the site says. To be called before addresses are bound,
+/// and when the site has changed.
+pub fn settle(shared: &Shared) {
+    let Some(endpoint) = shared.endpoint() else {
+        return;
+    };
+    let (public, addresses) = {
+        let state = shared.state.read();
+        let mut sites = state.sites.values();
+        let behind = sites.find(|row| row.site.public.is_some());
+        let addresses = behind.into_iter().flat_map(|row| row.site.public_ports());
+        let addresses: Vec<IpAddr> = addresses.map(|(address, _)| address).collect();
+        (in_force(&state, shared.ports), addresses)
+    };
+    let ports = shared.engine.ports_of(0, addresses.len());
+    // With fewer pairs than addresses, all addresses have all ports.
+    let ports = ports.or_else(|| shared.engine.ports_of(0, 1));
+    let pairs = ports.map_or(0, |ports| ports.len() / 2);
+    shared.strangers.set_port_pairs(pairs);
+    shared.extensions.set_port_pairs(pairs);
+    shared.engine.divide_ports(addresses);
+    endpoint.set_public(public);
+}
+
+impl Shared {
+    /// A service address as the far end at `host` knows it.
+    pub fn seen_from(&self, host: IpAddr, address: IpAddr) -> IpAddr {
+        let address = self.face(address, host).unwrap_or(address);
+        let ours = SocketAddr::new(address, 0);
+        let endpoint = self.endpoint();
+        endpoint.map_or(address, |endpoint| endpoint.seen_from(host, ours).ip())
+    }
+
+    /// The same for the far end to which these paths lead.
+    pub fn seen_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
+        let first = flows.first();
+        first.map_or(address, |flow| self.seen_from(flow.remote.ip(), address))
+    }
+
+    /// True for a port at which one of our addresses, as anybody knows it, takes calls.
+    pub fn is_sip_port(&self, port: u16) -> bool {
+        let public = self.endpoint().and_then(Endpoint::public);
+        let forwarded = public.iter().flat_map(|public| public.ports.values());
+        let others = public.iter().flat_map(|public| public.others.values());
+        self.ports.has(port) || forwarded.chain(others).any(|one| *one == port)
+    }
+
+    /// The service address at which a description of ours says that the audio is, or the fax in its place.
+    /// Behind the public address the port tells.
+    pub fn audio_address(&self, ours: &Sdp) -> Option<IpAddr> {
+        let stream = ours.stream()?;
+        let named = stream.address?;
+        let public = self.endpoint().and_then(Endpoint::public);
+        let Some(public) = public.filter(|public| public.address == named) else {
+            return Some(named);
+        };
+        let mut own = public.ports.into_keys();
+        own.find(|address| self.engine.has_port(*address, stream.port))
+    }
+
+    /// The forwards that the router in front of a site needs, in words.
+    pub fn forwards(&self, site: &Site) -> Vec<String> {
+        let ports_of = |place, count| self.engine.ports_of(place, count);
+        forwards(site, self.ports, ports_of)
+    }
+}
+
+/// The forwards, two lines for each service address, and two more where the site wants encryption. `audio`
+/// gives the RTP ports by place and number of the addresses.
+fn forwards(
+    site: &Site,
+    ports: SipPorts,
+    audio: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    let count = site.public_ports().count();
+    let wants_tls = site.uses_encryption();
+    for ((place, (address, port)), wss) in site.public_ports().enumerate().zip(FIRST_WSS..) {
+        if ports.udp == ports.tcp {
+            lines.push(format!("UDP and TCP {port} → {address}:{}", ports.udp));
+        } else {
+            lines.push(format!("UDP {port} → {address}:{}", ports.udp));
+            lines.push(format!("TCP {port} → {address}:{}", ports.tcp));
+        }
+        if wants_tls {
+            let (tls, own) = (port + TLS_ABOVE, ports.tls);
+            lines.push(format!("TCP {tls} → {address}:{own}, for TLS"));
+            lines.push(format!("TCP {wss} → {address}:{}, for browsers", ports.wss));
+        }
+        lines.push(match audio(place, count) {
+            Some(range) => {
+                let (first, last) = (range.start(), range.end());
+                format!("UDP {first}-{last} → {address}, the same ports")
+            }
+            None => format!("no port is left for audio at {address}: widen `rtp` in node.toml"),
+        });
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::site::Public;
+
+    use super::*;
+
+    fn site() -> Site {
+        Site {
+            service_addresses: [10, 11].map(|n| IpAddr::from([192, 168, 1, n])).to_vec(),
+            public: Some(Public {
+                address: IpAddr::from([203, 0, 113, 5]),
+                ..Public::default()
+            }),
+            ..Site::default()
+        }
+    }
+
+    #[test]
+    fn usual_networks_reach_the_service_addresses() {
+        let public = of_site(&site(), SipPorts::default()).expect("there is one");
+        let ours = SocketAddr::from(([192, 168, 1, 11], 5_060));
+        for (host, is_inside) in [
+            ("10.1.2.3", true),
+            ("172.31.0.1", true),
+            ("172.32.0.1", false),
+            ("192.168.200.1", true),
+            ("127.0.0.1", true),
+            ("169.254.7.7", true),
+            ("100.64.0.1", false),
+            ("198.51.100.7", false),
+            ("fd00::7", true),
+            ("fe80::1", true),
+            ("2001:db8::1", false),
+        ] {
+            let seen = public.seen_from(host.parse().expect("an address"), ours);
+            let expected = if is_inside {
+                "192.168.1.11:5060"
+            } else {
+                "203.0.113.5:5061"
+            };
+            assert_eq!(seen.to_string(), expected, "{host}");
+        }
+        assert_eq!(of_site(&Site::default(), SipPorts::default()), None);
+    }
+
+    #[test]
+    fn forwards_name_each_port_once() {
+        let audio = |place: usize, count: usize| {
+            assert_eq!(count, 2);
+            (place == 0).then_some(20_000..=24_999)
+        };
+        let ports = |udp, tcp| SipPorts {
+            udp,
+            tcp,
+            ..SipPorts::default()
+        };
+        assert_eq!(
+            forwards(&site(), ports(5_060, 5_060), audio),
+            [
+                "UDP and TCP 5060 → 192.168.1.10:5060",
+                "UDP 20000-24999 → 192.168.1.10, the same ports",
+                "UDP and TCP 5061 → 192.168.1.11:5060",
+                "no port is left for audio at 192.168.1.11: widen `rtp` in node.toml",
+            ]
+        );
+        let lines = forwards(&site(), ports(5_060, 5_070), audio);
+        assert_eq!(lines[1], "TCP 5060 → 192.168.1.10:5070");
+        let mut secure = site();
+        secure.origins.insert("crm.example".to_owned());
+        secure.service_addresses.push(IpAddr::from([0xfd00; 8]));
+        let lines = forwards(&secure, ports(5_060, 5_060), audio);
+        assert_eq!(lines.len(), 8, "IPv6 addresses need none: {lines:?}");
+        assert_eq!(lines[5], "TCP 5161 → 192.168.1.11:5061, for TLS");
+        assert_eq!(lines[6], "TCP 5444 → 192.168.1.11:5443, for browsers");
+    }
+}

@@ -1,0 +1,488 @@
+//! Lamps: tells phones what the phones of a colleague do, and how many messages there are for them (NOTIFY,
+//! RFC 6665).
+//!
+//! Level-triggered: a phone is told whenever the rows say something else than what it was told last.
+//! The node that holds the service address of a subscription does this. When it has just got the
+//! address, it tells every phone once, because it does not know what they were told before.
+//!
+//! A report is not committed. Its number follows from the index of the log. It is higher than those of
+//! any node before, because an address is bound only after the entry that gave it to this node.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_actors::wake::WakeHub;
+use strowger_core::ids::{Extension, MailboxName, NodeId};
+use strowger_core::pbx::rules::presence::{ExtensionActivity, ExtensionState};
+use strowger_core::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
+use strowger_core::state::command::Command;
+use strowger_core::state::{Of, State, Wake};
+use strowger_core::time::TimeMs;
+use strowger_core::voicemail::mailbox::MessageCounts;
+use strowger_sip::dialog::Dialog;
+use strowger_sip::endpoint::{Endpoint, RequestError};
+use strowger_sip::message::{Response, Uri};
+use strowger_sip::subscription::{
+    Package, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
+    presence_info,
+};
+use tracing::debug;
+
+use super::subscriptions::dialog_of;
+use crate::Shared;
+use crate::legs::{self, NodeLegs};
+
+/// Without a wake-up, look this often. A phone whose connection was lost is told then.
+const LOOK: Duration = Duration::from_secs(2);
+/// The same while phones are still to be told, or an address is still being bound.
+const LOOK_SOON: Duration = Duration::from_millis(20);
+/// Phones told at once. The rest follow after [`LOOK_SOON`].
+const TOLD_AT_ONCE: usize = 256;
+/// Pause between two reports of one subscription (RFC 4235 §3.10). Changes meanwhile are told
+/// together.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long the report that a subscription is lost may take. If it fails, the phone is asked again.
+const PROPOSE: Duration = Duration::from_secs(2);
+
+/// The state of an extension, as far as a phone that watches it shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct LampState {
+    activity: ExtensionActivity,
+    /// There is no phone to take a call.
+    is_away: bool,
+    /// Its messages, for a phone that wants to know only these.
+    messages: MessageCounts,
+}
+
+/// A subscription that this node serves.
+struct Told {
+    /// Its row, when the phone was told last.
+    row: SubscriptionRow,
+    /// The content of the last report; `None` if the phone did not take it.
+    sight: Option<LampState>,
+    /// Number of the last report.
+    number: u32,
+    /// A report is under way, or was sent a moment ago.
+    rests: bool,
+    /// The phone does not know the subscription any more, or does not answer.
+    is_lost: bool,
+}
+
+/// A report to a phone.
+struct Report {
+    row: SubscriptionRow,
+    /// The service address from which it is sent.
+    address: IpAddr,
+    /// `None` if the dialog has no number left.
+    number: Option<u32>,
+    state: SubscriptionState,
+    sight: LampState,
+    /// The phone may still wait for the answer to its SUBSCRIBE.
+    is_first: bool,
+}
+
+/// The subscriptions to one extension.
+type Watchers = BTreeMap<SubscriptionKey, Told>;
+
+/// The subscriptions that this node serves, by the extension that is watched.
+struct Notifier {
+    shared: Arc<Shared>,
+    told: Mutex<BTreeMap<Of<Extension>, Watchers>>,
+}
+
+/// Tells the phones that are this node's to tell, for ever.
+pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
+    let told = Mutex::default();
+    let lamps = Arc::new(Notifier { shared, told });
+    let (mut watched, mut cluster) = (wakes.watched(), wakes.cluster());
+    loop {
+        let mut more = lamps.look_at_all();
+        let looked = Instant::now();
+        loop {
+            let pause = if more { LOOK_SOON } else { LOOK };
+            let has_any = !lamps.told.lock().is_empty()
+                || !lamps.shared.state.read().subscriptions.is_empty();
+            tokio::select! {
+                woken = watched.next() => {
+                    if woken.contains(&Wake::All) {
+                        break;
+                    }
+                    let mut room = TOLD_AT_ONCE;
+                    for wake in woken {
+                        if let Wake::Watched(tenant, extension) = wake {
+                            more |= lamps.look(&(tenant, extension), None, &mut room);
+                        }
+                    }
+                }
+                _ = cluster.changed() => break,
+                () = tokio::time::sleep_until((looked + pause).into()), if has_any => break,
+            }
+        }
+    }
+}
+
+/// Tells a phone once that only wanted to know what goes on now (RFC 6665 §4.4.3).
+pub async fn tell_once(shared: Arc<Shared>, wish: Subscribe) {
+    let Some(endpoint) = shared.endpoint() else {
+        return;
+    };
+    let row = SubscriptionRow::begun(wish, 0, TimeMs::default());
+    let watched = (row.tenant.clone(), row.watched.clone());
+    let sight = Look::at(&shared.state.read(), &watched, shared.node).sight(&row);
+    let report = Report {
+        address: row.address,
+        row,
+        number: Some(1),
+        state: SubscriptionState::Ended,
+        sight,
+        is_first: true,
+    };
+    send(&shared, endpoint, &report).await;
+}
+
+impl Notifier {
+    /// Looks at every extension that is watched. True when more phones are to be told soon.
+    fn look_at_all(self: &Arc<Self>) -> bool {
+        if !self.shared.cluster.lease_valid() {
+            return true;
+        }
+        let mut watched: Vec<_> = self.told.lock().keys().cloned().collect();
+        watched.extend(self.shared.state.read().watched().cloned());
+        watched.sort_unstable();
+        watched.dedup();
+        let (mut room, mut more) = (TOLD_AT_ONCE, false);
+        for extension in &watched {
+            more |= self.look(extension, None, &mut room);
+        }
+        more
+    }
+
+    /// Tells the phones that watch an extension, or `only` one of them, what has changed, as long as
+    /// there is room. True when more are to be told soon.
+    fn look(
+        self: &Arc<Self>,
+        watched: &Of<Extension>,
+        only: Option<&SubscriptionKey>,
+        room: &mut usize,
+    ) -> bool {
+        let Some(endpoint) = self.shared.endpoint() else {
+            return true;
+        };
+        if !self.shared.cluster.lease_valid() {
+            return true;
+        }
+        let bound = endpoint.bound();
+        let mut reports = Vec::new();
+        let mut more = false;
+        {
+            let mut all = self.told.lock();
+            let state = self.shared.state.read();
+            let look = Look::at(&state, watched, self.shared.node);
+            let told = all.entry(watched.clone()).or_default();
+            let one = only.and_then(|key| state.subscriptions.get(key));
+            let others = state.watchers(watched).take_while(|_| only.is_none());
+            for row in one.into_iter().chain(others) {
+                let Some(report) = look.due(row, told) else {
+                    continue;
+                };
+                if *room == 0 || !bound.contains(&report.address) {
+                    more = true;
+                    continue;
+                }
+                *room -= 1;
+                told.insert(row.key(), Told::with(&report));
+                reports.push(report);
+            }
+            let is_over = |key: &SubscriptionKey, known: &Told| {
+                !known.rests && !state.subscriptions.contains_key(key)
+            };
+            let meant = match only {
+                Some(only) => (Bound::Included(only.clone()), Bound::Included(only.clone())),
+                None => (Bound::Unbounded, Bound::Unbounded),
+            };
+            for (_, known) in told.extract_if(meant, |key, known| is_over(key, known)) {
+                reports.extend(look.last(known));
+            }
+            if told.is_empty() {
+                all.remove(watched);
+            }
+        }
+        for report in reports {
+            tokio::spawn(Arc::clone(self).tell(watched.clone(), report));
+        }
+        more
+    }
+
+    /// Sends a report. Some time after the phone has taken it, looks whether there is more to tell.
+    async fn tell(self: Arc<Self>, watched: Of<Extension>, report: Report) {
+        let Some(endpoint) = self.shared.endpoint() else {
+            return;
+        };
+        let begun = Instant::now();
+        let outcome = send(&self.shared, endpoint, &report).await;
+        if !matches!(report.state, SubscriptionState::Active(_)) {
+            return;
+        }
+        // Without its lease this node sends nothing, and without the address it hears no answer, so
+        // that the silence proves nothing. The first report can be quicker than the answer to the
+        // SUBSCRIBE: a phone that refuses it is asked once more.
+        let is_lost = outcome == Outcome::Lost
+            && !report.is_first
+            && self.shared.cluster.lease_valid()
+            && endpoint.bound().contains(&report.address);
+        if is_lost {
+            self.give_up(&report.row).await;
+        }
+        let pause = match outcome {
+            Outcome::Taken => PAUSE,
+            Outcome::Busy | Outcome::Lost => LOOK,
+        };
+        tokio::time::sleep_until((begun + pause).into()).await;
+        let key = report.row.key();
+        if let Some(known) = self.told.lock().get_mut(&watched)
+            && let Some(known) = known.get_mut(&key)
+        {
+            (known.rests, known.is_lost) = (false, is_lost);
+            known.sight.take_if(|_| outcome != Outcome::Taken);
+        }
+        self.look(&watched, Some(&key), &mut 1);
+    }
+
+    /// Ends a subscription whose phone does not know it any more.
+    async fn give_up(&self, row: &SubscriptionRow) {
+        let command = Command::SubscriptionLost {
+            tenant: row.tenant.clone(),
+            by: row.by.clone(),
+            tag: row.tag.clone(),
+            renewed: row.renewed,
+        };
+        if let Err(why) = self.shared.commands.propose(&command, PROPOSE).await {
+            debug!(extension = %row.by, %why, "a lost subscription is not ended yet");
+        }
+    }
+}
+
+impl Told {
+    /// The state once a report has been sent.
+    fn with(report: &Report) -> Self {
+        Self {
+            row: report.row.clone(),
+            sight: Some(report.sight.clone()),
+            number: report.number.unwrap_or_default(),
+            rests: true,
+            is_lost: false,
+        }
+    }
+}
+
+/// An extension that is watched, as the rows have it.
+struct Look<'l> {
+    state: &'l State,
+    watched: &'l Of<Extension>,
+    activity: ExtensionActivity,
+    /// This node.
+    node: NodeId,
+}
+
+impl<'l> Look<'l> {
+    fn at(state: &'l State, watched: &'l Of<Extension>, node: NodeId) -> Self {
+        Self {
+            activity: state.activity_of(watched),
+            state,
+            watched,
+            node,
+        }
+    }
+
+    /// The state that the phone of this subscription shows.
+    fn sight(&self, row: &SubscriptionRow) -> LampState {
+        let package = Package::of_event(&row.event);
+        if package == Some(Package::Messages) {
+            let mailbox = MailboxName::from(self.watched.1.as_str());
+            return LampState {
+                activity: ExtensionActivity::default(),
+                is_away: false,
+                messages: self
+                    .state
+                    .message_counts(&(self.watched.0.clone(), mailbox)),
+            };
+        }
+        // Lamps do not show whether there is a phone.
+        let shows_phones = package == Some(Package::Presence);
+        let is_free = self.activity.state() == ExtensionState::Free;
+        LampState {
+            is_away: shows_phones && is_free && !self.state.is_reachable(self.watched),
+            activity: self.activity.clone(),
+            messages: MessageCounts::default(),
+        }
+    }
+
+    /// The report that is due to a phone, if it shows something else or has renewed its subscription.
+    /// Forgets a subscription that another node serves.
+    fn due(&self, row: &SubscriptionRow, told: &mut Watchers) -> Option<Report> {
+        let key = row.key();
+        let notifier = self.state.notifier(row);
+        let Some((_, address)) = notifier.filter(|(node, _)| *node == self.node) else {
+            told.remove(&key);
+            return None;
+        };
+        let sight = self.sight(row);
+        let number = row.number_at(self.state.meta.index);
+        // A phone that ended its subscription may begin one with the same ids.
+        let known = told.get(&key);
+        let known = known.filter(|known| known.row.begun == row.begun);
+        let is_first = known.is_none_or(|known| known.row.renewed != row.renewed);
+        if let Some(known) = known {
+            let is_same = known.sight.as_ref() == Some(&sight);
+            // The next entry of the log brings the next number.
+            let is_used = number.is_some_and(|number| number <= known.number);
+            if known.rests || is_used || is_same && known.row.renewed == row.renewed {
+                return None;
+            }
+        }
+        let left_s = row.until.since(self.state.meta.now) / 1_000;
+        Some(Report {
+            row: row.clone(),
+            address,
+            number,
+            state: SubscriptionState::Active(u32::try_from(left_s).unwrap_or(u32::MAX)),
+            sight,
+            is_first,
+        })
+    }
+
+    /// The report that a subscription is over; `None` if the phone does not know it, or if another
+    /// node has its address.
+    fn last(&self, told: Told) -> Option<Report> {
+        let (node, address) = self.state.notifier(&told.row)?;
+        let site = self.state.site(&self.watched.0);
+        let is_there = site.is_some_and(|site| site.extensions.contains_key(&self.watched.1));
+        let report = Report {
+            address,
+            number: Some(told.row.number_at(self.state.meta.index)?),
+            state: if is_there {
+                SubscriptionState::Ended
+            } else {
+                SubscriptionState::Gone
+            },
+            is_first: false,
+            sight: self.sight(&told.row),
+            row: told.row,
+        };
+        (node == self.node && !told.is_lost).then_some(report)
+    }
+}
+
+/// How a phone has taken a report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    /// It has it.
+    Taken,
+    /// It could not take it now, or is not connected now.
+    Busy,
+    /// It does not know the subscription, or does not answer.
+    Lost,
+}
+
+impl Outcome {
+    fn of(answer: &Result<Response, RequestError>) -> Self {
+        match answer {
+            Ok(response) if response.is_success() => Self::Taken,
+            // These concern the request alone (RFC 5057 §5.1).
+            Ok(response) if matches!(response.status, 491 | 500 | 503) => Self::Busy,
+            Err(RequestError::TooManyTransactions) => Self::Busy,
+            Ok(_) | Err(_) => Self::Lost,
+        }
+    }
+}
+
+async fn send(shared: &Arc<Shared>, endpoint: &Endpoint, report: &Report) -> Outcome {
+    let (Some(number), Some(mut dialog)) = (report.number, dialog_of(&report.row)) else {
+        return Outcome::Lost;
+    };
+    take_way(shared, &mut dialog, report);
+    if !endpoint.stands(&dialog.flow) {
+        return Outcome::Busy;
+    }
+    let document = document(&dialog, report);
+    let event = &report.row.event;
+    let request = notify(&mut dialog, number, event, report.state, document);
+    Outcome::of(&endpoint.request(request, dialog.flow).await)
+}
+
+/// Sets the path on which a phone is told. If the phone is registered, that is the path of its
+/// registration, which follows it through a NAT and over new connections.
+fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
+    let registered = {
+        let state = shared.state.read();
+        let key = (report.row.tenant.clone(), report.row.by.clone());
+        let row = state.registrations.get(&key);
+        let bindings = row.into_iter().flat_map(|row| &row.bindings);
+        let target = &dialog.remote_target;
+        let is_tcp = dialog.flow.protocol.is_reliable();
+        let own = bindings.filter(|binding| {
+            let contact = Uri::parse(&binding.contact);
+            let is_same = |contact: Uri| {
+                // Over a connection many phones name the port of their connection, which changes.
+                let is_same_host = contact.user == target.user && contact.host == target.host;
+                contact.equivalent(target) || (is_tcp && is_same_host)
+            };
+            binding.flow.local.ip() == report.address && contact.is_some_and(is_same)
+        });
+        let latest = own.max_by_key(|binding| binding.seen_at);
+        latest.map(|binding| binding.flow.clone())
+    };
+    if let Some(registered) = registered {
+        dialog.flow = legs::flow_of(&registered);
+        if dialog.route_set.is_empty() {
+            dialog.route_set = registered.path;
+        }
+    }
+    let legs = NodeLegs::new(Arc::clone(shared));
+    dialog.flow = legs.way_on(dialog.flow, report.row.address, report.address);
+}
+
+fn document(dialog: &Dialog, report: &Report) -> (Package, String) {
+    let package = Package::of_event(&report.row.event).unwrap_or(Package::Dialog);
+    let mut entity = dialog.local.uri.clone();
+    entity.params.clear();
+    entity.headers.clear();
+    let activity = &report.sight.activity;
+    let document = match package {
+        Package::Presence => {
+            let presence = match activity.state() {
+                ExtensionState::Free if report.sight.is_away => Presence::Away,
+                ExtensionState::Free => Presence::Free,
+                ExtensionState::Rings => Presence::Rings,
+                ExtensionState::Talks => Presence::Talks,
+            };
+            presence_info(&entity, presence)
+        }
+        Package::Messages => {
+            let MessageCounts { new, heard } = report.sight.messages;
+            message_summary(&entity, new, heard)
+        }
+        Package::Dialog => {
+            let rings = activity.rings.map(|leg| WatchedDialog {
+                id: leg.to_string(),
+                is_initiator: false,
+                is_ringing: true,
+            });
+            // A phone that dials is shown as one that talks: many phones would let their lamps blink
+            // otherwise, and offer to pick up a call that rings elsewhere.
+            let talks = activity.talks.map(|call| WatchedDialog {
+                id: call.leg.to_string(),
+                is_initiator: call.was_begun_there,
+                is_ringing: false,
+            });
+            let dialogs: Vec<_> = rings.into_iter().chain(talks).collect();
+            let version = report.number.unwrap_or_default().saturating_sub(1);
+            dialog_info(&entity, version, &dialogs)
+        }
+    };
+    (package, document)
+}

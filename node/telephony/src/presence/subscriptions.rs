@@ -1,0 +1,191 @@
+//! SUBSCRIBE: a phone wants to be told what the phones of a colleague do, or how many messages it has
+//! (RFC 6665). It proves who it is by digest each time. The subscription is committed before it is
+//! answered; then the node that holds the service address tells the phone (`lamps`).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_core::ids::{Extension, TenantId};
+use strowger_core::pbx::subscription::{Subscribe, SubscriptionRow};
+use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::{encoding, limits};
+use strowger_sip::dialog::Dialog;
+use strowger_sip::endpoint::IncomingRequest;
+use strowger_sip::message::{HeaderName, Request, Response, response_to};
+use strowger_sip::registrar::ExpiryBounds;
+use strowger_sip::subscription::Package;
+use strowger_sip::token::LegToken;
+
+use super::blf_mwi;
+use crate::Shared;
+use crate::limits::PHONE_EXPIRES_S;
+use crate::registrar::busy;
+use crate::security::auth;
+use crate::security::extension_limits::Begins;
+
+/// How long a SUBSCRIBE may wait for its commit. If it fails, the phone sends it again.
+const DEADLINE: Duration = Duration::from_millis(900);
+
+/// The lifetimes we grant.
+const BOUNDS: ExpiryBounds = ExpiryBounds {
+    min_s: limits::SUBSCRIPTION_S_MIN,
+    max_s: limits::SUBSCRIPTION_S_MAX,
+    default_s: limits::SUBSCRIPTION_S_MAX,
+};
+
+/// Those for phones that set themselves up. A phone that was removed is told who calls until its
+/// subscriptions end, so that must be soon.
+const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds {
+    max_s: PHONE_EXPIRES_S,
+    default_s: PHONE_EXPIRES_S,
+    ..BOUNDS
+};
+
+/// Serves one SUBSCRIBE.
+pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
+    let response = answer(&shared, &request).await;
+    request.respond(&response);
+}
+
+async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
+    let request = incoming.request();
+    let flow = incoming.flow();
+    let event = request.headers.get(&HeaderName::Event).unwrap_or_default();
+    let Some(package) = Package::of_event(event) else {
+        let refused = incoming.response(489);
+        return refused.with(HeaderName::AllowEvents, Package::names());
+    };
+    if !shared.cluster.lease_valid() {
+        return busy(incoming);
+    }
+    let Some((tenant, site)) = auth::tenant_of(shared, request) else {
+        return incoming.response(404);
+    };
+    // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
+    let sender = match auth::log_in(shared, &site, None, incoming) {
+        Ok(sender) => sender,
+        Err(refused) => return refused,
+    };
+    let (own, source) = ((tenant, sender.extension), flow.remote.ip());
+    let begins = Begins::Subscription;
+    let extensions = &shared.extensions;
+    if !shared.trusts(source) && !extensions.may_begin(begins, &own, source, Instant::now()) {
+        return busy(incoming);
+    }
+    if !package.is_accepted(request) {
+        return incoming.response(406);
+    }
+    let bounds = if sender.is_of_phone {
+        PHONE_BOUNDS
+    } else {
+        BOUNDS
+    };
+    let expires_s = match bounds.grant(request.headers.expires()) {
+        Ok(expires_s) => expires_s,
+        Err(why) => return why.complete(incoming.response(why.status())),
+    };
+    let Some(wish) = wish(shared, own, incoming, expires_s) else {
+        return incoming.response(481);
+    };
+    let is_extension = site.extensions.contains_key(&wish.watched);
+    let (tag, is_renewal) = (wish.tag.clone(), wish.is_renewal);
+    let reply = if !is_extension {
+        return incoming.response(404);
+    } else if expires_s == 0 && !is_renewal {
+        // The phone only wants to know what goes on now.
+        tokio::spawn(blf_mwi::tell_once(Arc::clone(shared), wish));
+        Ok(Reply::Done)
+    } else {
+        shared
+            .commands
+            .propose(&Command::Subscribe(wish), DEADLINE)
+            .await
+    };
+    match reply {
+        Ok(Reply::Done) => {
+            let mut response = response_to(request, 200, "", Some(&tag))
+                .with(HeaderName::Expires, expires_s.to_string())
+                .with(HeaderName::Contact, incoming.contact());
+            // Proxies on the way see the further requests too.
+            for proxy in request.headers.get_all(&HeaderName::RecordRoute) {
+                response.headers.push(HeaderName::RecordRoute, proxy);
+            }
+            response
+        }
+        Ok(Reply::Refused(Refusal::OutOfOrder)) => incoming.response(500),
+        Ok(Reply::Refused(Refusal::NotFound(_))) if is_renewal => incoming.response(481),
+        Ok(Reply::Refused(Refusal::NotFound(_))) => incoming.response(404),
+        Ok(Reply::Refused(_)) => incoming.response(403),
+        Ok(_) => incoming.response(500),
+        Err(_) => busy(incoming),
+    }
+}
+
+/// The wish of a phone; `None` if it goes on with a subscription that it does not have.
+fn wish(
+    shared: &Shared,
+    (tenant, by): (TenantId, Extension),
+    incoming: &IncomingRequest,
+    expires_s: u32,
+) -> Option<Subscribe> {
+    let (request, flow) = (incoming.request(), incoming.flow());
+    let headers = &request.headers;
+    let event = headers.get(&HeaderName::Event).unwrap_or_default();
+    let (tag, watched, kept) = match headers.to_tag() {
+        Some(tag) => {
+            let key = (tenant.clone(), by.clone(), tag.to_owned());
+            let row = shared.state.read().subscriptions.get(&key).cloned()?;
+            let kept = dialog_of(&row).filter(|kept| is_within(kept, request))?;
+            (key.2, row.watched, Some(kept))
+        }
+        None => {
+            let named = request.uri.user_text().unwrap_or_default();
+            // Some phones name the code that plays their messages. Nobody sees those of others.
+            let is_own = Package::of_event(event) == Some(Package::Messages);
+            let watched = if is_own { by.to_string() } else { named };
+            let from_tag = headers.from_tag().unwrap_or_default();
+            let parts = [headers.call_id(), from_tag, &watched, event];
+            let tag = shared.endpoint()?.tokens().subscription_tag(&parts);
+            (tag, Extension::from(watched), None)
+        }
+    };
+    let mut dialog = Dialog::of_invite(request, NO_LEG, tag.clone(), flow);
+    let is_renewal = kept.is_some();
+    if let Some(kept) = kept {
+        // The route stays what it was at the beginning (RFC 3261 §12.2).
+        dialog.route_set = kept.route_set;
+        if headers.contact_uri().is_none() {
+            dialog.remote_target = kept.remote_target;
+        }
+    }
+    Some(Subscribe {
+        tenant,
+        by,
+        tag,
+        watched,
+        event: event.to_owned(),
+        address: flow.local.ip(),
+        cseq: headers.cseq().map_or(0, |cseq| cseq.number),
+        expires_s,
+        dialog: encoding::encode(&dialog),
+        is_renewal,
+    })
+}
+
+/// No leg belongs to the dialog of a subscription.
+const NO_LEG: LegToken = LegToken {
+    index: 0,
+    n: 0,
+    epoch: 0,
+};
+
+/// The dialog with the phone of a subscription.
+pub(crate) fn dialog_of(row: &SubscriptionRow) -> Option<Dialog> {
+    encoding::decode(&row.dialog).ok()
+}
+
+/// True for a request of the phone in this dialog. Our tag is known to fit.
+fn is_within(dialog: &Dialog, request: &Request) -> bool {
+    let from_tag = request.headers.from_tag().unwrap_or_default();
+    dialog.call_id == request.headers.call_id() && dialog.remote_tag == from_tag
+}

@@ -1,0 +1,458 @@
+//! Finds the registrations of a phone that is in a call: new connections to it when its connection was
+//! lost, and whether it has restarted. And those of a phone that is to be called and has just lost its
+//! connection.
+
+use std::sync::Arc;
+
+use strowger_core::call::{CallRow, FlowRef, LegRole, LegRow, LegTarget, Transport};
+use strowger_core::ids::{CallId, Extension, LegId, TenantId};
+use strowger_core::pbx::registration::Binding;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_sip::endpoint::Ways;
+use strowger_sip::transport::Flow;
+
+use crate::{Shared, legs};
+
+/// For this long after a node has died or come back, the phones that were connected to it are expected back, ms.
+const EXPECTED_BACK_MS: u64 = 10_000;
+
+/// The connection over which a phone is to be called.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Connection {
+    /// Nothing is known against the one that the leg names.
+    Known,
+    /// It died with its node a moment ago, or its service address has moved, and the phone has made no other
+    /// yet.
+    Lost,
+    /// The same, and the phone has come back: it is here now.
+    Renewed(LegTarget),
+}
+
+/// Whether the connection to the phone of a leg has just been lost with its node or service address.
+pub fn connection(state: &State, call: &CallRow, leg: LegId) -> Connection {
+    let target = call.leg(leg).and_then(|row| row.target.as_ref());
+    let Some((phone, target)) = phone_in(state, call, leg).zip(target) else {
+        return Connection::Known;
+    };
+    let others = call.legs.iter();
+    let others = others.filter(|row| row.id != leg && row.is_live());
+    let others = others.filter_map(|row| Some(row.target.as_ref()?.uri.as_str()));
+    let others: Vec<&str> = others.collect();
+    match connection_of(state, &phone, target, &others) {
+        Connection::Known if is_awaited(state, call, leg) => {
+            renewed(state, &phone, target, &others)
+        }
+        found => found,
+    }
+}
+
+/// The same for the phone of an extension at this place. `others` are the contacts at which the call rings
+/// as well.
+fn connection_of(
+    state: &State,
+    phone: &(TenantId, Extension),
+    target: &LegTarget,
+    others: &[&str],
+) -> Connection {
+    let flow = target.flow.as_ref();
+    let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
+        return Connection::Known;
+    };
+    let old = binding_at(state, phone, target);
+    if let Some(same) = old.filter(|old| may_stand(state, old)) {
+        // Some phones connect again from the same port: then the leg may still name the old connection.
+        return if same.flow == *flow {
+            Connection::Known
+        } else {
+            Connection::Renewed(same.target())
+        };
+    }
+    // Nobody notes when an address moves from one living node to another. So its phones are expected back until
+    // their registrations end, but not those that an earlier death had cut off. A phone that is not registered
+    // at this place any more has probably registered anew since the leg was made.
+    let died_at = died_at(state, flow);
+    let is_expected = || old.is_none_or(|old| old.seen_at > died_at);
+    let is_lost_lately = state.meta.now.since(died_at) < EXPECTED_BACK_MS;
+    if is_lost_lately || has_moved(state, flow) && is_expected() {
+        return renewed(state, phone, target, others);
+    }
+    Connection::Known
+}
+
+/// The connection that a phone has made since it lost the one at this place.
+fn renewed(
+    state: &State,
+    phone: &(TenantId, Extension),
+    target: &LegTarget,
+    others: &[&str],
+) -> Connection {
+    let Some(flow) = &target.flow else {
+        return Connection::Known;
+    };
+    let is_back = |binding: &&Binding| {
+        let now = &binding.flow;
+        now.transport != Transport::Udp
+            && now.remote.ip() == flow.remote.ip()
+            && may_stand(state, binding)
+    };
+    let back: Vec<&Binding> = bindings(state, phone).iter().filter(is_back).collect();
+    // Some phones name their new port as Contact, and so count as another phone.
+    let same = back.iter().find(|binding| binding.contact == target.uri);
+    let free = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
+    match same.or_else(|| back.iter().find(free)) {
+        Some(binding) => Connection::Renewed(binding.target()),
+        None => Connection::Lost,
+    }
+}
+
+/// True while a caller is to hear ringing until the phone of a leg is back: it is the only one that is called,
+/// and has lost its connection. Some phones connect anew only when they have to register, and nobody can reach
+/// them behind a NAT before that. Where others can take the call, these are asked soon instead, and where the
+/// extension says what becomes of calls that do not reach it, that happens soon.
+pub fn is_awaited(state: &State, call: &CallRow, leg: LegId) -> bool {
+    let is_other = |row: &LegRow| row.id != leg && row.is_live() && row.role != LegRole::Caller;
+    let is_alone =
+        call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
+    let own = call.leg(leg).filter(|row| is_alone && is_of_extension(row));
+    let target = own.and_then(|row| row.target.as_ref());
+    let phone = phone_in(state, call, leg).zip(target);
+    phone.is_some_and(|(phone, target)| {
+        is_cut_off(state, &phone, target) && !state.leads_on_unreached(call, &phone.1)
+    })
+}
+
+/// True for the leg to a phone that is called as an extension, not as that of an agent.
+pub fn is_of_extension(leg: &LegRow) -> bool {
+    matches!(leg.role, LegRole::Extension(_))
+}
+
+/// True if a phone is still registered at this place, but over a connection that is surely lost.
+fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
+    let old = binding_at(state, phone, target);
+    old.is_some_and(|old| {
+        old.flow.transport != Transport::Udp
+            && old.expires_at > state.meta.now
+            && !may_stand(state, old)
+    })
+}
+
+/// Where the phone of a leg is called. If it registered over TCP and that connection is surely lost, the place
+/// names no connection: the phone may listen at its Contact, and the old way leads nowhere.
+pub fn place(state: &State, call: &CallRow, leg: LegId, target: &LegTarget) -> LegTarget {
+    match phone_in(state, call, leg) {
+        Some(phone) => place_of(state, &phone, target),
+        None => target.clone(),
+    }
+}
+
+/// The same for the phone of an extension.
+fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> LegTarget {
+    let mut place = target.clone();
+    let is_lost = binding_at(state, phone, target).is_some_and(|old| !may_stand(state, old));
+    let flow = place.flow.as_mut();
+    if let Some(flow) = flow.filter(|flow| flow.transport == Transport::Tcp && is_lost) {
+        flow.connection = None;
+    }
+    place
+}
+
+/// The registrations of an extension.
+fn bindings<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
+    let row = state.registrations.get(phone);
+    row.map_or(&[], |row| &row.bindings)
+}
+
+/// The registration at this place.
+fn binding_at<'a>(
+    state: &'a State,
+    phone: &(TenantId, Extension),
+    target: &LegTarget,
+) -> Option<&'a Binding> {
+    let mut bindings = bindings(state, phone).iter();
+    bindings.find(|binding| binding.is_at(target))
+}
+
+/// False if the connection of this registration is surely lost. It ends when its service address moves, and when
+/// its node dies, also if that one is back and has the address again.
+fn may_stand(state: &State, binding: &Binding) -> bool {
+    !has_moved(state, &binding.flow) && binding.seen_at > died_at(state, &binding.flow)
+}
+
+/// True if another node than that of the connection has the service address now, or none.
+fn has_moved(state: &State, flow: &FlowRef) -> bool {
+    let row = state.addresses.get(&flow.local.ip());
+    row.is_some_and(|row| row.holder != Some(flow.node))
+}
+
+/// When connections like this one ended last because a node died. A node that starts again at once may never
+/// have been declared dead, so its start counts too.
+fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
+    let address = state.addresses.get(&flow.local.ip());
+    let node = state.nodes.get(&flow.node);
+    let lost_at = address.map(|row| row.lost_at);
+    lost_at.max(node.map(|row| row.since)).unwrap_or_default()
+}
+
+/// A function that finds the connections to the phone of a leg whenever it is called. `None`
+/// for a far end that does not register.
+pub fn to_phone(shared: &Shared, leg: LegId) -> Option<Ways> {
+    let phone = phone_of(&shared.state.read(), leg)?;
+    let state = shared.state.clone();
+    Some(Arc::new(move || registered(&state.read(), &phone)))
+}
+
+/// The Call-IDs under which the phone of a leg is registered, and others of its extension. A phone
+/// keeps its Call-ID until it restarts (RFC 3261 §10.2).
+pub fn call_ids(state: &State, call: CallId, leg: LegId) -> Vec<&str> {
+    let call = state.calls.get(&call);
+    let phone = call.and_then(|call| phone_in(state, call, leg));
+    let row = phone.and_then(|phone| state.registrations.get(&phone));
+    let bindings = row.into_iter().flat_map(|row| &row.bindings);
+    bindings.map(|binding| binding.call_id.as_str()).collect()
+}
+
+fn phone_of(state: &State, leg: LegId) -> Option<(TenantId, Extension)> {
+    phone_in(state, state.call_with(leg)?, leg)
+}
+
+/// The extension whose phone is at the far end of a leg.
+pub(crate) fn phone_in(state: &State, call: &CallRow, leg: LegId) -> Option<(TenantId, Extension)> {
+    let extension = match &call.leg(leg)?.role {
+        LegRole::Caller => call.from.extension.clone(),
+        LegRole::Extension(extension) | LegRole::Supervisor(extension) => Some(extension.clone()),
+        LegRole::Agent(agent) => {
+            let agent = state.agents.get(&(call.tenant.clone(), agent.clone()))?;
+            agent.extension.clone()
+        }
+        LegRole::Trunk(..) => None,
+    };
+    Some((call.tenant.clone(), extension?))
+}
+
+/// The connections an extension is registered over, the newest first.
+fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
+    let row = state.registrations.get(phone);
+    let bindings = row.into_iter().flat_map(|row| &row.bindings);
+    let mut flows: Vec<Flow> = bindings
+        .filter(|binding| binding.flow.transport != Transport::Udp)
+        .map(|binding| legs::flow_of(&binding.flow))
+        .collect();
+    // Newer connections have higher numbers.
+    flows.sort_by_key(|flow| std::cmp::Reverse(flow.connection));
+    flows
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::cluster::address::{AddressRow, NodeRow};
+    use strowger_core::cluster::host::Host;
+    use strowger_core::ids::NodeId;
+    use strowger_core::pbx::registration::RegistrationRow;
+
+    use super::*;
+
+    /// Node 1 had this address and died at 100,000 ms. Node 2 has it since.
+    const LOST_AT: TimeMs = TimeMs(100_000);
+
+    fn binding(contact: &str, transport: Transport, port: u16, seen_at: TimeMs) -> Binding {
+        Binding {
+            contact: contact.to_owned(),
+            flow: FlowRef {
+                transport,
+                local: ([192, 0, 2, 10], 5_061).into(),
+                remote: ([192, 0, 2, 99], port).into(),
+                connection: Some(1),
+                node: NodeId(if seen_at > LOST_AT { 2 } else { 1 }),
+                path: Vec::new(),
+            },
+            call_id: contact.to_owned(),
+            cseq: 1,
+            expires_at: TimeMs(900_000),
+            q: 1_000,
+            instance: None,
+            seen_at,
+            is_silent: false,
+            server: None,
+        }
+    }
+
+    /// The state with these contacts of 1001.
+    fn state(now: TimeMs, bindings: Vec<Binding>) -> State {
+        let mut state = State::default();
+        state.meta.now = now;
+        state.addresses.insert(AddressRow {
+            address: [192, 0, 2, 10].into(),
+            holder: Some(NodeId(2)),
+            epoch: 2,
+            lost_at: LOST_AT,
+            place: 0,
+            barred: BTreeMap::new(),
+            trouble: None,
+            follows: None,
+        });
+        state.registrations.insert(RegistrationRow {
+            tenant: "t".into(),
+            extension: "1001".into(),
+            bindings,
+            is_crowded: false,
+        });
+        state
+    }
+
+    #[test]
+    fn phone_is_expected_back_after_its_node_died() {
+        let (tls, before, after) = (Transport::Tls, LOST_AT.before(9), LOST_AT.plus(900));
+        let old = binding("sip:a@h", tls, 40_001, before);
+        let same = binding("sip:a@h", tls, 40_002, after);
+        let other = binding("sip:b@h", tls, 40_003, after);
+        let renewed = |binding: &Binding| Connection::Renewed(binding.target());
+        let soon = LOST_AT.plus(1_000);
+        for (what, now, bindings, others, expected) in [
+            ("not yet", soon, vec![&old], vec![], Connection::Lost),
+            ("came back", soon, vec![&same], vec![], renewed(&same)),
+            (
+                "new contact",
+                soon,
+                vec![&old, &other],
+                vec![],
+                renewed(&other),
+            ),
+            (
+                "another one",
+                soon,
+                vec![&old, &other],
+                vec!["sip:b@h"],
+                Connection::Lost,
+            ),
+            (
+                "long ago",
+                LOST_AT.plus(20_000),
+                vec![&old],
+                vec![],
+                Connection::Known,
+            ),
+        ] {
+            let state = state(now, bindings.into_iter().cloned().collect());
+            let phone = ("t".into(), "1001".into());
+            let found = connection_of(&state, &phone, &old.target(), &others);
+            assert_eq!(found, expected, "{what}");
+        }
+        let state = state(soon, vec![same.clone()]);
+        let found = connection_of(&state, &("t".into(), "1001".into()), &same.target(), &[]);
+        assert_eq!(found, Connection::Known, "the leg names the new one");
+    }
+
+    #[test]
+    fn phone_is_expected_back_after_its_address_moved() {
+        // Node 1 is back and has its address again.
+        let at_node_1 = |port: u16| {
+            let mut new = binding("sip:a@h", Transport::Tls, port, LOST_AT.plus(29_000));
+            new.flow.node = NodeId(1);
+            new
+        };
+        let old = binding("sip:a@h", Transport::Tls, 40_001, LOST_AT.plus(900));
+        let (new, same_port) = (at_node_1(40_002), at_node_1(40_001));
+        let renewed = |binding: &Binding| Connection::Renewed(binding.target());
+        for (what, named, registered, expected) in [
+            ("not yet", &old, &old, Connection::Lost),
+            ("came back", &old, &new, renewed(&new)),
+            ("same port", &old, &same_port, renewed(&same_port)),
+            ("the leg names the new one", &new, &new, Connection::Known),
+        ] {
+            let mut state = state(LOST_AT.plus(30_000), vec![registered.clone()]);
+            let mut address = state.addresses.values().next().cloned().expect("one");
+            address.holder = Some(NodeId(1));
+            state.addresses.insert(address);
+            let phone = ("t".into(), "1001".into());
+            let found = connection_of(&state, &phone, &named.target(), &[]);
+            assert_eq!(found, expected, "{what}");
+        }
+    }
+
+    /// Node 1 is back since 104,000 ms, and has its address again.
+    fn returned(now: TimeMs, known: &Binding) -> State {
+        let mut state = state(now, vec![known.clone()]);
+        state.nodes.insert(NodeRow {
+            id: NodeId(1),
+            incarnation: 2,
+            address: [192, 0, 2, 1].into(),
+            version: String::new(),
+            level: 1,
+            up: true,
+            draining: false,
+            since: LOST_AT.plus(4_000),
+            diverged: None,
+            witness: false,
+            conditions: Vec::new(),
+            host: Host::default(),
+        });
+        let mut address = state.addresses.values().next().cloned().expect("one");
+        address.holder = Some(NodeId(1));
+        state.addresses.insert(address);
+        state
+    }
+
+    #[test]
+    fn connection_is_lost_though_its_node_is_back() {
+        let phone = ("t".into(), "1001".into());
+        let (before, after) = (LOST_AT.before(9), LOST_AT.plus(5_000));
+        let (soon, late) = (LOST_AT.plus(12_000), LOST_AT.plus(30_000));
+        for (seen_at, now, expected, stands) in [
+            (before, soon, Connection::Lost, false),
+            // Nobody waits for this phone any more.
+            (before, late, Connection::Known, false),
+            (after, soon, Connection::Known, true),
+        ] {
+            for transport in [Transport::Tcp, Transport::Tls] {
+                let what = format!("{transport:?}, seen at {seen_at:?}, now {now:?}");
+                let mut binding = binding("sip:a@h", transport, 40_001, seen_at);
+                binding.flow.node = NodeId(1);
+                let (state, target) = (returned(now, &binding), binding.target());
+                let found = connection_of(&state, &phone, &target, &[]);
+                assert_eq!(found, expected, "{what}");
+                let place = place_of(&state, &phone, &target);
+                let connection = place.flow.and_then(|flow| flow.connection);
+                // Nobody can connect to a phone over TLS, so only the old way is left.
+                let is_named = stands || transport == Transport::Tls;
+                assert_eq!(connection.is_some(), is_named, "{what}");
+            }
+        }
+    }
+
+    #[test]
+    fn phone_is_cut_off_until_it_registers_or_lapses() {
+        let phone = ("t".into(), "1001".into());
+        let (before, after) = (LOST_AT.before(9), LOST_AT.plus(5_000));
+        let late = LOST_AT.plus(30_000);
+        for (what, transport, seen_at, now, expected) in [
+            ("behind a NAT", Transport::Tcp, before, late, true),
+            ("over TLS", Transport::Tls, before, late, true),
+            ("over UDP", Transport::Udp, before, late, false),
+            ("back", Transport::Tcp, after, late, false),
+            ("lapsed", Transport::Tcp, before, TimeMs(900_000), false),
+        ] {
+            let mut binding = binding("sip:a@h", transport, 40_001, seen_at);
+            binding.flow.node = NodeId(1);
+            let (state, target) = (returned(now, &binding), binding.target());
+            assert_eq!(is_cut_off(&state, &phone, &target), expected, "{what}");
+        }
+        // It has registered with another Contact, long after its node was back.
+        let old = binding("sip:a@h", Transport::Tls, 40_001, before);
+        let new = binding("sip:b@h", Transport::Tls, 40_002, LOST_AT.plus(29_000));
+        let state = state(late, vec![old.clone(), new.clone()]);
+        let found = renewed(&state, &phone, &old.target(), &[]);
+        assert_eq!(found, Connection::Renewed(new.target()));
+    }
+
+    #[test]
+    fn phone_over_udp_has_no_connection_to_lose() {
+        let udp = binding("sip:a@h", Transport::Udp, 5_060, LOST_AT.before(9));
+        let state = state(LOST_AT.plus(1), vec![udp.clone()]);
+        let phone = ("t".into(), "1001".into());
+        let found = connection_of(&state, &phone, &udp.target(), &[]);
+        assert_eq!(found, Connection::Known);
+    }
+}

@@ -1,0 +1,321 @@
+//! An alarm when the registration of a phone is ended from another host, and the phone is still there: callers reach it no
+//! more, and it does not know. Anybody with the password of an extension can do that.
+//!
+//! Most registrations that are ended from elsewhere are no trouble: a phone has moved to another network, or its router
+//! has another address now. So the phone is asked where it was, and the alarm needs its answer. Some phones answer no
+//! such question. They are told of when they refresh the registration that was ended: only they know its Call-ID.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strowger_core::ids::Extension;
+use strowger_core::pbx::registration::Binding;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::fault::code;
+
+use crate::Shared;
+use crate::signalling::options;
+
+/// Extensions that are remembered. Further ones are not told of.
+const EXTENSIONS_MAX: usize = 256;
+/// A phone refreshes its registration within this time, ms.
+const REFRESHED_MS: u64 = 7_200_000;
+/// The alarm ends this long after the last such end of a registration, ms.
+const STANDS_MS: u64 = 3_600_000;
+
+/// A registration that was ended from another host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Ended {
+    /// The host of the phone.
+    phone: IpAddr,
+    call_id: String,
+    /// The host that has ended it.
+    by: IpAddr,
+    at: TimeMs,
+    /// The phone is still there, and the alarm stands.
+    is_told: bool,
+}
+
+/// The last registration of each extension that was ended from another host, at this node.
+#[derive(Default)]
+pub struct PushedOut(Mutex<BTreeMap<Of<Extension>, Ended>>);
+
+/// The sender of a REGISTER.
+#[derive(Clone, Copy)]
+pub(crate) struct Registrant<'r> {
+    pub host: IpAddr,
+    pub call_id: &'r str,
+}
+
+fn host(phone: &Binding) -> IpAddr {
+    phone.flow.remote.ip().to_canonical()
+}
+
+/// The phone whose registration `by` has ended, or has taken over: a live one before, and not there any more.
+fn pushed_out<'b>(
+    before: &'b [Binding],
+    after: &[Binding],
+    by: Registrant<'_>,
+    now: TimeMs,
+) -> Option<&'b Binding> {
+    // A phone that has started anew meanwhile has another Call-ID.
+    let stays = |phone: &Binding| {
+        let mut left = after.iter().filter(|one| one.contact == phone.contact);
+        left.any(|one| one.call_id == phone.call_id || host(one) == host(phone))
+    };
+    let mut others = before.iter().filter(|phone| {
+        let is_other = phone.call_id != by.call_id && host(phone) != by.host.to_canonical();
+        is_other && phone.expires_at > now
+    });
+    others.find(|phone| !stays(phone))
+}
+
+/// True if the same phone has registered anew: it has moved.
+fn has_moved(phone: &Binding, after: &[Binding], by: Registrant<'_>) -> bool {
+    let instance = |one: &Binding| one.instance.as_ref().map(|(name, _)| name.clone());
+    let own = instance(phone).filter(|name| !name.is_empty());
+    let mut new = after.iter().filter(|one| one.call_id == by.call_id);
+    own.is_some() && new.any(|one| instance(one) == own)
+}
+
+impl PushedOut {
+    fn note(&self, extension: &Of<Extension>, phone: &Binding, by: IpAddr, at: TimeMs) {
+        let mut all = self.0.lock();
+        let known = all.get(extension);
+        if known.is_none() && all.len() >= EXTENSIONS_MAX {
+            return;
+        }
+        let ended = Ended {
+            phone: host(phone),
+            call_id: phone.call_id.clone(),
+            by: by.to_canonical(),
+            at,
+            is_told: known.is_some_and(|known| known.is_told),
+        };
+        all.insert(extension.clone(), ended);
+    }
+
+    /// The phone with this Call-ID is still there.
+    fn is_there(&self, conditions: &Conditions, extension: &Of<Extension>, call_id: &str) {
+        let mut all = self.0.lock();
+        let ended = all.get_mut(extension);
+        if let Some(ended) = ended.filter(|ended| ended.call_id == call_id) {
+            tell(conditions, &extension.1, ended);
+        }
+    }
+
+    /// Finds phones that have refreshed a registration which was ended, and ends alarms that are old.
+    pub(crate) fn review(&self, conditions: &Conditions, state: &State, now: TimeMs) {
+        self.0.lock().retain(|extension, ended| {
+            let row = state.registrations.get(extension);
+            let mut phones = row.into_iter().flat_map(|row| &row.bindings);
+            let is_back = phones.any(|phone| {
+                let is_same = phone.call_id == ended.call_id && host(phone) == ended.phone;
+                is_same && phone.seen_at > ended.at
+            });
+            if is_back && !ended.is_told {
+                tell(conditions, &extension.1, ended);
+            }
+            let kept_ms = if ended.is_told {
+                STANDS_MS
+            } else {
+                REFRESHED_MS
+            };
+            let stays = now.since(ended.at) < kept_ms;
+            if !stays {
+                conditions.clear(code::PHONE_PUSHED_OUT, extension.1.as_str());
+            }
+            stays
+        });
+    }
+}
+
+fn tell(conditions: &Conditions, extension: &Extension, ended: &mut Ended) {
+    ended.is_told = true;
+    let Ended { phone, by, .. } = ended;
+    let what = format!(
+        "the registration of the phone of {extension} at {phone} was ended from {by}, and the phone is still there"
+    );
+    let next = format!(
+        "if no phone of {extension} is at {by}, somebody there knows its password: give it another one"
+    );
+    let severity = Severity::Warning;
+    conditions.raise(
+        code::PHONE_PUSHED_OUT,
+        extension.as_str(),
+        severity,
+        what,
+        next,
+    );
+}
+
+/// The phones that are registered at an extension.
+pub(crate) fn phones_of(state: &State, extension: &Of<Extension>) -> Vec<Binding> {
+    let row = state.registrations.get(extension);
+    row.map(|row| row.bindings.clone()).unwrap_or_default()
+}
+
+/// Compares the phones of an extension `before` and `after` a REGISTER that was committed `at` this time. If it has ended
+/// the registration of another phone, that one is asked whether it is still there.
+pub(crate) fn look(
+    shared: &Arc<Shared>,
+    extension: &Of<Extension>,
+    (before, after): (&[Binding], &[Binding]),
+    by: Registrant<'_>,
+    at: TimeMs,
+) {
+    let Some(phone) = pushed_out(before, after, by, at) else {
+        return;
+    };
+    shared.pushed_out.note(extension, phone, by.host, at);
+    if has_moved(phone, after, by) {
+        return;
+    }
+    let (shared, extension, phone) = (Arc::clone(shared), extension.clone(), phone.clone());
+    tokio::spawn(async move {
+        let targets = [(phone.flow.local.ip(), phone.target())];
+        let status = options::ask(&shared, &targets).await;
+        // Another device may have the address by now, and does not know the extension.
+        if (200..300).contains(&status) {
+            let conditions = &shared.conditions;
+            shared
+                .pushed_out
+                .is_there(conditions, &extension, &phone.call_id);
+        }
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use strowger_core::call::{FlowRef, Transport};
+    use strowger_core::ids::NodeId;
+    use strowger_core::pbx::registration::RegistrationRow;
+
+    use super::*;
+
+    const NOW: TimeMs = TimeMs(1_000_000);
+
+    fn at(last: u8) -> IpAddr {
+        IpAddr::from([192, 0, 2, last])
+    }
+
+    /// A phone at this host that has registered with this Call-ID.
+    fn phone(last: u8, call_id: &str) -> Binding {
+        Binding {
+            contact: format!("sip:1018@192.0.2.{last}"),
+            flow: FlowRef {
+                transport: Transport::Udp,
+                local: SocketAddr::from(([192, 0, 2, 1], 5_060)),
+                remote: SocketAddr::from((at(last), 5_060)),
+                connection: None,
+                node: NodeId(1),
+                path: Vec::new(),
+            },
+            call_id: call_id.to_owned(),
+            cseq: 1,
+            expires_at: NOW.plus(60_000),
+            q: 1_000,
+            instance: None,
+            seen_at: NOW,
+            is_silent: false,
+            server: None,
+        }
+    }
+
+    fn own() -> Of<Extension> {
+        ("t".into(), Extension::from("1018"))
+    }
+
+    #[test]
+    fn only_the_end_of_another_phones_registration_counts() {
+        let (owner, colleague) = (phone(30, "owner"), phone(31, "colleague"));
+        let both = [owner.clone(), colleague.clone()];
+        let hijacked = Binding {
+            contact: owner.contact.clone(),
+            ..phone(58, "thief")
+        };
+        let ended = Binding {
+            expires_at: NOW,
+            ..owner.clone()
+        };
+        for (before, after, host, call_id, is_found) in [
+            (&both[..], vec![colleague.clone()], 58, "thief", true),
+            (&both[..1], vec![], 58, "thief", true),
+            (&both[..1], vec![hijacked], 58, "thief", true),
+            // It signs off, at its own address and after it has moved.
+            (&both[..], vec![colleague.clone()], 30, "new", false),
+            (&both[..], vec![colleague.clone()], 58, "owner", false),
+            (&both[..], both.to_vec(), 58, "more", false),
+            // The owner's phone has started anew at the same moment.
+            (
+                &both[..],
+                vec![phone(30, "anew"), colleague.clone()],
+                58,
+                "more",
+                false,
+            ),
+            (&[ended][..], vec![], 58, "late", false),
+        ] {
+            let by = Registrant {
+                host: at(host),
+                call_id,
+            };
+            let found = pushed_out(before, &after, by, NOW);
+            assert_eq!(found.is_some(), is_found, "{call_id} at {host}");
+        }
+    }
+
+    #[test]
+    fn phone_that_registers_anew_elsewhere_has_moved() {
+        let named = |last, call_id| Binding {
+            instance: Some(("<urn:uuid:7>".to_owned(), 1)),
+            ..phone(last, call_id)
+        };
+        let by = Registrant {
+            host: at(40),
+            call_id: "new",
+        };
+        assert!(has_moved(&named(30, "old"), &[named(40, "new")], by));
+        assert!(!has_moved(&named(30, "old"), &[phone(40, "new")], by));
+        assert!(!has_moved(&phone(30, "old"), &[phone(40, "new")], by));
+    }
+
+    #[test]
+    fn alarm_names_both_addresses_once_the_phone_is_there() {
+        let (pushed_out, conditions) = (PushedOut::default(), Conditions::default());
+        let owner = phone(30, "owner");
+        pushed_out.note(&own(), &owner, at(58), NOW);
+        let mut state = State::default();
+        let mut told = |phones: Vec<Binding>, after_ms: u64| {
+            state.registrations.insert(RegistrationRow {
+                tenant: own().0,
+                extension: own().1,
+                bindings: phones,
+                is_crowded: false,
+            });
+            pushed_out.review(&conditions, &state, NOW.plus(after_ms));
+            let list = conditions.list();
+            list.first().map(|one| one.what.clone())
+        };
+        let moved = Binding {
+            seen_at: NOW.plus(5_000),
+            ..phone(40, "new")
+        };
+        assert_eq!(told(vec![moved], 5_000), None);
+        let refreshed = Binding {
+            seen_at: NOW.plus(9_000),
+            ..owner
+        };
+        let what = told(vec![refreshed], 9_000).expect("it comes back");
+        for name in ["1018", "192.0.2.30", "192.0.2.58"] {
+            assert!(what.contains(name), "{what}");
+        }
+        assert_eq!(told(Vec::new(), STANDS_MS), None);
+    }
+}

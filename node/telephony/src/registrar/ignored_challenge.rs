@@ -1,0 +1,108 @@
+//! Phones that want to register, are asked for their password and never give it. Most of them refuse a
+//! challenge that offers an algorithm they do not know, and say nothing. So the log does.
+//!
+//! A phone that registers begins without a password, too. It counts only if no answer follows several
+//! times in a row.
+
+use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use strowger_platform::rate_limit::{Buckets, source_of};
+use tracing::warn;
+
+use crate::limits;
+use crate::security::failed_logins::count;
+
+/// Challenges without an answer.
+pub struct Unanswered {
+    hasher: RandomState,
+    counts: Mutex<Counts>,
+}
+
+struct Counts {
+    /// By source and extension.
+    phones: Buckets<u64>,
+    /// Lines in the log, by source.
+    lines: Buckets<IpAddr>,
+}
+
+impl Default for Unanswered {
+    fn default() -> Self {
+        Self {
+            hasher: RandomState::new(),
+            counts: Mutex::new(Counts {
+                phones: Buckets::new(limits::GUESSERS_MAX, limits::UNANSWERED_FORGOTTEN_AFTER),
+                lines: Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY),
+            }),
+        }
+    }
+}
+
+impl Unanswered {
+    /// A phone of this extension is asked for its password. True if it has ignored that so often that the
+    /// log tells it now.
+    pub fn asked(&self, source: IpAddr, extension: &str, now: Instant) -> bool {
+        let (phone, from) = (self.key(source, extension), source_of(source));
+        let (most, burst) = (limits::UNANSWERED_TOLD, limits::LOGIN_LINES_BURST);
+        let mut counts = self.counts.lock();
+        if !counts.phones.has_room(&phone, most, now) {
+            return false;
+        }
+        count(&mut counts.phones, phone, most, now);
+        let is_due = !counts.phones.has_room(&phone, most, now);
+        let is_told = is_due
+            && counts.lines.has_room(&from, burst, now)
+            && counts.lines.add(from, burst, now);
+        if is_told {
+            warn!(
+                code = "SW0311",
+                %source,
+                extension,
+                count = most,
+                "a phone is asked for its password and does not answer"
+            );
+        }
+        is_told
+    }
+
+    /// The phone has answered, whatever its password.
+    pub fn answered(&self, source: IpAddr, extension: &str) {
+        let phone = self.key(source, extension);
+        self.counts.lock().phones.forget(&phone);
+    }
+
+    fn key(&self, source: IpAddr, extension: &str) -> u64 {
+        self.hasher.hash_one((source_of(source), extension))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn phone_that_never_answers_is_told_once_in_a_while() {
+        let (phones, start) = (Unanswered::default(), Instant::now());
+        let source = "192.0.2.9".parse().expect("an address");
+        let told = |extension: &str, now: Instant| {
+            let asked = (0..20).filter(|_| phones.asked(source, extension, now));
+            asked.count()
+        };
+        assert_eq!(told("1001", start), 1);
+        assert_eq!(told("1002", start), 1, "another phone behind that address");
+        let later = start + limits::UNANSWERED_FORGOTTEN_AFTER;
+        assert_eq!(told("1001", later), 1);
+    }
+
+    #[test]
+    fn phone_that_answers_is_never_told() {
+        let (phones, now) = (Unanswered::default(), Instant::now());
+        let source = "192.0.2.9".parse().expect("an address");
+        for _ in 0..20 {
+            assert!(!phones.asked(source, "1001", now));
+            phones.answered(source, "1001");
+        }
+    }
+}

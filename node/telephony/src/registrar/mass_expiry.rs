@@ -1,0 +1,248 @@
+//! An alarm when many phones lose their registration together, as when a firewall or a switch comes between them and
+//! the exchange. Phones that sign off are not counted, nor those in browsers, which go when somebody closes the page.
+//! Another alarm is for phones whose service address was taken out of the site.
+//!
+//! All nodes see the same registrations, so only the one that leads tells. What it remembers ends with its process.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use parking_lot::Mutex;
+use strowger_core::call::Transport;
+use strowger_core::ids::Extension;
+use strowger_core::pbx::registration::Binding;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::fault::code;
+
+use crate::SipPorts;
+
+/// Fewer extensions may have lost their phones by chance.
+const GONE_MIN: usize = 3;
+/// Phones that went within this time have gone together, ms. Most register for an hour at most.
+const WITHIN_MS: u64 = 3_600_000;
+/// A phone that registers again within this time after its registration has ended was never away, ms.
+const LATE_MS: u64 = 15_000;
+/// The key of both alarms.
+const KEY: &str = "phones";
+
+/// The extensions that have a phone, or had one lately.
+#[derive(Default)]
+pub struct PhonesGone(Mutex<Noted>);
+
+#[derive(Default)]
+struct Noted {
+    /// When the last registration of each ends, or has ended.
+    until: BTreeMap<Of<Extension>, TimeMs>,
+    /// More than half of them have lost their phones. They are remembered until enough are back.
+    stands: bool,
+}
+
+fn is_in_browser(phone: &Binding) -> bool {
+    matches!(phone.flow.transport, Transport::Ws | Transport::Wss)
+}
+
+impl PhonesGone {
+    /// Compares the registrations with earlier ones, and raises or ends the alarm. The time of the state would stand
+    /// still once the last registration has ended and nobody can call.
+    pub(crate) fn review(
+        &self,
+        conditions: &Conditions,
+        state: &State,
+        (ports, leads): (SipPorts, bool),
+        now: TimeMs,
+    ) {
+        let mut noted = self.0.lock();
+        let kept_ms = if noted.stands { u64::MAX } else { WITHIN_MS };
+        // A phone that signs off leaves before its registration has ended.
+        noted.until.retain(|(tenant, extension), until| {
+            let site = state.site(tenant);
+            let exists = site.is_some_and(|site| site.extensions.contains_key(extension));
+            exists && *until <= now && now.since(*until) < kept_ms
+        });
+        let (mut here, mut stranded) = (0_usize, Vec::new());
+        let has_address = |phone: &&Binding| state.addresses.contains_key(&phone.flow.local.ip());
+        for row in state.registrations.values() {
+            let live = row.bindings.iter().filter(|phone| phone.expires_at > now);
+            let live: Vec<&Binding> = live.collect();
+            if live.is_empty() {
+                continue;
+            }
+            here += 1;
+            if leads && !live.iter().any(has_address) {
+                stranded.extend(live.first().map(|phone| phone.flow.local.ip()));
+            }
+            let extension = (row.tenant.clone(), row.extension.clone());
+            let lasting = live.into_iter().filter(|phone| !is_in_browser(phone));
+            match lasting.map(|phone| phone.expires_at).max() {
+                Some(until) => noted.until.insert(extension, until),
+                None => noted.until.remove(&extension),
+            };
+        }
+        tell_stranded(conditions, stranded, here);
+        let ended = noted.until.values();
+        let gone = ended.filter(|until| now.since(**until) >= LATE_MS).count();
+        noted.stands = gone >= GONE_MIN && gone > here;
+        if !noted.stands || !leads {
+            return conditions.clear(code::PHONES_GONE, KEY);
+        }
+        let (severity, what) = if here == 0 {
+            let what = format!("the phones of all {gone} extensions are gone: nobody can call");
+            (Severity::Critical, what)
+        } else {
+            let all = gone + here;
+            let what = format!(
+                "the phones of {gone} of {all} extensions are gone and have not signed off"
+            );
+            (Severity::Warning, what)
+        };
+        let SipPorts { udp, tcp, tls, .. } = ports;
+        let next = format!(
+            "look at the network of the phones; a firewall has to let UDP {udp}, TCP {tcp} and {tls} through to the \
+             service addresses"
+        );
+        conditions.raise(code::PHONES_GONE, KEY, severity, what, next);
+    }
+}
+
+/// Raises or ends the alarm about service addresses that are gone. `stranded` has such an address for each extension
+/// that has no phone at another one; `all` extensions have a phone.
+fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize) {
+    let count = stranded.len();
+    if count == 0 {
+        return conditions.clear(code::PHONES_STRANDED, KEY);
+    }
+    stranded.sort_unstable();
+    stranded.dedup();
+    let addresses: Vec<String> = stranded.iter().map(IpAddr::to_string).collect();
+    let what = format!(
+        "the phones of {count} of {all} extensions cannot call: the site no longer has {}",
+        addresses.join(", ")
+    );
+    let severity = if count == all {
+        Severity::Critical
+    } else {
+        Severity::Warning
+    };
+    let next = "set them to a present service address, or put theirs back into `service_addresses`";
+    conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+    use std::sync::Arc;
+
+    use strowger_core::call::FlowRef;
+    use strowger_core::cluster::address::AddressRow;
+    use strowger_core::ids::NodeId;
+    use strowger_core::pbx::registration::RegistrationRow;
+    use strowger_core::state::SiteRow;
+
+    use super::*;
+
+    const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+        domain = \"t.example\"\n[[extension]]\nrange = \"1001-1009\"\n";
+
+    /// The state at a time at which these extensions have a phone, registered for a minute. Those from 1007 on have it
+    /// in a browser.
+    fn state(now: u64, extensions: &[&str]) -> State {
+        let mut state = State::default();
+        let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
+        state.sites.insert(Arc::new(SiteRow {
+            version: 1,
+            applied_at: TimeMs(0),
+            site: Arc::new(read.expect("valid").site),
+            text: String::new(),
+        }));
+        state.addresses.insert(AddressRow {
+            address: [192, 0, 2, 1].into(),
+            holder: Some(NodeId(1)),
+            epoch: 1,
+            lost_at: TimeMs(0),
+            place: 0,
+            barred: BTreeMap::new(),
+            trouble: None,
+            follows: None,
+        });
+        for extension in extensions {
+            let phone = Binding {
+                contact: format!("sip:{extension}@192.0.2.9"),
+                flow: FlowRef {
+                    transport: if *extension < "1007" {
+                        Transport::Udp
+                    } else {
+                        Transport::Wss
+                    },
+                    local: SocketAddr::from(([192, 0, 2, 1], 5_060)),
+                    remote: SocketAddr::from(([192, 0, 2, 9], 5_060)),
+                    connection: None,
+                    node: NodeId(1),
+                    path: Vec::new(),
+                },
+                call_id: String::new(),
+                cseq: 1,
+                expires_at: TimeMs(now + 60_000),
+                q: 1_000,
+                instance: None,
+                seen_at: TimeMs(now),
+                is_silent: false,
+                server: None,
+            };
+            state.registrations.insert(RegistrationRow {
+                tenant: "t".into(),
+                extension: Extension::from(*extension),
+                bindings: vec![phone],
+                is_crowded: false,
+            });
+        }
+        state
+    }
+
+    /// The alarms after looks at these times, with the extensions that have a phone then.
+    fn told(looks: &[(u64, &[&str])]) -> Vec<String> {
+        let (phones, conditions) = (PhonesGone::default(), Conditions::default());
+        for (now, extensions) in looks {
+            let state = state(*now, extensions);
+            phones.review(
+                &conditions,
+                &state,
+                (SipPorts::default(), true),
+                TimeMs(*now),
+            );
+        }
+        let list = conditions.list().into_iter();
+        list.map(|one| format!("{} {} {}", one.code, one.severity.as_str(), one.what))
+            .collect()
+    }
+
+    const FOUR: &[&str] = &["1001", "1002", "1003", "1004"];
+
+    #[test]
+    fn phones_that_are_lost_together_are_told_until_they_are_back() {
+        let all = "SW0645 critical the phones of all 4 extensions are gone: nobody can call";
+        assert_eq!(told(&[(1_000, FOUR), (80_000, &[])]), [all]);
+        let day = 86_400_000;
+        let later: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (day, &[])];
+        assert_eq!(told(later), [all], "they are still away");
+        let most =
+            "SW0645 warning the phones of 3 of 4 extensions are gone and have not signed off";
+        assert_eq!(told(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
+        let back: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];
+        assert!(told(back).is_empty());
+    }
+
+    #[test]
+    fn phones_that_sign_off_or_come_back_late_are_not_told() {
+        let pages: &[&str] = &["1007", "1008", "1009"];
+        assert!(told(&[(1_000, pages), (80_000, &[])]).is_empty());
+        assert!(told(&[(1_000, FOUR), (30_000, &[]), (80_000, &[])]).is_empty());
+        assert!(told(&[(1_000, FOUR), (70_000, &[]), (74_000, FOUR)]).is_empty());
+        assert!(told(&[(1_000, FOUR), (80_000, &FOUR[..2])]).is_empty());
+        assert!(
+            told(&[(1_000, &FOUR[..2]), (80_000, &[])]).is_empty(),
+            "only two"
+        );
+    }
+}

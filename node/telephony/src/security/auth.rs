@@ -1,0 +1,576 @@
+//! Determines who sent a request: a trunk, known by its source address or by the address that we
+//! registered there; a fixed device, known by its source address; an extension that authenticated
+//! by digest (RFC 8760); or a stranger. An extension authenticates by its own name, or by that of a
+//! phone that sets itself up, or by that of an agent's page.
+//!
+//! Whether a caller is challenged depends on the dialled number and on the domain in From,
+//! never on whether an account exists. The account is taken from the answer to the challenge,
+//! so that a phone may write `anonymous` into From. For an account that does not exist the
+//! same hashes are worked out as for a wrong password, and it gets the same response.
+
+use std::cell::LazyCell;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
+
+use strowger_core::call::{Caller, Cause};
+use strowger_core::ids::{Extension, Mac, TenantId};
+use strowger_core::pbx::dial_plan::is_public;
+use strowger_core::site::{DigestAlgorithm, Site};
+use strowger_dialplan::numbering;
+use strowger_platform::phone_login;
+use strowger_platform::secrets::Credentials;
+use strowger_platform::webrtc_login::PageLogin;
+use strowger_sip::digest::{Algorithm, Answer, Challenge, Verdict};
+use strowger_sip::endpoint::IncomingRequest;
+use strowger_sip::message::{HeaderName, NameAddr, Request, Response, Uri};
+use strowger_sip::transport::Flow;
+
+use super::failed_logins::Attempt;
+use crate::Shared;
+use crate::limits;
+use crate::network::transports::transport_of;
+use crate::registrar::unknown_extension;
+use crate::signalling::caller_id::Claim;
+use crate::trunk::{carrier, tls};
+
+/// Phones show this if they have to use encrypted signalling and do not.
+pub const NOT_SECURE: &str = "Only encrypted calls are taken here: use TLS";
+
+/// The sender of a request, as far as it is known.
+pub enum Sender {
+    /// The request goes on with this caller.
+    Known(Caller),
+    /// The sender must answer a challenge first.
+    Challenge {
+        /// The sender answered correctly, but the nonce was too old.
+        stale: bool,
+    },
+    /// The answer to the challenge was wrong: send another challenge.
+    Wrong,
+    /// The answer was computed for another Request-URI: 400 (RFC 7616 §3.4.6).
+    Misdirected,
+}
+
+/// The tenant a request is for: by the host in its Request-URI, else by the host in From. If
+/// the cluster has only one tenant, every request is for that one.
+pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Site>)> {
+    let state = shared.state.read();
+    let only = || {
+        state
+            .sites
+            .values()
+            .next()
+            .filter(|_| state.sites.len() == 1)
+    };
+    let row = state
+        .tenant_of(&request.uri.host)
+        .or_else(|| state.tenant_of(&request.headers.from()?.uri.host))
+        .or_else(only)?;
+    Some((row.site.tenant.clone(), Arc::clone(&row.site)))
+}
+
+/// Determines who sent an INVITE to `to`, or that it has to be challenged for a password.
+pub fn sender(
+    shared: &Shared,
+    site: &Arc<Site>,
+    request: &Request,
+    flow: &Flow,
+    to: &str,
+) -> Sender {
+    let source = flow.remote.ip().to_canonical();
+    let remote = SocketAddr::new(source, flow.remote.port());
+    let trunk = carrier::trunk_of(shared, site, request, remote);
+    if let Some(trunk) = trunk.filter(|trunk| tls::is_proved(shared, (site, trunk), flow)) {
+        let claim = Claim::of_trunk(&request.headers);
+        return Sender::Known(Caller {
+            e164: numbering::e164(&site.numbering, &claim.number),
+            number: claim.number,
+            display: claim.display,
+            extension: None,
+            trunk: Some(trunk.clone()),
+            hidden: claim.hidden,
+        });
+    }
+    let claim = Claim::of_from(&request.headers);
+    let devices = shared.directories.of(site);
+    let device = device_of(
+        devices.devices_at(source),
+        &claim,
+        request,
+        flow.remote.port(),
+    );
+    if let Some(device) = device {
+        return Sender::Known(line(device.clone(), claim));
+    }
+    if let Some(answer) = Answer::of_request(request, site.realm()) {
+        return match verify(shared, site, None, &answer, (request, flow)) {
+            Ok(extension) => Sender::Known(line(extension, claim)),
+            Err(sender) => sender,
+        };
+    }
+    if !is_public(site, to) || claims_our_domain(shared, request) {
+        asks(shared, source);
+        return Sender::Challenge { stale: false };
+    }
+    let number = if site
+        .extensions
+        .contains_key(&Extension::from(&*claim.number))
+    {
+        // A caller from outside must not appear as a colleague's extension.
+        let host = request.headers.from().map(|from| from.uri.host);
+        format!("{}@{}", claim.number, host.unwrap_or_default())
+    } else {
+        claim.number
+    };
+    Sender::Known(Caller {
+        e164: numbering::e164(&site.numbering, &number),
+        number,
+        display: claim.display,
+        extension: None,
+        trunk: None,
+        hidden: claim.hidden,
+    })
+}
+
+/// The caller at an extension. The number is that of the extension, whatever From says.
+fn line(extension: Extension, claim: Claim) -> Caller {
+    Caller {
+        number: extension.to_string(),
+        display: claim.display,
+        extension: Some(extension),
+        trunk: None,
+        e164: None,
+        hidden: claim.hidden,
+    }
+}
+
+/// The fixed device at this address that calls: the one named in From. If the caller is hidden,
+/// the one named in P-Preferred-Identity or Contact, else the only device with this source
+/// port.
+fn device_of<'d>(
+    devices: &'d [(Extension, u16)],
+    claim: &Claim,
+    request: &Request,
+    port: u16,
+) -> Option<&'d Extension> {
+    let named = |name: &str| {
+        let mut names = devices.iter().map(|(device, _)| device);
+        names.find(|device| device.as_str() == name)
+    };
+    if let Some(device) = named(&claim.number) {
+        return Some(device);
+    }
+    if !claim.hidden || devices.is_empty() {
+        return None;
+    }
+    let mut users = users_beside_from(request);
+    users.find_map(|user| named(&user)).or_else(|| {
+        let mut there = devices.iter().filter(|(_, own)| *own == port);
+        let first = there.next().map(|(device, _)| device);
+        first.filter(|_| there.next().is_none())
+    })
+}
+
+/// True when From has a domain of this exchange: the tenant's, one of its addresses, or the
+/// host in the Request-URI. An address with another port belongs to another program on the same
+/// machine.
+fn claims_our_domain(shared: &Shared, request: &Request) -> bool {
+    let Some(from) = request.headers.from() else {
+        return false;
+    };
+    let elsewhere = from.uri.port.is_some_and(|port| !shared.is_sip_port(port));
+    let is_called = from.uri.host.eq_ignore_ascii_case(&request.uri.host);
+    !elsewhere && (is_called || is_ours(shared, &from.uri.host))
+}
+
+/// True for the domain of a tenant, a service address, the public address, this node's address and
+/// `localhost`.
+pub fn is_ours(shared: &Shared, host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost")
+        || address.is_ok_and(|address| address == shared.address)
+        || shared.state.read().tenant_of(host).is_some()
+}
+
+/// Checks that the answer in a request was made with the password of an account of `expected`, or of any
+/// extension. Returns the extension that the account is for.
+///
+/// # Errors
+/// The response to send instead. It is the same for an account that does not exist as for a
+/// wrong password.
+fn verify(
+    shared: &Shared,
+    site: &Arc<Site>,
+    expected: Option<&Extension>,
+    answer: &Answer,
+    (request, flow): (&Request, &Flow),
+) -> Result<Extension, Sender> {
+    let is_called = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
+    if !answer.is_for(&request.uri, |host| {
+        is_called(host) || is_ours(shared, host)
+    }) {
+        return Err(Sender::Misdirected);
+    }
+    let (source, now) = (flow.remote.ip().to_canonical(), Instant::now());
+    let account = Extension::from(cut(&answer.user));
+    let lines = lines_of(shared, site, &account);
+    let attempt = Attempt {
+        source,
+        account: account.as_str(),
+        is_at_home: is_at_home(shared, site, &lines, (request, flow)),
+    };
+    let is_held_back = || {
+        let state = shared.state.read();
+        let is_held_back = state.is_held_back(shared.node, source, attempt.account)
+            // Nobody guesses a password that the exchange has drawn.
+            || !has_own_login(site, &account)
+                && state.holds_logins_back(source, (&site.tenant, &lines));
+        is_held_back && !attempt.is_at_home && !shared.trusts(source)
+    };
+    let missing = || unknown_extension::name(site, expected, &account);
+    if !shared.logins.may_try(attempt, now) || is_held_back() {
+        shared.logins.put_off(attempt, now);
+        let conditions = &shared.conditions;
+        shared.unknown.tries_on(conditions, flow.remote, missing());
+        return Err(Sender::Wrong);
+    }
+    let line = match expected {
+        Some(expected) => lines.into_iter().find(|line| line == expected),
+        None => spoken_for(lines, request),
+    };
+    match (
+        judge(shared, site, &account, answer, (request, source)),
+        line,
+    ) {
+        (Verdict::Good, Some(line)) => {
+            shared.logins.succeeded(attempt);
+            shared.suspects.proved(source);
+            shared.no_account.proved(source);
+            shared.unknown.corrected(&shared.conditions, flow.remote);
+            Ok(line)
+        }
+        (Verdict::Stale, _) => Err(Sender::Challenge { stale: true }),
+        // The phone still has a line that was taken from it, or the page an old password. It is right,
+        // so that nobody is guessing.
+        (Verdict::Good, None) if has_own_login(site, &account) => Err(Sender::Wrong),
+        (verdict, _) => {
+            let guesses = verdict == Verdict::Good
+                || !is_former(shared, site, &account, answer, (request, source));
+            note_wrong(shared, attempt, guesses, now);
+            let conditions = &shared.conditions;
+            shared.unknown.tried(conditions, flow.remote, missing());
+            Err(Sender::Wrong)
+        }
+    }
+}
+
+/// Notes a wrong password. It does not count against anybody if it is an earlier one: after a change, all phones of an
+/// office may still have theirs.
+fn note_wrong(shared: &Shared, attempt: Attempt<'_>, guesses: bool, now: Instant) {
+    if !guesses {
+        return shared.logins.put_off(attempt, now);
+    }
+    shared.logins.failed(attempt, now);
+    if !shared.trusts(attempt.source) {
+        shared.suspects.guessed(attempt, now);
+    }
+}
+
+/// Notes that a sender is asked for a password and has given none.
+fn asks(shared: &Shared, source: IpAddr) {
+    if !shared.trusts(source) {
+        shared.suspects.asked(source, Instant::now());
+    }
+}
+
+/// A sender who has proved a password.
+pub struct LoggedIn {
+    /// The extension that the account is for.
+    pub extension: Extension,
+    /// The account is that of a phone that sets itself up.
+    pub is_of_phone: bool,
+}
+
+/// True if a request may have the answer to a challenge. Any other is refused by [`log_in`] at once.
+pub fn has_answer(request: &Request) -> bool {
+    let names = [HeaderName::Authorization, HeaderName::ProxyAuthorization];
+    names.iter().any(|name| request.headers.get(name).is_some())
+}
+
+/// Checks who sends a request other than INVITE: somebody with the password of an account of `expected`, or of any
+/// extension.
+///
+/// # Errors
+/// The response to send instead.
+pub fn log_in(
+    shared: &Shared,
+    site: &Arc<Site>,
+    expected: Option<&Extension>,
+    incoming: &IncomingRequest,
+) -> Result<LoggedIn, Response> {
+    let (request, flow) = (incoming.request(), incoming.flow());
+    let source = flow.remote.ip();
+    let ask = |stale| challenge(shared, site, incoming.response(401), source, stale);
+    let Some(answer) = Answer::of_request(request, site.realm()) else {
+        asks(shared, source);
+        return Err(ask(false));
+    };
+    let known = verify(shared, site, expected, &answer, (request, &flow));
+    let extension = known.map_err(|sender| match sender {
+        Sender::Misdirected => incoming.response(400),
+        Sender::Challenge { stale } => ask(stale),
+        Sender::Known(_) | Sender::Wrong => ask(false),
+    })?;
+    // Only somebody who knows the password learns what the site says about an extension.
+    if !site.admits(&extension, transport_of(flow.protocol)) {
+        return Err(in_clear(incoming));
+    }
+    Ok(LoggedIn {
+        extension,
+        is_of_phone: phone_of(site, &Extension::from(cut(&answer.user))).is_some(),
+    })
+}
+
+/// The answer to a phone that has to use TLS and does not. Phones show its reason phrase.
+pub fn in_clear(incoming: &IncomingRequest) -> Response {
+    let mut response = incoming.response(Cause::NOT_SECURE.status);
+    response.reason = NOT_SECURE.to_owned();
+    response
+}
+
+/// The phone that logs in by this name, if it is one that sets itself up.
+fn phone_of(site: &Site, account: &Extension) -> Option<Mac> {
+    phone_login::phone_of(account.as_str()).filter(|_| !site.extensions.contains_key(account))
+}
+
+/// The agent's page that logs in by this name, if it is one.
+fn page_of(site: &Site, account: &Extension) -> Option<PageLogin> {
+    PageLogin::read(account.as_str()).filter(|_| !site.extensions.contains_key(account))
+}
+
+/// True for a login that is not that of an extension.
+pub(crate) fn has_own_login(site: &Site, account: &Extension) -> bool {
+    phone_of(site, account).is_some() || page_of(site, account).is_some()
+}
+
+/// The extensions that an account is for: itself, or the lines of the phone or page with this login.
+fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension> {
+    if let Some(page) = page_of(site, account) {
+        let line = page.line(&shared.state.read(), site);
+        return line.into_iter().collect();
+    }
+    let Some(phone) = phone_of(site, account) else {
+        return vec![account.clone()];
+    };
+    let state = shared.state.read();
+    let row = state.phones.get(&phone);
+    let row = row.filter(|row| row.spec.tenant == site.tenant);
+    let lines = row.into_iter().flat_map(|row| &row.spec.extensions);
+    let lines = lines.filter(|line| site.extensions.contains_key(line));
+    lines.cloned().collect()
+}
+
+/// The line from which a phone calls: the one named in From, or by a hidden caller in another
+/// header, else its first.
+fn spoken_for(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
+    let from = request.headers.from();
+    let from = from.and_then(|from| from.uri.user_text());
+    let mut users = from.into_iter().chain(users_beside_from(request));
+    let named = users.find_map(|user| lines.iter().find(|line| line.as_str() == user));
+    named.or(lines.first()).cloned()
+}
+
+/// The users in P-Preferred-Identity and Contact. A phone whose caller is hidden names its line
+/// there.
+pub(crate) fn users_beside_from(request: &Request) -> impl Iterator<Item = String> {
+    let headers = &request.headers;
+    let preferred = headers.get(&HeaderName::PPreferredIdentity);
+    let preferred = preferred.and_then(NameAddr::parse);
+    let uris = [preferred.map(|address| address.uri), headers.contact_uri()];
+    let uris = uris.into_iter().flatten();
+    uris.filter_map(|uri| uri.user_text())
+}
+
+/// Judges the answer to a challenge, also for an account that does not exist. No row is read for that one: the
+/// credentials of the others come from memory, so the time of a read would tell them apart.
+fn judge(
+    shared: &Shared,
+    site: &Site,
+    account: &Extension,
+    answer: &Answer,
+    (request, source): (&Request, IpAddr),
+) -> Verdict {
+    let rows = shared.cluster.rows();
+    let credentials = match (page_of(site, account), phone_of(site, account)) {
+        (Some(page), _) => {
+            let password = page.password(&shared.vault);
+            Some(Credentials::of(account.as_str(), site.realm(), &password).into())
+        }
+        (None, Some(phone)) => {
+            let (phone, login) = ((&site.tenant, phone), account.as_str());
+            let credentials = shared
+                .vault
+                .phone_credentials(&*rows, phone, login, site.realm());
+            credentials.map(Arc::new)
+        }
+        (None, None) if site.extensions.contains_key(account) => {
+            shared.vault.credentials(&*rows, &site.tenant, account)
+        }
+        (None, None) => None,
+    };
+    let credentials = credentials.unwrap_or_else(|| shared.vault.nobody());
+    compare(shared, site, &credentials, answer, (request, source))
+}
+
+/// True if an answer was made with an earlier password of an extension: its phone was not told of the change, and
+/// nobody is guessing. Where there is no earlier one, it does the same work.
+fn is_former(
+    shared: &Shared,
+    site: &Site,
+    account: &Extension,
+    answer: &Answer,
+    sent: (&Request, IpAddr),
+) -> bool {
+    let rows = shared.cluster.rows();
+    let vault = &shared.vault;
+    let mut former = vault.former_credentials(&*rows, &site.tenant, account);
+    if former.is_empty() {
+        former.push(Credentials::clone(&vault.nobody()));
+    }
+    let mut former = former.iter();
+    former.any(|one| compare(shared, site, one, answer, sent) != Verdict::Bad)
+}
+
+/// Judges the answer to a challenge by these credentials.
+fn compare(
+    shared: &Shared,
+    site: &Site,
+    credentials: &Credentials,
+    answer: &Answer,
+    (request, source): (&Request, IpAddr),
+) -> Verdict {
+    let algorithm = match answer.algorithm {
+        Algorithm::Md5 => DigestAlgorithm::Md5,
+        Algorithm::Sha256 => DigestAlgorithm::Sha256,
+        // No phone was asked for it, so that there is no hash to compare with.
+        Algorithm::Sha512_256 => return Verdict::Stale,
+    };
+    let ha1 = credentials.ha1.get(&algorithm).map(String::as_str);
+    let method = request.method.as_str();
+    let verifier = &shared.verifier;
+    let verdict = verifier.verify(
+        answer,
+        source,
+        method,
+        ha1.unwrap_or_default(),
+        SystemTime::now(),
+    );
+    match verdict {
+        // Anybody can write another sender into a datagram. Only one who has got our challenge has guessed.
+        Verdict::Stale => verdict,
+        _ if ha1.is_none() || !site.digest.contains(&algorithm) => Verdict::Bad,
+        _ => verdict,
+    }
+}
+
+/// True when a phone of one of these extensions is registered from this source address, with the
+/// same port, contact or instance (RFC 5626): a phone that restarts may have another port. Phones
+/// behind a proxy share its port.
+fn is_at_home(
+    shared: &Shared,
+    site: &Site,
+    lines: &[Extension],
+    (request, flow): (&Request, &Flow),
+) -> bool {
+    let state = shared.state.read();
+    let key = |line: &Extension| (site.tenant.clone(), line.clone());
+    let rows = lines
+        .iter()
+        .filter_map(|line| state.registrations.get(&key(line)));
+    let source = flow.remote.ip().to_canonical();
+    let mut there = rows
+        .flat_map(|row| &row.bindings)
+        .filter(|binding| binding.flow.remote.ip().to_canonical() == source)
+        .peekable();
+    if there.peek().is_none() {
+        return false;
+    }
+    let contact = LazyCell::new(|| request.headers.contact_uri());
+    let given = request
+        .headers
+        .get(&HeaderName::Contact)
+        .unwrap_or_default();
+    there.any(|binding| {
+        let instance = binding.instance.as_ref().map(|(name, _)| name.as_str());
+        let listed = || Uri::parse(&binding.contact);
+        let is_direct = binding.flow.path.is_empty();
+        (is_direct && binding.flow.remote.port() == flow.remote.port())
+            || instance.is_some_and(|name| !name.is_empty() && given.contains(name))
+            || contact
+                .as_ref()
+                .is_some_and(|uri| Some(uri) == listed().as_ref())
+    })
+}
+
+/// Cuts an account name to the length that may be stored.
+fn cut(name: &str) -> &str {
+    let end = name.floor_char_boundary(limits::USER_BYTES_MAX);
+    name.get(..end).unwrap_or_default()
+}
+
+/// Turns a response to this source into a challenge.
+pub fn challenge(
+    shared: &Shared,
+    site: &Site,
+    mut response: Response,
+    source: IpAddr,
+    stale: bool,
+) -> Response {
+    let algorithms = site.digest.iter().map(|algorithm| match algorithm {
+        DigestAlgorithm::Md5 => Algorithm::Md5,
+        DigestAlgorithm::Sha256 => Algorithm::Sha256,
+    });
+    let challenge = Challenge {
+        realm: site.realm().to_owned(),
+        algorithms: algorithms.collect(),
+    };
+    for value in challenge.values(&shared.verifier, source, SystemTime::now(), stale) {
+        response.headers.push(HeaderName::WwwAuthenticate, value);
+    }
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_sip::message::{Message, parse};
+
+    use super::*;
+
+    #[test]
+    fn a_phone_calls_from_the_line_that_it_names() {
+        let hidden = "sip:anonymous@anonymous.invalid";
+        for (from, more, line) in [
+            ("sip:1002@demo.invalid", "", "1002"),
+            (hidden, "Contact: <sip:1002@192.0.2.9>\r\n", "1002"),
+            (
+                hidden,
+                "P-Preferred-Identity: <sip:1002@demo.invalid>\r\nContact: <sip:x@[::1]>\r\n",
+                "1002",
+            ),
+            (hidden, "", "1001"),
+        ] {
+            let text = format!(
+                "INVITE sip:4008@demo.invalid SIP/2.0\r\n\
+                 Via: SIP/2.0/UDP 192.0.2.9;branch=z9hG4bKx\r\nFrom: <{from}>;tag=a\r\n\
+                 To: <sip:4008@demo.invalid>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
+                 Max-Forwards: 70\r\n{more}\r\n"
+            );
+            let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
+                panic!("no request: {text}");
+            };
+            let lines = vec!["1001".into(), "1002".into()];
+            assert_eq!(spoken_for(lines, &request), Some(line.into()), "{text}");
+        }
+    }
+}

@@ -1,0 +1,471 @@
+//! Limits how much one extension may begin at this node, so that a stolen password or a forged
+//! address takes little from everybody else.
+//!
+//! Each extension has an allowance for calls, one for emergency calls, one for registrations and one
+//! for subscriptions.
+//! Part of each is kept for sources that have begun little lately, so that the owner of a stolen
+//! password can still call. A phone that refreshes its registration has an allowance of its own.
+//! A fixed device is known by its source address alone, which can be forged; no ACK ever follows such
+//! an INVITE, so few of its calls may be without one. The same holds for trunks, which have more.
+//!
+//! Trusted networks of the node file are not limited, with one exception: the calls of an extension
+//! have only their share of the RTP ports, wherever they come from.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_core::ids::{Extension, TrunkName};
+use strowger_core::limits::EMERGENCY_CALLS;
+use strowger_core::state::Of;
+use strowger_platform::rate_limit::{Buckets, source_of};
+
+use crate::limits;
+
+/// Kinds of requests that have an allowance each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Begins {
+    /// An ordinary call.
+    Call,
+    /// A call to an emergency service.
+    EmergencyCall,
+    /// A registration, or a change of one.
+    Registration,
+    /// A subscription, or a change of one.
+    Subscription,
+}
+
+/// The requests of one kind.
+struct Allowance {
+    /// As many may begin at once.
+    burst: u32,
+    by_extension: Buckets<Of<Extension>>,
+    by_source: Buckets<(Of<Extension>, IpAddr)>,
+}
+
+impl Allowance {
+    fn new(burst: u32, every: Duration) -> Self {
+        let most = limits::EXTENSIONS_COUNTED_MAX;
+        Self {
+            burst,
+            by_extension: Buckets::new(most, every),
+            by_source: Buckets::new(most, every * limits::EXTENSION_SOURCES),
+        }
+    }
+
+    fn take(&mut self, extension: &Of<Extension>, source: IpAddr, now: Instant) -> bool {
+        let own = (extension.clone(), source);
+        let is_quiet = self.by_source.take(own, limits::EXTENSION_FEW, now);
+        let kept = if is_quiet { 0 } else { self.burst / 4 };
+        let limit = self.burst - kept;
+        self.by_extension.take(extension.clone(), limit, now)
+    }
+}
+
+/// Far ends that are known by an address alone, and whose calls without ACK are counted together.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Device {
+    /// All fixed devices at a host.
+    AnyAt(IpAddr),
+    /// One of them.
+    At(IpAddr, Extension),
+    /// The far end of a trunk.
+    Trunk(Of<TrunkName>),
+}
+
+/// The extensions of this node's callers.
+pub struct Extensions {
+    calls: Mutex<Allowance>,
+    emergency_calls: Mutex<Allowance>,
+    registrations: Mutex<Allowance>,
+    subscriptions: Mutex<Allowance>,
+    /// Refreshes of registrations, by Call-ID.
+    refreshes: Mutex<Buckets<(Of<Extension>, String)>>,
+    /// Calls refused lately.
+    refused: Mutex<Buckets<Of<Extension>>>,
+    /// Calls of fixed devices and trunks without ACK.
+    unconfirmed: Arc<Mutex<HashMap<Device, usize>>>,
+    /// Pairs of RTP ports that the calls of each extension have.
+    ports: Pairs,
+    /// The same for its emergency calls, which its other calls do not hinder.
+    emergency_ports: Pairs,
+    /// The pairs that this node can have at once.
+    pairs: usize,
+    /// The most that one extension may have, so that it leaves ports to others.
+    ports_max: AtomicUsize,
+}
+
+/// How many pairs of RTP ports each extension has.
+type Pairs = Arc<Mutex<HashMap<Of<Extension>, usize>>>;
+
+/// Calls over one trunk at a node that ring, or wait for the ACK of our answer; a further one gets 503. Only forged ones
+/// are ever so many, unless the trunk has more channels. There are fewer where these would take too many RTP ports.
+const UNCONFIRMED_PER_TRUNK: usize = 500;
+
+/// Pairs of RTP ports that a call takes: one for the caller, one for the party that is called.
+const PORTS_PER_CALL: usize = 2;
+
+/// The part of these pairs that one extension may have.
+fn share_of(pairs: usize) -> usize {
+    (pairs * limits::EXTENSION_PORTS_PERCENT / 100).max(PORTS_PER_CALL)
+}
+
+/// Pairs of RTP ports that a call of an extension has at this node, given back when dropped.
+pub struct Ports {
+    taken: Pairs,
+    extension: Of<Extension>,
+    pairs: usize,
+}
+
+/// The place of a call of a fixed device or trunk that has no ACK yet, given back when dropped.
+pub struct Unconfirmed {
+    calls: Arc<Mutex<HashMap<Device, usize>>>,
+    devices: Vec<Device>,
+}
+
+impl Extensions {
+    /// Nothing has begun yet. This node can have audio for `pairs` legs at once.
+    pub fn new(pairs: usize) -> Self {
+        let allowance = |burst, every| Mutex::new(Allowance::new(burst, every));
+        let most = limits::EXTENSIONS_COUNTED_MAX;
+        Self {
+            calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
+            emergency_calls: allowance(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_EVERY),
+            registrations: allowance(
+                limits::EXTENSION_REGISTERS_BURST,
+                limits::EXTENSION_REGISTER_EVERY,
+            ),
+            subscriptions: allowance(
+                limits::EXTENSION_SUBSCRIBES_BURST,
+                limits::EXTENSION_SUBSCRIBE_EVERY,
+            ),
+            refreshes: Mutex::new(Buckets::new(
+                most,
+                limits::EXTENSION_REGISTER_EVERY * limits::EXTENSION_SOURCES,
+            )),
+            refused: Mutex::new(Buckets::new(most, limits::REFUSED_FORGOTTEN_AFTER)),
+            unconfirmed: Arc::default(),
+            ports: Arc::default(),
+            emergency_ports: Arc::default(),
+            pairs,
+            ports_max: AtomicUsize::new(share_of(pairs)),
+        }
+    }
+
+    /// From now on a service address has `port_pairs` pairs of RTP ports.
+    pub fn set_port_pairs(&self, port_pairs: usize) {
+        let most = share_of(port_pairs.min(self.pairs));
+        self.ports_max.store(most, Ordering::Relaxed);
+    }
+
+    /// Takes a request from the allowance of an extension; false when nothing is left.
+    pub fn may_begin(
+        &self,
+        begins: Begins,
+        extension: &Of<Extension>,
+        source: IpAddr,
+        now: Instant,
+    ) -> bool {
+        let allowance = match begins {
+            Begins::Call => &self.calls,
+            Begins::EmergencyCall => &self.emergency_calls,
+            Begins::Registration => &self.registrations,
+            Begins::Subscription => &self.subscriptions,
+        };
+        allowance.lock().take(extension, source_of(source), now)
+    }
+
+    /// Takes a refresh from the allowance of one registration, which the extension must have; false when nothing is
+    /// left. So nobody else who registers at the extension keeps this phone from staying registered.
+    pub fn may_refresh(&self, extension: &Of<Extension>, call_id: &str, now: Instant) -> bool {
+        let own = (extension.clone(), call_id.to_owned());
+        let mut refreshes = self.refreshes.lock();
+        refreshes.take(own, limits::EXTENSION_FEW, now)
+    }
+
+    /// Takes the RTP ports of a further call of an extension that has `begun` so many live ones.
+    /// `None` if too few would be left to others. The ports count from now on, because many calls may
+    /// arrive before the first of them is committed.
+    pub fn begin_call(&self, extension: &Of<Extension>, begun: usize) -> Option<Ports> {
+        let most = self.ports_max.load(Ordering::Relaxed);
+        let leaves_ports = (begun + 1) * PORTS_PER_CALL <= most;
+        let ports = leaves_ports.then(|| self.take_ports(extension, PORTS_PER_CALL));
+        ports.flatten()
+    }
+
+    /// Takes the RTP ports of an emergency call of an extension. The first [`EMERGENCY_CALLS`] here always have
+    /// theirs; further ones have a part of all, so that a stolen password leaves some to others.
+    pub fn begin_emergency(&self, extension: &Of<Extension>) -> Option<Ports> {
+        let most = self.ports_max.load(Ordering::Relaxed);
+        let most = most.max(EMERGENCY_CALLS * PORTS_PER_CALL);
+        take(&self.emergency_ports, extension, (PORTS_PER_CALL, most))
+    }
+
+    /// Takes further pairs of RTP ports for a call of an extension.
+    pub fn take_ports(&self, extension: &Of<Extension>, pairs: usize) -> Option<Ports> {
+        let most = self.ports_max.load(Ordering::Relaxed);
+        take(&self.ports, extension, (pairs, most))
+    }
+
+    /// Notes a call that was refused and has left a record.
+    pub fn note_refused(&self, extension: Of<Extension>, now: Instant) {
+        let mut refused = self.refused.lock();
+        refused.add(extension, limits::REFUSED_RECORDED, now);
+    }
+
+    /// True when so many calls of an extension were refused that a further one needs no record.
+    pub fn is_refused_often(&self, extension: &Of<Extension>, now: Instant) -> bool {
+        let refused = self.refused.lock();
+        !refused.has_room(extension, limits::REFUSED_RECORDED, now)
+    }
+
+    /// A place for a call of a fixed device until its ACK comes. `None` when there is none left.
+    pub fn await_ack(&self, host: IpAddr, device: &Extension) -> Option<Unconfirmed> {
+        let own = Device::At(host, device.clone());
+        self.await_ack_of(&[
+            (Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST),
+            (own, limits::UNCONFIRMED_PER_DEVICE),
+        ])
+    }
+
+    /// The same for a call over a trunk with so many channels. A carrier never has more calls than these.
+    pub fn await_ack_over(&self, trunk: Of<TrunkName>, channels: u32) -> Option<Unconfirmed> {
+        self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
+    }
+
+    /// How many calls over a trunk with so many channels may be without ACK.
+    fn places_over(&self, channels: u32) -> usize {
+        let channels = usize::try_from(channels).unwrap_or(usize::MAX);
+        let ports = self.ports_max.load(Ordering::Relaxed);
+        channels.max(UNCONFIRMED_PER_TRUNK.min(ports))
+    }
+
+    /// True if calls without ACK have more than two thirds of the places of a trunk with so many channels.
+    pub fn is_crowded(&self, trunk: &Of<TrunkName>, channels: u32) -> bool {
+        let calls = self.unconfirmed.lock();
+        let live = calls.get(&Device::Trunk(trunk.clone()));
+        live.is_some_and(|live| 3 * live > 2 * self.places_over(channels))
+    }
+
+    /// A place with each of these devices, which may have so many.
+    fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<Unconfirmed> {
+        let mut calls = self.unconfirmed.lock();
+        let has_room =
+            |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
+        if !devices.iter().all(has_room) {
+            return None;
+        }
+        let devices: Vec<Device> = devices.iter().map(|(device, _)| device.clone()).collect();
+        for device in &devices {
+            *calls.entry(device.clone()).or_default() += 1;
+        }
+        drop(calls);
+        let calls = Arc::clone(&self.unconfirmed);
+        Some(Unconfirmed { calls, devices })
+    }
+}
+
+/// Takes so many pairs of RTP ports for an extension, if it then has no more than `most`.
+fn take(all: &Pairs, extension: &Of<Extension>, (pairs, most): (usize, usize)) -> Option<Ports> {
+    let mut taken = all.lock();
+    let own = taken.get(extension).copied().unwrap_or_default() + pairs;
+    if own > most {
+        return None;
+    }
+    taken.insert(extension.clone(), own);
+    drop(taken);
+    Some(Ports {
+        taken: Arc::clone(all),
+        extension: extension.clone(),
+        pairs,
+    })
+}
+
+impl Drop for Ports {
+    fn drop(&mut self) {
+        let mut taken = self.taken.lock();
+        if let Some(own) = taken.get_mut(&self.extension) {
+            *own -= self.pairs;
+            if *own == 0 {
+                taken.remove(&self.extension);
+            }
+        }
+    }
+}
+
+impl Unconfirmed {
+    /// The trunk over which the call came; `None` for the call of a fixed device.
+    pub fn trunk(&self) -> Option<&Of<TrunkName>> {
+        self.devices.iter().find_map(|device| match device {
+            Device::Trunk(trunk) => Some(trunk),
+            Device::AnyAt(_) | Device::At(..) => None,
+        })
+    }
+}
+
+impl Drop for Unconfirmed {
+    fn drop(&mut self) {
+        let mut calls = self.calls.lock();
+        for device in &self.devices {
+            if let Some(live) = calls.get_mut(device) {
+                *live -= 1;
+                if *live == 0 {
+                    calls.remove(device);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::ids::TenantId;
+
+    use super::*;
+
+    fn extension(name: &str) -> Of<Extension> {
+        (TenantId::from("t"), Extension::from(name))
+    }
+
+    fn host(last: u8) -> IpAddr {
+        IpAddr::from([192, 0, 2, last])
+    }
+
+    #[test]
+    fn a_stolen_password_begins_little_and_its_owner_can_call() {
+        let extensions = Extensions::new(10_000);
+        let start = Instant::now();
+        for begins in [Begins::Call, Begins::EmergencyCall, Begins::Registration] {
+            let begin = |name: &str, from, after_s| {
+                let now = start + Duration::from_secs(after_s);
+                extensions.may_begin(begins, &extension(name), host(from), now)
+            };
+            let at_once = (0..1_000).filter(|_| begin("1001", 66, 0)).count();
+            assert!((5..100).contains(&at_once), "{begins:?}: {at_once}");
+            assert!(begin("1001", 1, 0), "{begins:?} of its owner");
+            assert!(begin("1002", 66, 0), "{begins:?} of another");
+            let later = (0..1_000).filter(|_| begin("1001", 66, 10)).count();
+            assert!((1..=20).contains(&later), "{begins:?}: {later}");
+        }
+    }
+
+    #[test]
+    fn refreshes_have_an_allowance_for_each_registration() {
+        let (extensions, own, now) = (Extensions::new(10_000), extension("1001"), Instant::now());
+        let register = |from| extensions.may_begin(Begins::Registration, &own, host(from), now);
+        let begun = (1..=100).filter(|from| register(*from)).count();
+        assert_eq!(begun, limits::EXTENSION_REGISTERS_BURST as usize);
+        let refresh = |call_id: &str| extensions.may_refresh(&own, call_id, now);
+        let thief = (0..100).filter(|_| refresh("thief")).count();
+        assert_eq!(thief, limits::EXTENSION_FEW as usize);
+        assert!(refresh("owner"));
+    }
+
+    #[test]
+    fn a_forged_device_holds_few_calls() {
+        let extensions = Extensions::new(10_000);
+        let call = |device: &str| extensions.await_ack(host(60), &Extension::from(device));
+        let mut held: Vec<_> = (0..100).filter_map(|_| call("b000")).collect();
+        assert_eq!(held.len(), limits::UNCONFIRMED_PER_DEVICE);
+        held.pop();
+        held.extend(call("b000"));
+        assert_eq!(held.len(), limits::UNCONFIRMED_PER_DEVICE, "after an ACK");
+        held.extend((1..100).filter_map(|n| call(&format!("b{n:03}"))));
+        assert_eq!(held.len(), limits::UNCONFIRMED_PER_HOST);
+        let elsewhere = extensions.await_ack(host(61), &Extension::from("b000"));
+        assert!(elsewhere.is_some());
+        held.clear();
+        drop(elsewhere);
+        assert!(extensions.unconfirmed.lock().is_empty());
+    }
+
+    #[test]
+    fn trunk_has_as_many_calls_without_ack_as_channels_or_more() {
+        let extensions = Extensions::new(10_000);
+        let trunk = |name: &str| (TenantId::from("t"), TrunkName::from(name));
+        for (name, channels, most) in [("small", 30, UNCONFIRMED_PER_TRUNK), ("large", 900, 900)] {
+            let calls = (0..2_000).map_while(|_| extensions.await_ack_over(trunk(name), channels));
+            let calls: Vec<_> = calls.collect();
+            assert_eq!(calls.len(), most, "{name}");
+        }
+        assert!(extensions.unconfirmed.lock().is_empty());
+        let few_ports = Extensions::new(180);
+        let calls = (0..2_000).map_while(|_| few_ports.await_ack_over(trunk("small"), 30));
+        assert_eq!(calls.collect::<Vec<_>>().len(), 45);
+    }
+
+    #[test]
+    fn refused_calls_are_recorded_until_there_were_many() {
+        let extensions = Extensions::new(10_000);
+        let (own, now) = (extension("1001"), Instant::now());
+        let recorded = (0..100).take_while(|_| {
+            let needs_record = !extensions.is_refused_often(&own, now);
+            extensions.note_refused(own.clone(), now);
+            needs_record
+        });
+        assert_eq!(recorded.count(), limits::REFUSED_RECORDED as usize);
+        let later = now + Duration::from_secs(3_600);
+        assert!(!extensions.is_refused_often(&own, later));
+    }
+
+    #[test]
+    fn an_extension_leaves_ports_where_few_files_may_be_open() {
+        let own = extension("1001");
+        let begun = |pairs| {
+            let extensions = Extensions::new(pairs);
+            let calls = (0..100).map_while(|_| extensions.begin_call(&own, 0));
+            let calls: Vec<_> = calls.collect();
+            assert!(extensions.begin_call(&extension("1002"), 0).is_some());
+            calls.len()
+        };
+        // None of them is committed yet.
+        assert_eq!([begun(180), begun(5_000), begun(4)], [22, 100, 1]);
+        // This node has taken them over from another one.
+        assert!(Extensions::new(180).begin_call(&own, 21).is_some());
+        assert!(Extensions::new(180).begin_call(&own, 22).is_none());
+    }
+
+    #[test]
+    fn an_extension_has_fewer_calls_where_ports_are_divided() {
+        let (extensions, own) = (Extensions::new(180), extension("1001"));
+        extensions.set_port_pairs(40);
+        let calls = (0..100).map_while(|_| extensions.begin_call(&own, 0));
+        assert_eq!(calls.collect::<Vec<_>>().len(), 5);
+        extensions.set_port_pairs(5_000);
+        assert!(extensions.begin_call(&own, 21).is_some(), "as before");
+        assert!(extensions.begin_call(&own, 22).is_none());
+    }
+
+    #[test]
+    fn many_emergency_calls_of_one_extension_leave_ports_to_others() {
+        let extensions = Extensions::new(180);
+        let begin = |name: &str| extensions.begin_emergency(&extension(name));
+        // Its other calls take nothing from them.
+        let talks = (0..100).map_while(|_| extensions.begin_call(&extension("1001"), 0));
+        let talks: Vec<_> = talks.collect();
+        let calls: Vec<_> = (0..100).map_while(|_| begin("1001")).collect();
+        assert_eq!((talks.len(), calls.len()), (22, 22));
+        assert!(begin("1002").is_some());
+        let few = Extensions::new(4);
+        let calls = (0..100).map_while(|_| few.begin_emergency(&extension("1001")));
+        assert_eq!(calls.collect::<Vec<_>>().len(), EMERGENCY_CALLS);
+    }
+
+    #[test]
+    fn phones_that_ring_together_take_ports_too() {
+        let (extensions, own) = (Extensions::new(180), extension("1001"));
+        let call = extensions.begin_call(&own, 0);
+        let phones: Vec<_> = (0..100)
+            .map_while(|_| extensions.take_ports(&own, 1))
+            .collect();
+        assert_eq!(phones.len(), 43);
+        assert!(extensions.begin_call(&own, 1).is_none());
+        drop(phones);
+        assert!(extensions.begin_call(&own, 1).is_some());
+        drop(call);
+        assert!(extensions.ports.lock().is_empty());
+    }
+}

@@ -1,0 +1,324 @@
+//! Wrong passwords: they slow down further attempts, and are reported in the log, as events and
+//! in a metric.
+//!
+//! Attempts are counted by pairs of source address and account. After a few wrong passwords,
+//! further answers of that pair are not checked for a while: they get another challenge, just
+//! like a wrong answer. Other phones behind the same address are not affected, nor is the same
+//! account elsewhere. A phone that is registered from this address has an allowance of its own, so
+//! that a stranger behind the same address does not lock it out. Knowing the phone's port,
+//! contact or instance gains no more than that second allowance.
+//!
+//! Only answers to a challenge that was sent to their source are counted, so that forged
+//! datagrams cannot make an innocent source look guilty.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_core::limits::FAILED_LOGINS_TOLD;
+use strowger_core::state::command::{Command, FailedLogins};
+use strowger_platform::rate_limit::{Buckets, source_of};
+use tracing::{debug, warn};
+
+use crate::Shared;
+use crate::limits;
+
+/// How long the commit of a summary may take. The next summary follows soon.
+const PROPOSE: Duration = Duration::from_secs(1);
+
+/// A login that is tried.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempt<'a> {
+    /// Where it comes from.
+    pub source: IpAddr,
+    /// The name of the account.
+    pub account: &'a str,
+    /// A phone of this account is registered from there, with the same port or contact.
+    pub is_at_home: bool,
+}
+
+/// Failed logins at this node.
+pub struct Logins {
+    failed: AtomicU64,
+    hasher: RandomState,
+    guesses: Mutex<Guesses>,
+}
+
+struct Guesses {
+    /// Wrong passwords by source and account. Accounts are stored as hashes only, since any sender
+    /// can invent names.
+    pairs: Buckets<u64>,
+    sources: Buckets<IpAddr>,
+    accounts: Buckets<u64>,
+    /// Lines in the log, by source.
+    lines: Buckets<IpAddr>,
+    /// Failed logins not reported yet, by source.
+    untold: HashMap<IpAddr, FailedLogins>,
+    /// Failed logins for which `untold` had no room.
+    others: u64,
+}
+
+impl Default for Logins {
+    fn default() -> Self {
+        let most = limits::GUESSERS_MAX;
+        let every = limits::GUESS_FORGIVEN_AFTER;
+        Self {
+            failed: AtomicU64::new(0),
+            hasher: RandomState::new(),
+            guesses: Mutex::new(Guesses {
+                pairs: Buckets::new(most, every),
+                sources: Buckets::new(most, every),
+                accounts: Buckets::new(most, every),
+                lines: Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY),
+                untold: HashMap::new(),
+                others: 0,
+            }),
+        }
+    }
+}
+
+impl Logins {
+    /// True if an answer is to be checked.
+    pub fn may_try(&self, attempt: Attempt<'_>, now: Instant) -> bool {
+        let (source, account, pair) = self.keys(attempt);
+        let guesses = self.guesses.lock();
+        let noisy = limits::GUESSES_NOISY;
+        let is_quiet = guesses.sources.has_room(&source, noisy, now)
+            && guesses.accounts.has_room(&account, noisy, now);
+        let allowed = if is_quiet || attempt.is_at_home {
+            limits::GUESSES_PER_ACCOUNT
+        } else {
+            limits::GUESSES_WHEN_NOISY
+        };
+        guesses.pairs.has_room(&pair, allowed, now)
+    }
+
+    /// A login succeeded: the wrong passwords before it were typing mistakes.
+    pub fn succeeded(&self, attempt: Attempt<'_>) {
+        let (_, _, pair) = self.keys(attempt);
+        self.guesses.lock().pairs.forget(&pair);
+    }
+
+    /// A password was wrong.
+    pub fn failed(&self, attempt: Attempt<'_>, now: Instant) {
+        let (from, of, pair) = self.keys(attempt);
+        {
+            let mut guesses = self.guesses.lock();
+            count(&mut guesses.pairs, pair, limits::GUESSES_PER_ACCOUNT, now);
+            count(&mut guesses.sources, from, limits::GUESSES_NOISY, now);
+            count(&mut guesses.accounts, of, limits::GUESSES_NOISY, now);
+        }
+        self.put_off(attempt, now);
+    }
+
+    /// An answer was not checked, or was made with an earlier password. It is reported as a failed login, but does not
+    /// prolong the pause: a phone that keeps trying gets in soon after its password was corrected.
+    pub fn put_off(&self, attempt: Attempt<'_>, now: Instant) {
+        let Attempt {
+            source, account, ..
+        } = attempt;
+        self.failed.fetch_add(1, Ordering::Relaxed);
+        let from = source_of(source);
+        let mut guesses = self.guesses.lock();
+        let Guesses {
+            lines,
+            untold,
+            others,
+            ..
+        } = &mut *guesses;
+        let burst = limits::LOGIN_LINES_BURST;
+        if lines.has_room(&from, burst, now) && lines.add(from, burst, now) {
+            warn!(code = "SW0310", %source, account, count = 1, "login failed");
+        }
+        if untold.len() >= limits::LOGIN_SOURCES_MAX && !untold.contains_key(&source) {
+            *others += 1;
+            return;
+        }
+        let told = untold.entry(source).or_insert_with(|| FailedLogins {
+            source,
+            account: String::new(),
+            count: 0,
+        });
+        told.account.clear();
+        told.account.push_str(account);
+        told.count += 1;
+    }
+
+    /// Failed logins since the node started.
+    pub fn failed_total(&self) -> u64 {
+        self.failed.load(Ordering::Relaxed)
+    }
+
+    /// The failed logins that are not reported yet, the busiest sources first, and how many more
+    /// there were.
+    fn sum_up(&self) -> (Vec<FailedLogins>, u64) {
+        let (untold, mut others) = {
+            let mut guesses = self.guesses.lock();
+            let others = std::mem::take(&mut guesses.others);
+            (std::mem::take(&mut guesses.untold), others)
+        };
+        let mut all: Vec<_> = untold.into_values().collect();
+        all.sort_by_key(|one| (std::cmp::Reverse(one.count), one.source));
+        let rest = all.split_off(all.len().min(FAILED_LOGINS_TOLD));
+        others += rest.iter().map(|one| one.count).sum::<u64>();
+        (all, others)
+    }
+
+    /// Hashes of the source, of the account, and of both.
+    fn keys(&self, attempt: Attempt<'_>) -> (IpAddr, u64, u64) {
+        let source = source_of(attempt.source);
+        let of = self.hasher.hash_one(attempt.account);
+        let pair = self.hasher.hash_one((source, of, attempt.is_at_home));
+        (source, of, pair)
+    }
+}
+
+/// Adds one to a bucket. If there is no place for it, all are emptied: to look for an idle one each time
+/// would take long while somebody floods the table.
+pub(crate) fn count<K: Eq + std::hash::Hash + Copy>(
+    buckets: &mut Buckets<K>,
+    key: K,
+    limit: u32,
+    now: Instant,
+) {
+    if !buckets.add(key, limit, now) {
+        buckets.forget_all();
+        buckets.add(key, limit, now);
+    }
+}
+
+/// Reports summaries of failed logins in the log and as events, for ever.
+pub async fn report(shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(limits::LOGINS_SUMMED_UP).await;
+        let (failed, others) = shared.logins.sum_up();
+        if failed.is_empty() {
+            continue;
+        }
+        // A single failure has its own line already.
+        for one in failed.iter().filter(|one| one.count > 1) {
+            let FailedLogins {
+                source,
+                account,
+                count,
+            } = one;
+            warn!(code = "SW0310", %source, account, count, "logins failed");
+        }
+        if others > 0 {
+            warn!(
+                code = "SW0310",
+                count = others,
+                "logins of further sources failed"
+            );
+        }
+        let command = Command::LoginsFailed {
+            node: shared.node,
+            failed,
+        };
+        if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
+            debug!(%why, "failed logins are not told as events");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn from<'a>(source: &str, account: &'a str) -> Attempt<'a> {
+        Attempt {
+            source: source.parse().expect("an address"),
+            account,
+            is_at_home: false,
+        }
+    }
+
+    /// How many of a hundred wrong passwords are checked.
+    fn judged(logins: &Logins, attempt: Attempt<'_>, now: Instant) -> usize {
+        let judged = (0..100).filter(|_| {
+            let judged = logins.may_try(attempt, now);
+            if judged {
+                logins.failed(attempt, now);
+            }
+            judged
+        });
+        judged.count()
+    }
+
+    #[test]
+    fn a_guesser_has_a_few_tries_and_then_few_more() {
+        let (logins, start) = (Logins::default(), Instant::now());
+        assert_eq!(judged(&logins, from("192.0.2.1", "1001"), start), 5);
+        let later = start + Duration::from_secs(60);
+        assert_eq!(judged(&logins, from("192.0.2.1", "1001"), later), 2);
+    }
+
+    #[test]
+    fn a_guesser_locks_out_neither_neighbours_nor_the_account() {
+        let (logins, now) = (Logins::default(), Instant::now());
+        for account in 1_000..1_200 {
+            judged(&logins, from("192.0.2.1", &account.to_string()), now);
+        }
+        // Another account behind the same address, and an attacked account from elsewhere.
+        assert!(logins.may_try(from("192.0.2.1", "2001"), now));
+        assert!(logins.may_try(from("192.0.2.2", "1001"), now));
+        // A source with many failures has one attempt at each further account.
+        assert_eq!(judged(&logins, from("192.0.2.1", "2002"), now), 1);
+    }
+
+    #[test]
+    fn a_guesser_does_not_lock_out_a_phone_that_is_at_home() {
+        let (logins, now) = (Logins::default(), Instant::now());
+        let guesser = from("192.0.2.1", "1001");
+        for account in 1_000..1_200 {
+            judged(&logins, from("192.0.2.1", &account.to_string()), now);
+        }
+        assert!(!logins.may_try(guesser, now));
+        let phone = Attempt {
+            is_at_home: true,
+            ..guesser
+        };
+        assert!(logins.may_try(phone, now));
+        // Knowing the phone's port or contact gains a guesser only a few more tries.
+        assert_eq!(judged(&logins, phone, now), 5);
+    }
+
+    #[test]
+    fn many_sources_have_one_try_each_at_an_account() {
+        let (logins, now) = (Logins::default(), Instant::now());
+        let tried: usize = (1..=100)
+            .map(|n| judged(&logins, from(&format!("192.0.2.{n}"), "1001"), now))
+            .sum();
+        assert_eq!(tried, 50 + 90);
+    }
+
+    #[test]
+    fn right_password_clears_earlier_failures() {
+        let (logins, now) = (Logins::default(), Instant::now());
+        for _ in 0..4 {
+            logins.failed(from("192.0.2.1", "1001"), now);
+        }
+        logins.succeeded(from("192.0.2.1", "1001"));
+        assert_eq!(judged(&logins, from("192.0.2.1", "1001"), now), 5);
+    }
+
+    #[test]
+    fn summaries_are_bounded_and_complete() {
+        let (logins, now) = (Logins::default(), Instant::now());
+        for n in 0..100_u64 {
+            for _ in 0..=n {
+                logins.failed(from(&format!("192.0.2.{n}"), "1001"), now);
+            }
+        }
+        let (told, others) = logins.sum_up();
+        assert_eq!(told.len(), FAILED_LOGINS_TOLD);
+        assert_eq!(told.first().map(|one| one.count), Some(100));
+        let all = told.iter().map(|one| one.count).sum::<u64>() + others;
+        assert_eq!((all, logins.failed_total()), (5_050, 5_050));
+        assert_eq!(logins.sum_up(), (Vec::new(), 0));
+    }
+}

@@ -1,0 +1,363 @@
+//! Limits the calls of strangers, who have proved nothing: how many may live and how fast they
+//! may begin. Counts refused calls by cause.
+//!
+//! These are the limits of one node. How many calls live from one source is also counted over all nodes, by
+//! [`State::has_strangers_enough`](strowger_core::state::State::has_strangers_enough).
+//!
+//! A refused stranger leaves a number in a metric and nothing else. Trusted networks of the
+//! node file are not limited.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use strowger_core::call::Cause;
+use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
+use strowger_platform::rate_limit::{Buckets, source_of};
+
+use crate::limits;
+
+macro_rules! causes {
+    ($($variant:ident $name:literal $why:literal),* $(,)?) => {
+        /// Why a stranger's call was refused.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Refused {
+            $(#[doc = $why] $variant,)*
+        }
+
+        impl Refused {
+            /// Every cause.
+            pub const ALL: &'static [Self] = &[$(Self::$variant),*];
+
+            /// The cause as a metric label.
+            pub fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $name),* }
+            }
+        }
+    };
+}
+
+causes! {
+    Challenged "challenged" "Asked for a password. Each call of a phone begins with one of these.",
+    WrongPassword "wrong_password" "The password was wrong, or guessed at too often.",
+    TooManyCalls "too_many_calls" "The source has as many live calls as strangers may have.",
+    TooFast "too_fast" "The source, or all strangers together, begin calls too fast.",
+    SentBack "sent_back" "The same, and the source had yet to prove where it is: it was asked to call again.",
+    NoPorts "no_ports" "Strangers hold their part of the RTP ports of the address.",
+    TooLong "too_long" "The INVITE, or a name in it, is too long to be kept.",
+    Description "description" "No audio that we understand is offered.",
+    UnknownNumber "unknown_number" "Nobody has the number, or no number was dialled.",
+    NotHere "not_here" "The number is at the other exchange, which asked here first.",
+    Unreachable "unreachable" "The phone behind the number is not registered.",
+    Busy "busy" "This node takes no new call now.",
+    Crowded "extension_calls" "The extension has as many live calls as it may, and that is on record.",
+    ExtensionTooFast "extension_rate" "The extension begins calls too fast.",
+    RefusedOften "extension_refused" "The extension was refused often, and that is on record.",
+    InClear "in_clear" "The extension or trunk has to use encrypted signalling.",
+    Unconfirmed "no_ack" "The fixed device or trunk has too many calls without answer or ACK.",
+    Unheard "no_sound" "Nothing came from the caller, who waited for an agent, and that is on record.",
+}
+
+impl Refused {
+    /// The cause, from that for which the state refuses a stranger.
+    pub fn of(cause: Cause) -> Self {
+        match cause {
+            Cause::NOT_REGISTERED => Self::Unreachable,
+            Cause::NOT_HERE => Self::NotHere,
+            Cause::STRANGERS => Self::TooManyCalls,
+            _ => Self::UnknownNumber,
+        }
+    }
+}
+
+/// The calls of strangers at this node.
+pub struct Guests {
+    calls: Arc<Mutex<Calls>>,
+    refused: [AtomicU64; Refused::ALL.len()],
+}
+
+struct Calls {
+    /// Live calls by source.
+    by_source: HashMap<IpAddr, usize>,
+    /// Live calls by service address.
+    by_address: HashMap<IpAddr, usize>,
+    /// The most live calls at one service address.
+    per_address: usize,
+    /// The most live calls at all of them.
+    in_all: usize,
+    /// Calls begun lately by sources that anybody may have forged.
+    begun: Begun,
+    /// Those of sources that have proved where they are. Forged ones use up nothing of this.
+    begun_there: Begun,
+}
+
+/// Calls begun lately.
+struct Begun {
+    by_source: Buckets<IpAddr>,
+    in_all: Buckets<()>,
+}
+
+impl Begun {
+    fn new() -> Self {
+        let most = limits::STRANGER_SOURCES_MAX;
+        Self {
+            by_source: Buckets::new(most, limits::STRANGER_CALL_EVERY),
+            in_all: Buckets::new(1, limits::STRANGERS_CALL_EVERY),
+        }
+    }
+
+    /// Takes a call from the allowance of its source and from that of all; false when nothing is left.
+    fn take(&mut self, source: IpAddr, now: Instant) -> bool {
+        let burst = limits::STRANGER_CALLS_BURST;
+        let is_new = self.by_source.has_room(&source, 1, now);
+        let kept = if is_new {
+            0
+        } else {
+            limits::STRANGERS_CALLS_KEPT
+        };
+        let all = limits::STRANGERS_CALLS_BURST - kept;
+        let has_room =
+            self.by_source.has_room(&source, burst, now) && self.in_all.has_room(&(), all, now);
+        if !has_room || !self.by_source.add(source, burst, now) {
+            return false;
+        }
+        self.in_all.add((), all, now);
+        true
+    }
+}
+
+/// The place of one stranger's call, given back when dropped.
+pub struct Place {
+    calls: Arc<Mutex<Calls>>,
+    source: IpAddr,
+    address: IpAddr,
+}
+
+/// The calls for which a part of these pairs of ports is enough. A call takes two pairs.
+fn calls_in(pairs: usize, percent: usize) -> usize {
+    (pairs / 2 * percent / 100).max(1)
+}
+
+impl Guests {
+    /// No calls yet. A service address has `port_pairs` pairs of RTP ports, and this process may
+    /// open `pairs_max` of them at all its addresses together.
+    pub fn new(port_pairs: usize, pairs_max: usize) -> Self {
+        let calls = Calls {
+            by_source: HashMap::new(),
+            by_address: HashMap::new(),
+            per_address: calls_in(port_pairs, limits::STRANGER_PORTS_PERCENT),
+            in_all: calls_in(pairs_max, limits::STRANGERS_PORTS_PERCENT),
+            begun: Begun::new(),
+            begun_there: Begun::new(),
+        };
+        Self {
+            calls: Arc::new(Mutex::new(calls)),
+            refused: Default::default(),
+        }
+    }
+
+    /// From now on a service address has `port_pairs` pairs of RTP ports.
+    pub fn set_port_pairs(&self, port_pairs: usize) {
+        let most = calls_in(port_pairs, limits::STRANGER_PORTS_PERCENT);
+        self.calls.lock().per_address = most;
+    }
+
+    /// Takes a place for a call from `source` to one of our service addresses. `is_there` is true for a source that has
+    /// proved where it is.
+    ///
+    /// # Errors
+    /// Why there is no place.
+    pub fn enter(
+        &self,
+        (source, is_there): (IpAddr, bool),
+        address: IpAddr,
+        now: Instant,
+    ) -> Result<Place, Refused> {
+        let source = source_of(source);
+        let mut calls = self.calls.lock();
+        let live = |of: &HashMap<IpAddr, usize>, key| of.get(key).copied().unwrap_or_default();
+        if live(&calls.by_source, &source) >= STRANGER_CALLS_PER_SOURCE {
+            return Err(Refused::TooManyCalls);
+        }
+        if live(&calls.by_address, &address) >= calls.per_address
+            || calls.by_address.values().sum::<usize>() >= calls.in_all
+        {
+            return Err(Refused::NoPorts);
+        }
+        let begun = if is_there {
+            &mut calls.begun_there
+        } else {
+            &mut calls.begun
+        };
+        if !begun.take(source, now) {
+            return Err(Refused::TooFast);
+        }
+        drop(calls);
+        Ok(self.take_up(source, address))
+    }
+
+    /// The place of a call that another node admitted and this one has taken over.
+    pub fn take_up(&self, source: IpAddr, address: IpAddr) -> Place {
+        let source = source_of(source);
+        let mut calls = self.calls.lock();
+        *calls.by_source.entry(source).or_default() += 1;
+        *calls.by_address.entry(address).or_default() += 1;
+        Place {
+            calls: Arc::clone(&self.calls),
+            source,
+            address,
+        }
+    }
+
+    /// Counts a refused call.
+    pub fn refuse(&self, why: Refused) {
+        if let Some(count) = self.refused.get(why as usize) {
+            count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Refused calls since the node started, by cause.
+    pub fn refused(&self) -> Vec<(&'static str, u64)> {
+        let counts = Refused::ALL.iter().zip(&self.refused);
+        counts
+            .map(|(why, count)| (why.as_str(), count.load(Ordering::Relaxed)))
+            .collect()
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut calls = self.calls.lock();
+        let Calls {
+            by_source,
+            by_address,
+            ..
+        } = &mut *calls;
+        for (table, key) in [(by_source, self.source), (by_address, self.address)] {
+            if let Some(live) = table.get_mut(&key) {
+                *live -= 1;
+                if *live == 0 {
+                    table.remove(&key);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OURS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
+
+    /// More port pairs than any test needs.
+    const MANY: usize = 1_000_000;
+
+    fn source(n: u32) -> IpAddr {
+        std::net::Ipv4Addr::from_bits(0x0a00_0000 + n).into()
+    }
+
+    /// A source that may be forged.
+    fn claimed(n: u32) -> (IpAddr, bool) {
+        (source(n), false)
+    }
+
+    #[test]
+    fn one_source_has_its_few_calls_and_others_go_on() {
+        let strangers = Guests::new(5_000, MANY);
+        let now = Instant::now();
+        let enter = |n| strangers.enter(claimed(n), OURS, now);
+        let mut places: Vec<_> = (0..5).filter_map(|_| enter(1).ok()).collect();
+        assert_eq!(places.len(), 5);
+        assert_eq!(enter(1).err(), Some(Refused::TooManyCalls));
+        assert!(enter(2).is_ok());
+        places.pop();
+        assert!(enter(1).is_ok(), "a place is given back");
+    }
+
+    #[test]
+    fn strangers_leave_nine_ports_of_ten_to_others() {
+        let strangers = Guests::new(1_000, MANY);
+        let now = Instant::now();
+        let all: Vec<_> = (0..100)
+            .map(|n| strangers.enter(claimed(n), OURS, now))
+            .collect();
+        assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 50);
+        assert_eq!(
+            all.last().and_then(|last| last.as_ref().err()),
+            Some(&Refused::NoPorts)
+        );
+        let elsewhere = "192.0.2.11".parse().expect("an address");
+        assert!(strangers.enter(claimed(200), elsewhere, now).is_ok());
+    }
+
+    #[test]
+    fn strangers_have_fewer_calls_where_ports_are_divided() {
+        let strangers = Guests::new(5_000, MANY);
+        strangers.set_port_pairs(40);
+        let now = Instant::now();
+        let all = (0..5).map(|n| strangers.enter(claimed(n), OURS, now));
+        let all: Vec<_> = all.collect();
+        assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 2);
+    }
+
+    #[test]
+    fn strangers_leave_ports_where_few_files_may_be_open() {
+        let strangers = Guests::new(5_000, 180);
+        let now = Instant::now();
+        let at = |n: u32| std::net::Ipv4Addr::from_bits(0xc000_0200 + n % 3).into();
+        let places: Vec<_> = (0..100)
+            .filter_map(|n| strangers.enter(claimed(n), at(n), now).ok())
+            .collect();
+        assert_eq!(
+            places.len(),
+            22,
+            "a quarter of the pairs, at three addresses"
+        );
+    }
+
+    #[test]
+    fn calls_that_end_at_once_begin_no_faster() {
+        let strangers = Guests::new(5_000, MANY);
+        let now = Instant::now();
+        let begun = (0..100).filter(|_| strangers.enter(claimed(1), OURS, now).is_ok());
+        assert_eq!(begun.count(), limits::STRANGER_CALLS_BURST as usize);
+        let of_all = (2..1_000).filter(|n| strangers.enter(claimed(*n), OURS, now).is_ok());
+        let left = limits::STRANGERS_CALLS_BURST - limits::STRANGER_CALLS_BURST;
+        assert_eq!(of_all.count(), left as usize);
+    }
+
+    #[test]
+    fn a_few_busy_sources_leave_room_for_a_new_one() {
+        let strangers = Guests::new(5_000, MANY);
+        let now = Instant::now();
+        for n in 0..2_000 {
+            let _ = strangers.enter(claimed(n % 20), OURS, now);
+        }
+        assert!(strangers.enter(claimed(1), OURS, now).is_err());
+        assert!(strangers.enter(claimed(99), OURS, now).is_ok());
+    }
+
+    #[test]
+    fn forged_sources_lock_out_nobody_who_proves_where_it_is() {
+        let strangers = Guests::new(5_000, MANY);
+        let now = Instant::now();
+        let forged = (0..1_000).filter(|n| strangers.enter(claimed(*n), OURS, now).is_ok());
+        assert_eq!(forged.count(), limits::STRANGERS_CALLS_BURST as usize);
+        assert!(strangers.enter(claimed(2_000), OURS, now).is_err());
+        let begun = (0..100).filter(|_| strangers.enter((source(2_000), true), OURS, now).is_ok());
+        assert_eq!(begun.count(), limits::STRANGER_CALLS_BURST as usize);
+    }
+
+    #[test]
+    fn refused_calls_are_counted_by_cause() {
+        let strangers = Guests::new(5_000, MANY);
+        strangers.refuse(Refused::TooFast);
+        strangers.refuse(Refused::TooFast);
+        assert!(strangers.refused().contains(&("too_fast", 2)));
+        assert!(strangers.refused().contains(&("busy", 0)));
+    }
+}

@@ -1,0 +1,193 @@
+//! Tells the phones of the house from the far end of a trunk that is known by its address. The `sources` of a
+//! trunk may be a whole network, and phones may be in it.
+
+use std::net::{IpAddr, SocketAddr};
+
+use strowger_core::ids::Extension;
+use strowger_core::site::{Site, TrunkSpec};
+use strowger_core::state::State;
+use strowger_sip::digest::Answer;
+use strowger_sip::message::{Request, Uri};
+
+use super::auth::users_beside_from;
+
+/// True if a request from `remote` comes from a phone of the house, and not over the trunk whose network that is.
+///
+/// A phone answers our challenge, or names an extension that is registered from the same host or has its device
+/// there. One that has just started is registered nowhere yet: it names an extension in our domain.
+///
+/// With `is_far_end` the trunk names this very host. The exchange there may have callers with the same numbers, so
+/// that a name counts only from the very port of that phone.
+pub fn is_phone(
+    state: &State,
+    site: &Site,
+    request: &Request,
+    (remote, is_far_end): (SocketAddr, bool),
+) -> bool {
+    if Answer::of_request(request, site.realm()).is_some() {
+        return true;
+    }
+    let from = request.headers.from().map(|from| from.uri);
+    let user = from.as_ref().and_then(Uri::user_text);
+    let named = user.iter().cloned().chain(users_beside_from(request));
+    if named
+        .map(Extension::from)
+        .any(|one| is_at(state, site, &one, (remote, is_far_end)))
+    {
+        return true;
+    }
+    let is_extension =
+        user.is_some_and(|user| site.extensions.contains_key(&Extension::from(user)));
+    let is_ours = |from: &Uri| {
+        from.host.eq_ignore_ascii_case(&request.uri.host) || state.tenant_of(&from.host).is_some()
+    };
+    is_extension && !is_far_end && from.as_ref().is_some_and(is_ours)
+}
+
+/// True if a phone of the extension is registered from this host, or its fixed device is there; with `is_exact`,
+/// at this very port.
+fn is_at(
+    state: &State,
+    site: &Site,
+    extension: &Extension,
+    (remote, is_exact): (SocketAddr, bool),
+) -> bool {
+    let Some(spec) = site.extensions.get(extension) else {
+        return false;
+    };
+    let device = spec.contact.as_deref().and_then(Uri::parse);
+    let device = device.and_then(|device| device.socket_address());
+    let row = state
+        .registrations
+        .get(&(site.tenant.clone(), extension.clone()));
+    let phones = row.into_iter().flat_map(|row| &row.bindings);
+    let mut all = phones.map(|phone| phone.flow.remote).chain(device);
+    all.any(|at| {
+        let is_host = at.ip().to_canonical() == remote.ip();
+        is_host && (!is_exact || at.port() == remote.port())
+    })
+}
+
+/// True if `sources` of the trunk name this host alone, and not only a network in which there may be others.
+pub fn names_host(trunk: &TrunkSpec, host: IpAddr) -> bool {
+    let mut networks = trunk.sources.iter();
+    networks.any(|one| one.prefix_len() == one.max_prefix_len() && one.addr() == host)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::call::{FlowRef, Transport};
+    use strowger_core::ids::NodeId;
+    use strowger_core::pbx::registration::{Binding, RegistrationRow};
+    use strowger_core::time::TimeMs;
+    use strowger_sip::message::{Message, parse};
+
+    use super::*;
+
+    const PHONES: ([u8; 4], u16) = ([10, 77, 0, 51], 5_062);
+
+    fn site(sources: &str) -> Site {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"10.77.0.21\"]\n[tenant]\nname = \"t\"\n\
+             domain = \"t.example\"\n[[extension]]\nrange = \"1001-1003\"\n\
+             [[extension]]\nrange = \"1009\"\ncontact = \"sip:door@10.77.0.60\"\n\
+             [[trunk]]\nname = \"telco\"\nsources = [\"{sources}\"]\n"
+        );
+        let read = strowger_site::read("site.toml", &text, &BTreeMap::new());
+        read.expect("valid").site
+    }
+
+    /// 1001 is registered.
+    fn state() -> State {
+        let mut state = State::default();
+        let flow = FlowRef {
+            transport: Transport::Udp,
+            local: SocketAddr::from(([10, 77, 0, 21], 5_060)),
+            remote: SocketAddr::from(PHONES),
+            connection: None,
+            node: NodeId(1),
+            path: Vec::new(),
+        };
+        let phone = Binding {
+            contact: "sip:1001@10.77.0.51:5062".to_owned(),
+            flow,
+            call_id: String::new(),
+            cseq: 1,
+            expires_at: TimeMs(9),
+            q: 1_000,
+            instance: None,
+            seen_at: TimeMs(1),
+            is_silent: false,
+            server: None,
+        };
+        state.registrations.insert(RegistrationRow {
+            tenant: "t".into(),
+            extension: "1001".into(),
+            bindings: vec![phone],
+            is_crowded: false,
+        });
+        state
+    }
+
+    fn invite(from: &str, more: &str) -> Request {
+        let text = format!(
+            "INVITE sip:112@t.example SIP/2.0\r\nVia: SIP/2.0/UDP 10.77.0.51;branch=z9hG4bKx\r\n\
+             From: <sip:{from}>;tag=a\r\nTo: <sip:112@t.example>\r\nCall-ID: x\r\n\
+             CSeq: 1 INVITE\r\nMax-Forwards: 70\r\n{more}\r\n"
+        );
+        let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
+            panic!("no request: {text}");
+        };
+        request
+    }
+
+    #[test]
+    fn phones_in_the_network_of_a_trunk_stay_extensions() {
+        let state = state();
+        let hidden = "anonymous@anonymous.invalid";
+        let answer = "Authorization: Digest username=\"1002\", realm=\"t.example\", nonce=\"n\", \
+                      uri=\"sip:112@t.example\", response=\"0\"\r\n";
+        let device = ([10, 77, 0, 60], 5_060);
+        // Another program on the same machine, such as the exchange behind the trunk.
+        let beside = (PHONES.0, 5_070);
+        let other = ([10, 77, 0, 99], 5_060);
+        for (from, more, remote, in_network, alone) in [
+            ("1001@t.example", "", PHONES, true, true),
+            ("1001@10.77.0.51", "", PHONES, true, true),
+            (
+                hidden,
+                "Contact: <sip:1001@10.77.0.51>\r\n",
+                PHONES,
+                true,
+                true,
+            ),
+            (hidden, answer, PHONES, true, true),
+            ("1009@10.77.0.60", "", device, true, true),
+            ("1001@t.example", "", beside, true, false),
+            (hidden, answer, beside, true, true),
+            // It has just started, or is a caller of another exchange.
+            ("1002@t.example", "", PHONES, true, false),
+            ("1002@10.77.0.51", "", PHONES, false, false),
+            ("1001@10.77.0.99", "", other, false, false),
+            ("+4930123450@t.example", "", PHONES, false, false),
+        ] {
+            let request = invite(from, more);
+            let remote = SocketAddr::from(remote);
+            for (sources, wanted) in [
+                ("10.77.0.0/24".to_owned(), in_network),
+                (remote.ip().to_string(), alone),
+            ] {
+                let site = site(&sources);
+                let trunk = site.trunks.values().next().expect("a trunk");
+                let is_far_end = names_host(trunk, remote.ip());
+                let found = is_phone(&state, &site, &request, (remote, is_far_end));
+                assert_eq!(
+                    found, wanted,
+                    "{from} {more} at {remote}, trunk at {sources}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Tells the transports which phones, trunks and fixed devices are known, even if they have not
+//! sent anything yet. Messages of strangers from the same addresses do not use up their
+//! allowance, and their TCP connections are kept open.
+//!
+//! This comes from the replicated rows, so that after a takeover the new holder of an address
+//! knows its phones.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_sip::message::Uri;
+use strowger_sip::transport::{Flow, Network, Peers};
+
+use crate::trunk::dns;
+use crate::{Shared, legs};
+
+/// How often the rows are read.
+const LOOK: Duration = Duration::from_secs(5);
+
+/// How long the flow of a phone counts as known after each look. Then the flow of a contact that had
+/// to leave for another one is soon that of a stranger again, and its connection may be closed.
+const KEPT: Duration = Duration::from_secs(20);
+
+/// How long a phone's flow counts as known now, if its registration ends in `left` ms.
+pub fn kept_for(left: u64) -> Duration {
+    Duration::from_millis(left).min(KEPT)
+}
+
+/// Keeps the transports informed, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    loop {
+        let (peers, phones) = {
+            let state = shared.state.read();
+            (peers(&shared, &state), phones(&state))
+        };
+        if let Some(endpoint) = shared.endpoint() {
+            endpoint.set_peers(peers);
+            for (flow, left) in phones {
+                endpoint.keep(&flow, left);
+            }
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// The flows of registered phones, with how long they stay registered.
+fn phones(state: &State) -> Vec<(Flow, Duration)> {
+    let rows = state.registrations.values();
+    let bindings = rows.flat_map(|row| &row.bindings);
+    let left = |until: TimeMs| kept_for(until.since(state.meta.now));
+    bindings
+        .map(|binding| (legs::flow_of(&binding.flow), left(binding.expires_at)))
+        .collect()
+}
+
+/// Trunks and fixed devices of all sites.
+fn peers(shared: &Shared, state: &State) -> Peers {
+    let sites = || state.sites.values().map(|row| &*row.site);
+    let networks = sites().flat_map(|site| site.trunks.values());
+    let networks = networks.flat_map(|trunk| &trunk.sources);
+    let networks = networks.map(|net| Network::new(net.addr(), net.prefix_len()));
+    let trunks = sites().flat_map(|site| site.trunks.values());
+    let carriers = trunks.flat_map(dns::hosts);
+    let carriers = carriers.flat_map(|host| shared.names.addresses(&host));
+    let addresses: BTreeSet<IpAddr> = sites().flat_map(devices).chain(carriers).collect();
+    Peers::new(addresses, networks)
+}
+
+/// The addresses that extensions and agents of a site are called at.
+fn devices(site: &Site) -> impl Iterator<Item = IpAddr> {
+    let extensions = site.extensions.values();
+    let extensions = extensions.filter_map(|spec| spec.contact.as_ref());
+    let agents = site.agents.values();
+    let agents = agents.filter_map(|spec| spec.contact.as_ref());
+    let contacts = extensions.chain(agents);
+    contacts.filter_map(|contact| Some(Uri::parse(contact)?.socket_address()?.ip()))
+}

@@ -1,0 +1,143 @@
+//! Callers who have proved nothing prove at least that they are where their INVITE comes from. Over UDP anybody can forge
+//! that address, and a few forged calls a second would use up what all such callers may begin together.
+//!
+//! This is asked for only when that is used up: the caller is sent to the same number once more (302), with a proof behind
+//! it that nobody else can know. It is a keyed hash, so that nothing has to be kept of the first call. A forger never gets
+//! it. Most phones and exchanges call again by themselves, and then draw from an allowance of their own.
+
+use std::net::IpAddr;
+
+use strowger_core::time::TimeMs;
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_platform::alarms::wall;
+use strowger_sip::endpoint::IncomingInvite;
+use strowger_sip::message::{HeaderName, Response, Uri};
+use strowger_sip::transport::{Flow, Protocol};
+
+use crate::Shared;
+
+/// The parameter of the number (RFC 3261 §19.1.6) that has the proof.
+const PARAMETER: &str = "proof=";
+/// A proof is right for this time at least, and at most for twice as long, ms.
+const VALID_MS: u64 = 60_000;
+/// Letters of a proof, 4 bits each. Guesses get no answer.
+const LETTERS: usize = 16;
+
+/// Makes proofs, and knows them again. They are right at the node that has sent them, until its process ends.
+pub struct Proving {
+    key: [u8; 32],
+}
+
+impl Default for Proving {
+    fn default() -> Self {
+        Self {
+            key: rand::random(),
+        }
+    }
+}
+
+impl Proving {
+    fn proof(&self, source: IpAddr, number: &str, period: u64) -> String {
+        let said = format!("{} {period} {number}", source.to_canonical());
+        let hash = blake3::keyed_hash(&self.key, said.as_bytes());
+        hash.to_hex().chars().take(LETTERS).collect()
+    }
+
+    /// True if a call to this address of ours comes with the proof that was sent to `source`.
+    fn is_right(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> bool {
+        let mut parts = uri.user.as_deref().unwrap_or_default().split(';');
+        let given = parts.find_map(|part| part.strip_prefix(PARAMETER));
+        let Some((given, number)) = given.zip(Subscriber::of(uri)) else {
+            return false;
+        };
+        let period = now.0 / VALID_MS;
+        let mut periods = [period, period.saturating_sub(1)].into_iter();
+        // Hashes are compared in constant time.
+        let given = blake3::hash(given.as_bytes());
+        periods.any(|period| {
+            let proof = self.proof(source, &number.text, period);
+            blake3::hash(proof.as_bytes()) == given
+        })
+    }
+
+    /// The same address with the proof for `source` behind its number. `None` if it has no number.
+    fn with_proof(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> Option<Uri> {
+        let number = Subscriber::of(uri).filter(|one| numbering::is_number(&one.text))?;
+        let proof = self.proof(source, &number.text, now.0 / VALID_MS);
+        let user = uri.user.as_deref().filter(|_| uri.is_sip())?;
+        // An earlier proof may be too old.
+        let parts = user.split(';').filter(|part| !part.starts_with(PARAMETER));
+        let parts: Vec<&str> = parts.collect();
+        Some(Uri {
+            user: Some(format!("{};{PARAMETER}{proof}", parts.join(";"))),
+            headers: String::new(),
+            ..uri.clone()
+        })
+    }
+}
+
+/// True if a caller is surely at the address from which this call to `uri` has come.
+pub(crate) fn is_there(shared: &Shared, flow: &Flow, uri: &Uri) -> bool {
+    flow.protocol != Protocol::Udp || shared.proving.is_right(flow.remote.ip(), uri, wall())
+}
+
+/// The answer that asks a caller for that proof. `None` for one who has given it, or cannot; and if the answer would be
+/// longer than the INVITE, since it may go to somebody who has sent none.
+pub(crate) fn question(shared: &Shared, invite: &IncomingInvite) -> Option<Response> {
+    let (flow, uri) = (invite.flow(), &invite.request().uri);
+    if is_there(shared, &flow, uri) {
+        return None;
+    }
+    let again = shared.proving.with_proof(flow.remote.ip(), uri, wall())?;
+    let response = invite.response(302);
+    let response = response.with(HeaderName::Contact, format!("<{again}>"));
+    (response.to_bytes().len() <= invite.raw().len()).then_some(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(last: u8) -> IpAddr {
+        IpAddr::from([192, 0, 2, last])
+    }
+
+    fn uri(text: &str) -> Uri {
+        Uri::parse(text).expect(text)
+    }
+
+    #[test]
+    fn proof_is_right_for_one_address_and_number_and_a_while() {
+        let (proving, now) = (Proving::default(), TimeMs(1_000_000_000_000));
+        let dialled = uri("sip:4000@192.0.2.1:5060;transport=udp");
+        assert!(!proving.is_right(at(9), &dialled, now));
+        let again = proving.with_proof(at(9), &dialled, now).expect("a number");
+        assert_eq!(Subscriber::of(&again).expect("a number").text, "4000");
+        assert_eq!(
+            (&again.host, &again.params),
+            (&dialled.host, &dialled.params)
+        );
+        let text = again.to_string();
+        let is_right =
+            |from, text: &str, after_ms| proving.is_right(at(from), &uri(text), now.plus(after_ms));
+        assert!(is_right(9, &text, 0) && is_right(9, &text, VALID_MS));
+        assert!(!is_right(9, &text, 2 * VALID_MS), "too old");
+        assert!(!is_right(8, &text, 0), "another host");
+        assert!(!is_right(9, &text.replace("4000", "4001"), 0));
+        let other = Proving::default();
+        assert!(!other.is_right(at(9), &again, now), "another node");
+        let later = now.plus(2 * VALID_MS);
+        let renewed = proving.with_proof(at(9), &again, later).expect("a number");
+        assert!(proving.is_right(at(9), &renewed, later));
+        assert_eq!(renewed.to_string().matches(PARAMETER).count(), 1);
+    }
+
+    #[test]
+    fn names_and_other_addresses_get_no_proof() {
+        let proving = Proving::default();
+        for text in ["sip:reception@192.0.2.1", "sip:192.0.2.1", "tel:4000"] {
+            let again = proving.with_proof(at(9), &uri(text), TimeMs(0));
+            assert_eq!(again, None, "{text}");
+        }
+    }
+}

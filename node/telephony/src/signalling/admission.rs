@@ -1,0 +1,745 @@
+//! A new INVITE becomes a committed call with an actor, or is refused with a clear reason.
+//!
+//! The cheapest checks come first: a node at its limit refuses before anything is examined, and
+//! a bad SDP offer is refused before the caller is authenticated. If a caller who has proved
+//! nothing would be refused by `apply` anyway, that happens here: nothing is committed, and
+//! only a metric counts it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
+
+use strowger_actors::arrivals::{Arrival, Claim};
+use strowger_actors::call_limiter::CallPermit;
+use strowger_actors::command_client::CommandError;
+use strowger_actors::withdrawal::Withdrawal;
+use strowger_core::call::rules::join::OtherLeg;
+use strowger_core::call::{AckProof, Caller, Cause};
+use strowger_core::ids::{Extension, TenantId, TrunkName};
+use strowger_core::pbx::dial_plan::{Destination, emergency_service, may_dial_out, route};
+use strowger_core::ports::RequestId;
+use strowger_core::site::Site;
+use strowger_core::state::Of;
+use strowger_core::state::command::{CallArrived, Command, Refusal, Reply};
+use strowger_dialplan::directory::{called, known_as};
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_platform::alarms::wall;
+use strowger_sip::endpoint::{IncomingInvite, retry_after};
+use strowger_sip::message::{HeaderName, ReasonValue, Request, Response, Uri};
+use strowger_sip::sdp::{self, NegotiateError};
+use strowger_sip::token::LegToken;
+use strowger_sip::transport::{Protocol, Room};
+use tracing::{debug, warn};
+
+use super::{call_return, leg_events, replaces};
+use crate::audio::allowed_hosts::FarEnd;
+use crate::audio::session::Offer;
+use crate::audio::{media_policy, srtp_policy};
+use crate::failover::checkpoint::{Checkpoint, Encryption, KeptInvite};
+use crate::failover::interface::is_this_machine;
+use crate::failover::peer_relay;
+use crate::limits;
+use crate::security::auth::{self, Sender};
+use crate::security::extension_limits::{Begins, Ports, Unconfirmed};
+use crate::security::guests::{Place, Refused};
+use crate::security::return_routability;
+use crate::trunk::{carrier, missing_ack, rejections};
+use crate::{Shared, legs};
+
+/// A caller who hears nothing for this long would soon repeat the INVITE: send 100.
+const TRYING_AFTER: Duration = Duration::from_millis(150);
+
+/// The Request-URI has no number (Q.850: invalid number format).
+const INCOMPLETE: Cause = Cause {
+    status: 484,
+    q850: 28,
+};
+/// The dialled number is longer than any number can be.
+const NUMBER_TOO_LONG: Cause = Cause {
+    status: 414,
+    q850: 28,
+};
+/// The INVITE of a stranger is longer than what is stored (Q.850: message not accepted).
+const MESSAGE_TOO_LONG: Cause = Cause {
+    status: 513,
+    q850: 95,
+};
+
+/// True for a new call that is refused before anything is done for it, because so many others wait for their
+/// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
+/// gets the caller.
+pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
+    shared.arriving.is_full(claim_of(request))
+        && !replaces::names_ours(shared, request)
+        && put_off(shared, &request.uri)
+}
+
+/// The same for a call without a password, while more datagrams come than this node can handle.
+pub fn is_refused_in_flood(shared: &Shared, to: &Uri, room: Room) -> bool {
+    (room == Room::UsedUp || shared.arriving.has_enough()) && put_off(shared, to)
+}
+
+/// Counts a new call as refused, unless it is an emergency call. True if it is refused.
+fn put_off(shared: &Shared, to: &Uri) -> bool {
+    let is_refused = !is_for_help(shared, to);
+    if is_refused {
+        shared.strangers.refuse(Refused::Busy);
+    }
+    is_refused
+}
+
+/// How much a request needs to be let in. One with a password answers our challenge.
+pub fn claim_of(request: &Request) -> Claim {
+    match request.headers.get(&HeaderName::Authorization) {
+        Some(_) => Claim::Asked,
+        None => Claim::New,
+    }
+}
+
+/// True if a call is for an emergency service, however its number is written.
+fn is_for_help(shared: &Shared, to: &Uri) -> bool {
+    let Some(Subscriber { text, .. }) = Subscriber::of(to) else {
+        return false;
+    };
+    let text = numbering::ended(&text);
+    let to = numbering::plain(text).unwrap_or_else(|| text.to_owned());
+    let state = shared.state.read();
+    let mut sites = state.sites.values();
+    sites.any(|row| emergency_service(&row.site, &to).is_some())
+}
+
+/// Takes in a new INVITE. Does not wait.
+pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
+    let has_lease = shared.cluster.lease_valid();
+    let local = (!has_lease).then(|| local_for(shared, &invite)).flatten();
+    if !has_lease && local.is_none() {
+        return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
+    }
+    let Some(permit) = permit(shared, &invite) else {
+        return turn_away(shared, invite, Refused::Busy, Cause::CONGESTION);
+    };
+    let offer = match Offer::read(invite.sdp().as_deref()) {
+        Ok(offer) => offer,
+        Err(why) => return refuse_offer(shared, invite, &why),
+    };
+    let Some((tenant, site)) = auth::tenant_of(shared, invite.request()) else {
+        return turn_away(
+            shared,
+            invite,
+            Refused::UnknownNumber,
+            Cause::UNKNOWN_NUMBER,
+        );
+    };
+    let names_leg = invite
+        .request()
+        .headers
+        .get(&HeaderName::Replaces)
+        .is_some();
+    let to = match carrier::dialled(shared, &site, invite.request()) {
+        Some(dialled) => shared.directories.of(&site).find(&site, &dialled),
+        // Our Contact has no number; the caller wants the place of a leg.
+        None if names_leg => String::new(),
+        None => return turn_away(shared, invite, Refused::UnknownNumber, INCOMPLETE),
+    };
+    if to.len() > limits::USER_BYTES_MAX {
+        return turn_away(shared, invite, Refused::TooLong, NUMBER_TOO_LONG);
+    }
+    let source = invite.flow().remote.ip();
+    match auth::sender(shared, &site, invite.request(), &invite.flow(), &to) {
+        Sender::Known(from) if from.number.len() > limits::USER_BYTES_MAX => {
+            let mut response = invite.response(400);
+            response.reason = "Bad Request - the number in From is too long".to_owned();
+            shared.strangers.refuse(Refused::TooLong);
+            invite.turn_away(&response);
+        }
+        Sender::Known(from) if !media_policy::is_offered(&site, &from, &offer) => {
+            refuse_offer(shared, invite, &sdp::Refused::NoCommonCodec.into());
+        }
+        Sender::Known(from) => {
+            let to = as_sent(shared, &site, (&from, invite.request()), to);
+            let to = call_return::meant(shared, &site, &from, to);
+            let owner = local.unwrap_or(shared);
+            let Some(to) = admissible(owner, &site, &from, to) else {
+                return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
+            };
+            let line = (&from, to.as_str());
+            let refused = srtp_policy::refusal(&site, line, &offer, &invite.flow());
+            let why = refused.as_ref().map(|(cause, _)| *cause);
+            rejections::offers(shared, (&tenant, &from, source), (&offer, why));
+            if let Some(refused) = refused {
+                return refuse_protection(shared, invite, refused);
+            }
+            shared.routes.note(&from, &invite.flow());
+            let ack = missing_ack::proof_of(shared, &site, &from, &invite.flow());
+            // Before anything waits, so that a caller can have only so many INVITEs waiting.
+            let places = match places(shared, &invite, &site, &from, (&to, names_leg), ack) {
+                Ok(places) => places,
+                Err(refused) => {
+                    let is_help = calls_for_help(&site, &from, &to);
+                    return refuse_place(shared, invite, refused, is_help);
+                }
+            };
+            let ahead = replaces::wanted_ahead(shared, invite.request(), &from);
+            let admitted = Admitted {
+                tenant,
+                site,
+                from,
+                to,
+                offer,
+                permit,
+                places,
+                ack,
+                replaces: None,
+            };
+            let Some(index) = ahead else {
+                return enter(owner, invite, admitted);
+            };
+            let shared = Arc::clone(shared);
+            tokio::spawn(async move {
+                replaces::catch_up(&shared, index).await;
+                enter(&shared, invite, admitted);
+            });
+        }
+        Sender::Challenge { stale } => {
+            if !stale {
+                shared.no_account.asked(&site, (source, wall()), &to);
+            }
+            let response = auth::challenge(shared, &site, invite.response(401), source, stale);
+            shared.strangers.refuse(Refused::Challenged);
+            invite.turn_away(&response);
+        }
+        Sender::Misdirected => {
+            shared.strangers.refuse(Refused::WrongPassword);
+            let response = invite.response(400);
+            invite.turn_away(&response);
+        }
+        Sender::Wrong => {
+            let response = auth::challenge(shared, &site, invite.response(401), source, false);
+            shared.strangers.refuse(Refused::WrongPassword);
+            invite.turn_away(&response);
+        }
+    }
+}
+
+/// The telephony that takes a call without quorum, if it may be an emergency call or its callback.
+fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
+    let awaits = |one: &Shared| one.state.read().awaiting_callback(wall()).next().is_some();
+    let may_be = is_for_help(shared, &invite.request().uri)
+        || awaits(shared)
+        || awaits(shared.survivor()?.telephony());
+    may_be.then(|| shared.local()).flatten()
+}
+
+/// The number to route. Without quorum or disk space, only emergency calls and their callbacks have one.
+fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
+    if !owner.is_local && owner.has_room() || calls_for_help(site, from, &to) {
+        return Some(to);
+    }
+    let extension = owner
+        .state
+        .read()
+        .emergency_callback(site, (from, &to), wall());
+    extension.map(|extension| extension.to_string())
+}
+
+/// The permit for a new call. Where this node has as many as it can, a few more are kept for emergency calls.
+fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
+    shared.limiter.enter().or_else(|| {
+        let is_help = is_for_help(shared, &invite.request().uri);
+        is_help.then(|| shared.limiter.enter_for_help()).flatten()
+    })
+}
+
+/// The dialled number `to` as this caller meant it. For somebody who may not call outside, no route puts its prefix
+/// before a number that the site lacks.
+fn as_sent(
+    shared: &Shared,
+    site: &Arc<Site>,
+    (from, request): (&Caller, &Request),
+    to: String,
+) -> String {
+    if may_dial_out(site, from) {
+        return to;
+    }
+    let dialled = carrier::dialled(shared, site, request);
+    dialled.map_or(to, |dialled| {
+        let directory = shared.directories.of(site);
+        directory.find_here(site, &dialled)
+    })
+}
+
+/// Finds the leg whose place a caller wants, and commits the call.
+fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
+    match replaces::wanted(shared, invite.request(), &admitted.from) {
+        Ok(replaces) => admitted.replaces = replaces,
+        Err(cause) => return turn_away(shared, invite, Refused::UnknownNumber, cause),
+    }
+    let (site, from) = (&admitted.site, &admitted.from);
+    let is_certain = admitted.replaces.is_some() || calls_for_help(site, from, &admitted.to);
+    let claim = match &admitted.from.extension {
+        _ if is_certain => Claim::Certain,
+        Some(_) => claim_of(invite.request()),
+        // It needs no password, whatever its request has.
+        None => Claim::New,
+    };
+    let Some(arrival) = shared.arriving.enter(claim, Instant::now()) else {
+        return turn_away(shared, invite, Refused::Busy, Cause::CONGESTION);
+    };
+    tokio::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
+}
+
+/// True for a call to an emergency service. If somebody dials its number who may not call outside, that leads to the
+/// house, and the call waits like any other.
+fn calls_for_help(site: &Site, from: &Caller, to: &str) -> bool {
+    may_dial_out(site, from) && emergency_service(site, to).is_some()
+}
+
+/// True if the caller repeats the INVITE as long as no answer comes.
+fn is_repeated(invite: &IncomingInvite) -> bool {
+    invite.flow().protocol == Protocol::Udp && !invite.is_injected()
+}
+
+/// Refuses a description of audio to which we have no answer.
+fn refuse_offer(shared: &Shared, invite: IncomingInvite, why: &NegotiateError) {
+    let response = invite.response(488);
+    warn_and_refuse(shared, invite, response, &why.to_string());
+}
+
+/// The same for signalling or audio that is not encrypted as the caller's line needs it.
+fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cause, String)) {
+    if cause == Cause::NOT_SECURE {
+        return turn_away(shared, invite, Refused::InClear, cause);
+    }
+    let response = invite.response(cause.status);
+    let response = refusal(response, cause.status, Some(cause.q850));
+    warn_and_refuse(shared, invite, response, &why);
+}
+
+fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, why: &str) {
+    debug!(%why, "an offer cannot be taken");
+    let warning = format!("304 strowger \"{}\"", why.replace('"', "'"));
+    let response = response.with(HeaderName::Other("Warning".into()), warning);
+    shared.strangers.refuse(Refused::Description);
+    invite.turn_away(&response);
+}
+
+/// The places that a call holds at this node.
+#[derive(Default)]
+pub struct Places {
+    /// For a caller who has proved nothing: among strangers' calls, as long as the leg lives.
+    pub stranger: Option<Place>,
+    /// For a fixed device or a trunk over UDP: among its calls without ACK.
+    pub unconfirmed: Option<Unconfirmed>,
+    /// For any other extension: its part of the RTP ports, as long as the leg lives.
+    pub ports: Option<Ports>,
+}
+
+/// Takes the places that a call needs at this node, or says why it is refused here: then nothing is
+/// proposed.
+fn places(
+    shared: &Shared,
+    invite: &IncomingInvite,
+    site: &Site,
+    from: &Caller,
+    (to, names_leg): (&str, bool),
+    ack: AckProof,
+) -> Result<Places, (Refused, Cause)> {
+    let tenant = &site.tenant;
+    let (is_emergency, turned_away) = {
+        let state = shared.state.read();
+        // The house may answer an emergency number itself, but only while its hours are open.
+        let destination = route(site, |hours| state.is_open(tenant, hours), from, to);
+        let is_emergency = matches!(destination, Destination::Emergency { .. });
+        (is_emergency, state.turned_away(tenant, from, &destination))
+    };
+    if let Some(cause) = turned_away {
+        return Err((Refused::Crowded, cause));
+    }
+    let source = invite.flow().remote.ip();
+    if from.extension.is_none() && names_leg {
+        // It leads to no number that a caller over a trunk could be refused. Anybody who has proved
+        // nothing gets no leg.
+        return Ok(Places::default());
+    }
+    let Some(extension) = &from.extension else {
+        let stranger = place(shared, invite, tenant, from, to)?;
+        let trunk = from.trunk.as_ref();
+        let trunk = trunk.filter(|_| ack != AckProof::Unneeded && !is_emergency);
+        let unconfirmed = trunk.map(|trunk| place_over(shared, site, trunk));
+        return Ok(Places {
+            stranger,
+            unconfirmed: unconfirmed.transpose()?,
+            ..Places::default()
+        });
+    };
+    let (own, now) = ((tenant.clone(), extension.clone()), Instant::now());
+    let begins = if is_emergency {
+        Begins::EmergencyCall
+    } else {
+        Begins::Call
+    };
+    let is_trusted = shared.trusts(source);
+    if !is_trusted && !shared.extensions.may_begin(begins, &own, source, now) {
+        return Err((Refused::ExtensionTooFast, Cause::CONGESTION));
+    }
+    if is_emergency {
+        // Its phone learns at once that there is no port. The state decides who gets the last ones.
+        let ports = shared.extensions.begin_emergency(&own);
+        let ports = ports.ok_or((Refused::Crowded, Cause::CONGESTION))?;
+        return Ok(Places {
+            ports: Some(ports),
+            ..Places::default()
+        });
+    }
+    if !is_trusted
+        && !names_leg
+        && shared.extensions.is_refused_often(&own, now)
+        && let Some(cause) = shared.state.read().foresee_refusal(tenant, from, to)
+    {
+        return Err((Refused::RefusedOften, cause));
+    }
+    places_of(shared, &own, source)
+}
+
+/// The place of a call over a trunk until its ACK comes.
+fn place_over(
+    shared: &Shared,
+    site: &Site,
+    trunk: &TrunkName,
+) -> Result<Unconfirmed, (Refused, Cause)> {
+    let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
+    let trunk = (site.tenant.clone(), trunk.clone());
+    if shared.extensions.is_crowded(&trunk, channels) {
+        missing_ack::make_room(shared, &trunk);
+    }
+    let unconfirmed = shared.extensions.await_ack_over(trunk, channels);
+    unconfirmed.ok_or((Refused::Unconfirmed, Cause::CONGESTION))
+}
+
+/// The places of a call that an extension begins.
+fn places_of(
+    shared: &Shared,
+    own: &Of<Extension>,
+    source: IpAddr,
+) -> Result<Places, (Refused, Cause)> {
+    let (is_fixed, begun) = {
+        let state = shared.state.read();
+        (state.is_fixed_device(own), state.calls_begun(own))
+    };
+    if !is_fixed {
+        // This holds for trusted networks too: a proxy with many phones behind it may be there.
+        let ports = shared.extensions.begin_call(own, begun);
+        let ports = ports.ok_or((Refused::Crowded, Cause::CROWDED))?;
+        return Ok(Places {
+            ports: Some(ports),
+            ..Places::default()
+        });
+    }
+    if shared.trusts(source) {
+        return Ok(Places::default());
+    }
+    let unconfirmed = shared.extensions.await_ack(source, &own.1);
+    let unconfirmed = unconfirmed.ok_or((Refused::Unconfirmed, Cause::CONGESTION))?;
+    Ok(Places {
+        unconfirmed: Some(unconfirmed),
+        ..Places::default()
+    })
+}
+
+/// Refuses a call for which there is no place. An extension that begins emergency calls faster than anybody dials is
+/// not refused if its phone repeats the INVITE: then there is room again.
+fn refuse_place(
+    shared: &Shared,
+    invite: IncomingInvite,
+    (why, cause): (Refused, Cause),
+    is_help: bool,
+) {
+    if is_help && why == Refused::ExtensionTooFast && is_repeated(&invite) {
+        shared.strangers.refuse(why);
+        return invite.pass_over();
+    }
+    // Only strangers are refused for this, and forged calls may have used up what they may begin.
+    if why == Refused::TooFast
+        && let Some(question) = return_routability::question(shared, &invite)
+    {
+        shared.strangers.refuse(Refused::SentBack);
+        return invite.answer_and_forget(&question);
+    }
+    turn_away(shared, invite, why, cause);
+}
+
+/// The place among strangers' calls; `None` for a caller who needs none.
+fn place(
+    shared: &Shared,
+    invite: &IncomingInvite,
+    tenant: &TenantId,
+    from: &Caller,
+    to: &str,
+) -> Result<Option<Place>, (Refused, Cause)> {
+    if let Some(cause) = shared.state.read().turns_away(tenant, from, to) {
+        return Err((Refused::of(cause), cause));
+    }
+    if from.is_proven() {
+        return Ok(None);
+    }
+    if invite.raw().len() > limits::STRANGER_INVITE_BYTES_MAX {
+        return Err((Refused::TooLong, MESSAGE_TOO_LONG));
+    }
+    let flow = invite.flow();
+    let (source, address) = (flow.remote.ip(), shared.lead(flow.local.ip()));
+    let is_there = return_routability::is_there(shared, &flow, &invite.request().uri);
+    let place = match shared.stranger_at((source, is_there), address) {
+        // Calls from there at other nodes count as well.
+        Ok(Some(_)) if shared.state.read().has_strangers_enough(source) => {
+            Err(Refused::TooManyCalls)
+        }
+        known => known,
+    };
+    place.map_err(|why| match why {
+        Refused::TooManyCalls => (why, Cause::STRANGERS),
+        _ => (why, Cause::CONGESTION),
+    })
+}
+
+/// Everything known about the caller and the call before the commit.
+struct Admitted {
+    tenant: TenantId,
+    site: Arc<Site>,
+    from: Caller,
+    to: String,
+    offer: Offer,
+    permit: CallPermit,
+    places: Places,
+    /// Whether the ACK has to prove that the caller is there.
+    ack: AckProof,
+    /// The leg whose place the caller wants.
+    replaces: Option<OtherLeg>,
+}
+
+async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted, arrival: Arrival) {
+    let address = shared.lead(invite.flow().local.ip());
+    let Some(epoch) = shared.held_epoch(address) else {
+        return leave_to_new_holder(&shared, invite, false);
+    };
+    let called = called(&admitted.site, &admitted.from, &admitted.to);
+    let known_as = match called {
+        Some(_) => Vec::new(),
+        None => known_as(&admitted.site, &admitted.from),
+    };
+    let source = invite.flow().remote.ip();
+    let far = FarEnd::caller(&admitted.site, &admitted.from, source);
+    let is_stranger = !admitted.from.is_proven();
+    let extension = admitted.from.extension.clone();
+    let extension = extension.map(|extension| (admitted.tenant.clone(), extension));
+    let trunk = admitted.from.trunk.clone();
+    let trunk = trunk.map(|trunk| (admitted.tenant.clone(), trunk));
+    let by_carrier = trunk.clone().map(|trunk| (trunk, admitted.to.clone()));
+    let kept = KeptInvite::of(&invite, epoch);
+    let checkpoint = |kept: KeptInvite| {
+        let checkpoint = Checkpoint::Invite(kept);
+        checkpoint.bytes(Encryption::default(), &shared.vault)
+    };
+    let command = Command::CallArrived(CallArrived {
+        tenant: admitted.tenant.clone(),
+        address,
+        node: shared.node,
+        epoch,
+        from: admitted.from.clone(),
+        to: admitted.to.clone(),
+        sip_call_id: invite.request().headers.call_id().to_owned(),
+        remote: contact(invite.request()),
+        called,
+        checkpoint: kept.clone().map(checkpoint),
+        replaces: admitted.replaces,
+        known_as,
+        is_stranger: is_stranger && !shared.trusts(source) && !is_this_machine(source),
+        source: admitted.places.stranger.as_ref().map(|_| source),
+        ack: admitted.ack,
+    });
+    let proposal = shared
+        .commands
+        .propose_twice(&command, strowger_actors::limits::ARRIVAL);
+    tokio::pin!(proposal);
+    let mut told = false;
+    let reply = tokio::select! {
+        reply = &mut proposal => reply,
+        () = tokio::time::sleep(TRYING_AFTER) => {
+            invite.trying();
+            told = true;
+            proposal.await
+        }
+    };
+    arrival.committed(Instant::now());
+    // Quorum was lost within the lease.
+    if let Err(why) = reply
+        && calls_for_help(&admitted.site, &admitted.from, &admitted.to)
+        && let Some(local) = shared.local()
+    {
+        enter(local, invite, admitted);
+        if let (CommandError::Unknown(request), Some(permit)) =
+            (why, shared.limiter.enter_for_help())
+        {
+            withdraw(&shared, request, Arc::new(AtomicBool::new(true)), permit).await;
+        }
+        return;
+    }
+    match reply {
+        Ok(Reply::Call { call, leg }) => {
+            let token = LegToken {
+                index: leg.index(),
+                n: leg.n(),
+                epoch,
+            };
+            let Some(call_registry) = shared.call_registry() else {
+                return;
+            };
+            invite.trying();
+            let sink = leg_events::sink(&shared, leg);
+            let offered = (admitted.offer, kept);
+            shared.legs.expect(leg, call, address, far, offered);
+            shared.legs.hold(leg, admitted.places);
+            match invite.accept(token, sink) {
+                Ok(sip) => {
+                    carrier::authenticate(&shared, trunk.as_ref(), &sip);
+                    legs::accepted(&shared, leg, sip);
+                }
+                Err(why) => {
+                    debug!(%call, %why, "the caller is gone before the call was his");
+                    legs::lost(&shared, leg);
+                }
+            }
+            // If the actor cannot be started, `WakeDispatcher::sweep` tries again; if that fails too, the
+            // call ends.
+            call_registry.admit(call, leg, admitted.permit).await;
+            legs::opened(&shared, leg);
+        }
+        Ok(Reply::CallRefused(cause)) if is_stranger => {
+            turn_away(&shared, invite, Refused::of(cause), cause);
+        }
+        Ok(Reply::CallRefused(cause)) => {
+            if let Some(extension) = extension {
+                shared.extensions.note_refused(extension, Instant::now());
+            }
+            if let Some(number) = by_carrier.filter(|_| cause == Cause::UNKNOWN_NUMBER) {
+                let (conditions, state) = (&shared.conditions, shared.state.read());
+                shared.lost_callers.lacks(conditions, &state, number);
+            }
+            refuse(invite, cause.status, Some(cause.q850));
+        }
+        Ok(Reply::Refused(Refusal::Stale)) => leave_to_new_holder(&shared, invite, told),
+        Ok(other) => {
+            debug!(?other, "a call was not admitted");
+            refuse(invite, 503, Some(41));
+        }
+        Err(CommandError::Unknown(request)) => {
+            let response = refusal(invite.response(503), 503, Some(41));
+            let refusal_known = invite.reject(&response);
+            withdraw(&shared, request, refusal_known, admitted.permit).await;
+        }
+        // This node has proposed so much since that the outcome is not stored any more.
+        Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, 503, Some(41)),
+        Err(_) => {
+            warn!("a reply to a new call cannot be read");
+            refuse(invite, 500, Some(41));
+        }
+    }
+}
+
+/// Makes sure that a call whose commit is uncertain rings nobody.
+async fn withdraw(
+    shared: &Shared,
+    request: RequestId,
+    refusal_known: Arc<AtomicBool>,
+    permit: CallPermit,
+) {
+    let withdrawal = Withdrawal {
+        commands: shared.commands.clone(),
+        state: shared.state.clone(),
+        request,
+        refusal_known,
+        permit,
+    };
+    if let Some(call) = withdrawal.carry_out().await
+        && let Some(call_registry) = shared.call_registry()
+    {
+        call_registry.open(call, shared.limiter.enter()).await;
+    }
+}
+
+fn contact(request: &Request) -> Option<String> {
+    request.headers.contact_uri().map(|uri| uri.to_string())
+}
+
+/// Refuses a caller who has proved nothing, or not yet.
+fn turn_away(shared: &Shared, invite: IncomingInvite, why: Refused, cause: Cause) {
+    shared.strangers.refuse(why);
+    if why == Refused::TooManyCalls {
+        rejections::crowded(shared, invite.flow().remote.ip());
+    }
+    let response = refusal(
+        invite.response(cause.status),
+        cause.status,
+        Some(cause.q850),
+    );
+    invite.turn_away(&response);
+}
+
+/// The service address has moved to another node, which gets the call. Over TCP the caller's
+/// connection is here and is closed, so the call is refused. If no new holder is known yet, a caller
+/// over UDP repeats the INVITE and reaches it, but not after a 100 (`told`).
+///
+/// An INVITE that another node has passed on is refused: it would go back and forth between nodes
+/// that know different holders, and that node may have sent a 100. So is one that the caller has
+/// cancelled: the new holder would not know that, and ring.
+fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
+    if invite.is_cancelled() {
+        let cause = Cause::CANCELLED;
+        return refuse(invite, cause.status, Some(cause.q850));
+    }
+    let flow = invite.flow();
+    let may_leave = is_repeated(&invite);
+    let is_passed_on = may_leave && peer_relay::to_new_holder(shared, flow, &invite.raw());
+    if is_passed_on || (may_leave && !told) {
+        invite.pass_over();
+    } else {
+        refuse(invite, 503, Some(41));
+    }
+}
+
+fn refuse(invite: IncomingInvite, status: u16, q850: Option<u16>) {
+    let response = refusal(invite.response(status), status, q850);
+    invite.reject(&response);
+}
+
+/// Adds the cause, and for 503 when to try again.
+fn refusal(mut response: Response, status: u16, q850: Option<u16>) -> Response {
+    let is = |cause: Cause| status == cause.status && q850 == Some(cause.q850);
+    // Phones display the reason phrase.
+    if is(Cause::CALLS_OUT) {
+        response.reason = "Too many calls over trunks".to_owned();
+    } else if is(Cause::CROWDED) {
+        response.reason = "Too many calls at once".to_owned();
+    } else if is(Cause::QUEUED) {
+        response.reason = "Too many calls in queues".to_owned();
+    } else if is(Cause::NOTHING_THERE) {
+        response.reason = "No call to pick up there".to_owned();
+    } else if is(Cause::UNENCRYPTED) {
+        response.reason = "The sound has to be encrypted".to_owned();
+    } else if is(Cause::NOT_SECURE) {
+        response.reason = auth::NOT_SECURE.to_owned();
+    } else if is(Cause::LIMIT) {
+        response.reason = "No calls outside are left".to_owned();
+    } else if is(Cause::NUMBER_CLOSED) {
+        response.reason = "This number is closed".to_owned();
+    } else if is(Cause::HOURS_CLOSED) {
+        response.reason = "No calls outside at this time".to_owned();
+    }
+    if let Some(cause) = q850 {
+        response = response.with(HeaderName::Reason, ReasonValue::q850(cause));
+    }
+    if status == 503 {
+        response = response.with(HeaderName::RetryAfter, retry_after());
+    }
+    response
+}

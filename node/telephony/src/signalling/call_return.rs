@@ -1,0 +1,111 @@
+//! An agent's phone calls the last caller again: the number takes the place of the code, as if the phone had
+//! dialled it.
+//!
+//! Invariant: callers choose the number that they show. So only numbers that a click can call are taken, and
+//! no feature codes or emergency numbers.
+
+use std::sync::Arc;
+
+use strowger_core::call::Caller;
+use strowger_core::pbx::dial_plan::{Destination, FeatureCode, route};
+use strowger_core::site::Site;
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::Subscriber;
+
+use crate::Shared;
+
+/// The number that a phone means with what it has dialled.
+pub fn meant(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) -> String {
+    let Some(extension) = &from.extension else {
+        return dialled;
+    };
+    if FeatureCode::of(site, &dialled) != Some(FeatureCode::CallAgain) {
+        return dialled;
+    }
+    let last = {
+        let state = shared.state.read();
+        let station = (site.tenant.clone(), extension.clone());
+        state.last_caller(&station).map(str::to_owned)
+    };
+    // Without a number the code stays, and the phone is told that there is none.
+    let directory = shared.directories.of(site);
+    last.and_then(|last| callable(site, &directory, from, last))
+        .unwrap_or(dialled)
+}
+
+/// A number as this extension dials it; `None` if it may not be called by itself.
+fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> Option<String> {
+    let number = Subscriber {
+        text,
+        in_context: None,
+    };
+    let to = directory.find(site, &number);
+    match route(site, |_| true, from, &to) {
+        Destination::Extension(_)
+        | Destination::Queue { .. }
+        | Destination::Trunk { .. }
+        | Destination::Group(_)
+        | Destination::Script(_)
+        | Destination::Closed(_) => Some(to),
+        Destination::Emergency { .. }
+        | Destination::Code(..)
+        | Destination::Parking(_)
+        | Destination::Room(_)
+        | Destination::Refused(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_core::call::Cause;
+    use strowger_core::state::{SiteRow, State};
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    /// A site in Germany with a carrier.
+    fn site() -> Site {
+        let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+            domain = \"t.example\"\ncountry = \"49\"\n[[extension]]\nrange = \"1001-1002\"\n\
+            [[trunk]]\nname = \"out\"\ndestinations = [\"sip:192.0.2.50:5060\"]\nauth = \"ip\"\n\
+            sources = [\"192.0.2.50/32\"]\n[[route]]\nprefix = \"0\"\ntrunk = \"out\"\n";
+        let site = strowger_site::read("site.toml", text, &BTreeMap::new());
+        site.expect("a valid site").site
+    }
+
+    #[test]
+    fn caller_cannot_choose_a_code_or_an_emergency_number() {
+        let site = site();
+        let (directory, from) = (Directory::of(&site), Caller::at_extension("1001".into()));
+        let called = |text: &str| callable(&site, &directory, &from, text.to_owned());
+        assert_eq!(called("+4930123456").as_deref(), Some("030123456"));
+        assert_eq!(called("1002").as_deref(), Some("1002"));
+        for wrong in ["*710900123456", "*12", "112", "0112", "anonymous", ""] {
+            assert_eq!(called(wrong), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn caller_cannot_have_a_closed_number_called() {
+        let site = Arc::new(site());
+        let mut state = State::default();
+        state.sites.insert(Arc::new(SiteRow {
+            version: 1,
+            applied_at: TimeMs(0),
+            site: Arc::clone(&site),
+            text: String::new(),
+        }));
+        let (directory, from) = (Directory::of(&site), Caller::at_extension("1001".into()));
+        for (last, refused) in [
+            ("+4930123456", None),
+            ("+442071234567", Some(Cause::NUMBER_CLOSED)),
+            ("+499001234567", Some(Cause::NUMBER_CLOSED)),
+        ] {
+            let to = callable(&site, &directory, &from, last.to_owned()).expect(last);
+            let found = state.foresee_refusal(&site.tenant, &from, &to);
+            assert_eq!(found, refused, "{last}");
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! The caller's number and name: as requests state them, and as far ends are shown them.
+//!
+//! A trunk is trusted for the identity it asserts (P-Asserted-Identity, RFC 3325;
+//! Remote-Party-ID of older exchanges). For any other sender From is read, and it gives the
+//! number only of strangers. A caller who asks for privacy (RFC 3323) is shown to no phone.
+//! Requests to far ends are written anew, so hiding From is enough.
+
+use std::net::IpAddr;
+
+use strowger_core::call::{LegRole, Shown};
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, host_of, split_list};
+
+use crate::limits;
+
+/// Replaces the number of a hidden caller (RFC 3323 §4.1.1.3).
+const ANONYMOUS: &str = "anonymous";
+const ANONYMOUS_HOST: &str = "anonymous.invalid";
+
+/// The caller's identity as a request claims it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Claim {
+    /// Number or user part; empty when there is none.
+    pub number: String,
+    /// Display name, may be empty.
+    pub display: String,
+    /// The caller asks not to be shown.
+    pub hidden: bool,
+}
+
+impl Claim {
+    /// The identity in From, which any sender can make up.
+    pub fn of_from(headers: &Headers) -> Self {
+        let from = headers.from();
+        let anonymous = from.as_ref().is_some_and(is_anonymous);
+        // Older phones ask for privacy in Remote-Party-ID alone.
+        let is_asked = calling_party(headers).as_ref().is_some_and(is_private);
+        let hidden = anonymous || is_asked || asks_for_privacy(headers);
+        let mut claim = Self::of(from.as_ref(), hidden);
+        if anonymous {
+            // "Anonymous" is not a name.
+            claim.display.clear();
+        }
+        claim
+    }
+
+    /// The identity that a trunk asserts, else the one in its From.
+    pub fn of_trunk(headers: &Headers) -> Self {
+        let claim = Self::of_from(headers);
+        let party = calling_party(headers);
+        let asserted = headers.get_all(&HeaderName::PAssertedIdentity);
+        let asserted = asserted.flat_map(split_list).filter_map(NameAddr::parse);
+        // The number may come as sip:, as tel:, or as both. A URI with only a name has no number.
+        let numbers: Vec<_> = asserted
+            .chain(party)
+            .filter(|address| !is_anonymous(address))
+            .map(|address| Self::of(Some(&address), claim.hidden))
+            .filter(|asserted| !asserted.number.is_empty())
+            .collect();
+        let is_number = |one: &&Self| numbering::is_number(&one.number);
+        let Some(best) = numbers.iter().find(is_number).or(numbers.first()) else {
+            return claim;
+        };
+        let named = numbers.iter().map(|one| &one.display);
+        let display = named.chain([&claim.display]).find(|name| !name.is_empty());
+        Self {
+            number: best.number.clone(),
+            display: display.cloned().unwrap_or_default(),
+            hidden: claim.hidden,
+        }
+    }
+
+    fn of(address: Option<&NameAddr>, hidden: bool) -> Self {
+        let number = address.and_then(|address| Subscriber::of(&address.uri));
+        let display = address.and_then(|address| address.display.clone());
+        Self {
+            number: number.map(Subscriber::number).unwrap_or_default(),
+            display: display.unwrap_or_default(),
+            hidden,
+        }
+    }
+
+    /// True when the number may be copied into rows and records.
+    pub fn fits(&self) -> bool {
+        self.number.len() <= limits::USER_BYTES_MAX
+    }
+}
+
+/// True if the Privacy header asks for anything that concerns the caller (RFC 3323 §4.2, RFC
+/// 3325 §9.3). A caller who asks for only a part of it is hidden altogether, which reveals
+/// nothing by mistake. `history` does not concern the caller (RFC 7044 §10.1).
+fn asks_for_privacy(headers: &Headers) -> bool {
+    let values = headers.get_all(&HeaderName::Privacy);
+    let words: Vec<_> = values
+        .flat_map(|value| value.split([';', ',']))
+        .map(plain_word)
+        .filter(|word| !word.is_empty() && word != "history")
+        .collect();
+    !words.is_empty() && !words.iter().any(|word| word == "none")
+}
+
+fn plain_word(word: &str) -> String {
+    word.trim().trim_matches('"').to_ascii_lowercase()
+}
+
+fn is_anonymous(address: &NameAddr) -> bool {
+    let uri = &address.uri;
+    let user = uri.user_text().unwrap_or_default();
+    user.eq_ignore_ascii_case(ANONYMOUS) || uri.host.eq_ignore_ascii_case(ANONYMOUS_HOST)
+}
+
+/// The caller as Remote-Party-ID names it.
+fn calling_party(headers: &Headers) -> Option<NameAddr> {
+    let parties = headers.list(&HeaderName::RemotePartyId);
+    let mut parties = parties.into_iter().filter_map(NameAddr::parse);
+    parties.find(is_calling_party)
+}
+
+/// True if Remote-Party-ID says that this party is not to be shown.
+fn is_private(party: &NameAddr) -> bool {
+    let privacy = party.param("privacy").flatten().map(plain_word);
+    privacy.is_some_and(|word| !word.is_empty() && word != "off")
+}
+
+/// False for the called party, which Remote-Party-ID can name as well.
+fn is_calling_party(address: &NameAddr) -> bool {
+    let party = address.param("party").flatten().map(plain_word);
+    party.is_none_or(|party| party == "calling")
+}
+
+/// The From header of a request to a far end that is shown this caller, at this host of ours or of
+/// a carrier.
+pub fn from_header(shown: &Shown, host: &str) -> NameAddr {
+    if shown.hidden {
+        let mut from = NameAddr::new(Uri::sip(Some(ANONYMOUS), ANONYMOUS_HOST, None));
+        from.display = Some("Anonymous".to_owned());
+        return from;
+    }
+    let mut from = NameAddr::new(Uri::sip(Some(&shown.number), host, None));
+    from.display = Some(shown.display.clone()).filter(|display| !display.is_empty());
+    from
+}
+
+/// The same for a call out. A carrier that finds our `account` by From gets it there, also for a hidden
+/// caller; the number is in the headers of [`asserted`].
+pub fn sender(shown: &Shown, host: &str, account: Option<&str>) -> NameAddr {
+    let mut from = from_header(shown, host);
+    if let Some(account) = account {
+        from.uri = Uri::sip(Some(account), host, None);
+    }
+    from
+}
+
+/// Tells a phone of the house with whom it is connected, at this address of ours. Some phones read
+/// P-Asserted-Identity, others Remote-Party-ID, which also says whether the phone has called that party.
+pub fn connected(shown: &Shown, ours: IpAddr, has_called: bool) -> Vec<(HeaderName, String)> {
+    let party = from_header(shown, &host_of(ours));
+    let side = if has_called { "called" } else { "calling" };
+    let privacy = if shown.hidden { "full" } else { "off" };
+    vec![
+        (HeaderName::PAssertedIdentity, party.to_string()),
+        (
+            HeaderName::RemotePartyId,
+            format!("{party};party={side};privacy={privacy};screen=yes"),
+        ),
+    ]
+}
+
+/// Further headers for a caller whose number is not in From: a hidden one, or one in whose place our
+/// `account` stands there. A trunk is given the number, that of a hidden caller for the other exchange
+/// alone (RFC 3325 §7); a phone is given nothing.
+pub fn asserted(
+    shown: &Shown,
+    role: &LegRole,
+    host: &str,
+    account: Option<&str>,
+) -> Vec<(HeaderName, String)> {
+    let is_in_from = !shown.hidden && account.is_none();
+    if is_in_from || !matches!(role, LegRole::Trunk(..)) || shown.number.is_empty() {
+        return Vec::new();
+    }
+    let party = format!("<{}>", Uri::sip(Some(&shown.number), host, None));
+    let mut headers = vec![(HeaderName::PAssertedIdentity, party.clone())];
+    if account.is_some() {
+        // Carriers that do not trust their customers read only this one (RFC 3325 §9.2).
+        headers.push((HeaderName::PPreferredIdentity, party));
+    }
+    if shown.hidden {
+        headers.push((HeaderName::Privacy, "id".to_owned()));
+    }
+    headers
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_sip::message::{Message, parse};
+
+    use super::*;
+
+    /// The headers of a request with these lines.
+    fn headers(lines: &str) -> Headers {
+        let text = format!(
+            "INVITE sip:1002@t SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\
+             To: <sip:1002@t>\r\nCSeq: 1 INVITE\r\n{}\r\n\r\n",
+            lines.replace('\n', "\r\n")
+        );
+        match parse(text.as_bytes()) {
+            Ok(Message::Request(request)) => request.headers,
+            other => panic!("{lines}: {other:?}"),
+        }
+    }
+
+    const HIDDEN: &str = "From: \"Anonymous\" <sip:anonymous@anonymous.invalid>;tag=1";
+
+    #[test]
+    fn asserted_number_of_a_trunk_is_read_in_every_form() {
+        for (more, number, display) in [
+            ("P-Asserted-Identity: <tel:+4930555003>", "+4930555003", ""),
+            ("P-Asserted-Identity: tel:+4930555003", "+4930555003", ""),
+            (
+                "p-asserted-identity: \"Ada\" <sip:+4930555003@c.example;user=phone>",
+                "+4930555003",
+                "Ada",
+            ),
+            (
+                "P-Asserted-Identity: \"Ada, L.\" <sip:ada@c.example>, <tel:+4930555003>",
+                "+4930555003",
+                "Ada, L.",
+            ),
+            (
+                "P-Asserted-Identity: <sip:ada@c.example>\nP-Asserted-Identity: <tel:+4930555003>",
+                "+4930555003",
+                "",
+            ),
+            (
+                "P-Asserted-Identity: <tel:30555003;phone-context=+49>",
+                "+4930555003",
+                "",
+            ),
+            (
+                "Remote-Party-ID: <sip:030555003@c.example>;party=calling;privacy=full",
+                "030555003",
+                "",
+            ),
+            (
+                "Remote-Party-ID: <sip:1002@t>;party=called",
+                "anonymous",
+                "",
+            ),
+            ("Subject: none", "anonymous", ""),
+        ] {
+            let claim = Claim::of_trunk(&headers(&format!("{HIDDEN}\n{more}")));
+            let wanted = (number, display, true);
+            assert_eq!(
+                (&*claim.number, &*claim.display, claim.hidden),
+                wanted,
+                "{more}"
+            );
+        }
+    }
+
+    #[test]
+    fn caller_who_asks_for_any_privacy_is_hidden() {
+        for (more, hidden) in [
+            ("Privacy: id", true),
+            ("privacy: ID;critical", true),
+            ("Privacy: header; session", true),
+            ("Privacy: user", true),
+            ("Privacy: session\nPrivacy: critical", true),
+            ("Privacy: none", false),
+            ("Privacy: history", false),
+            ("Remote-Party-ID: <sip:1001@t>;privacy=full", true),
+            ("Remote-Party-ID: <sip:1001@t>;privacy=off", false),
+            ("Subject: none", false),
+        ] {
+            let from = "From: \"Ada\" <sip:1001@t>;tag=1";
+            let claim = Claim::of_from(&headers(&format!("{from}\n{more}")));
+            assert_eq!(claim.hidden, hidden, "{more}");
+        }
+        assert!(Claim::of_from(&headers(HIDDEN)).hidden);
+        assert!(Claim::of_from(&headers("f: <sip:Anonymous@t>;tag=1")).hidden);
+    }
+
+    #[test]
+    fn a_hidden_number_is_told_to_trunks_only_and_as_private() {
+        let address = "192.0.2.1";
+        let shown = Shown {
+            number: "+4930555003".to_owned(),
+            display: "Ada".to_owned(),
+            hidden: true,
+        };
+        let from = from_header(&shown, address).to_string();
+        assert_eq!(from, "\"Anonymous\" <sip:anonymous@anonymous.invalid>");
+        let phone = LegRole::Extension("1002".into());
+        assert_eq!(asserted(&shown, &phone, address, None), []);
+        let trunk = LegRole::Trunk("out".into(), "030".to_owned());
+        let told = asserted(&shown, &trunk, address, None);
+        let asserted_as = "<sip:+4930555003@192.0.2.1>".to_owned();
+        assert_eq!(
+            told,
+            [
+                (HeaderName::PAssertedIdentity, asserted_as),
+                (HeaderName::Privacy, "id".to_owned()),
+            ]
+        );
+        let open = Shown {
+            hidden: false,
+            ..shown
+        };
+        assert_eq!(asserted(&open, &trunk, address, None), []);
+        let from = from_header(&open, address).to_string();
+        assert_eq!(from, "\"Ada\" <sip:+4930555003@192.0.2.1>");
+    }
+
+    #[test]
+    fn carrier_gets_the_account_in_from_and_the_number_beside_it() {
+        let (host, account) = ("telco.example", Some("co1"));
+        let trunk = LegRole::Trunk("out".into(), "030".to_owned());
+        for (hidden, from, privacy) in [
+            (false, "<sip:co1@telco.example>", None),
+            (
+                true,
+                "\"Anonymous\" <sip:co1@telco.example>",
+                Some((HeaderName::Privacy, "id".to_owned())),
+            ),
+        ] {
+            let shown = Shown {
+                number: "+4930555003".to_owned(),
+                display: String::new(),
+                hidden,
+            };
+            assert_eq!(sender(&shown, host, account).to_string(), from);
+            let number = "<sip:+4930555003@telco.example>".to_owned();
+            let mut wanted = vec![
+                (HeaderName::PAssertedIdentity, number.clone()),
+                (HeaderName::PPreferredIdentity, number),
+            ];
+            wanted.extend(privacy);
+            assert_eq!(asserted(&shown, &trunk, host, account), wanted);
+        }
+    }
+
+    #[test]
+    fn phone_reads_name_of_the_other_side_in_either_header() {
+        let ours = IpAddr::from([192, 0, 2, 1]);
+        let mut shown = Shown {
+            number: "1002".to_owned(),
+            display: "陈 \"Bo\"".to_owned(),
+            hidden: false,
+        };
+        let told = connected(&shown, ours, true);
+        let party = "\"陈 \\\"Bo\\\"\" <sip:1002@192.0.2.1>";
+        assert_eq!(told[0].1, party);
+        let legacy = format!("{party};party=called;privacy=off;screen=yes");
+        assert_eq!(told[1].1, legacy);
+        shown.hidden = true;
+        let told = connected(&shown, ours, false);
+        assert!(told.iter().all(|(_, text)| !text.contains("1002")));
+        let legacy = &told[1].1;
+        assert!(legacy.ends_with(";party=calling;privacy=full;screen=yes"));
+    }
+}

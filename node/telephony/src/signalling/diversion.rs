@@ -1,0 +1,124 @@
+//! Tells a far end who forwarded a call to it, with the headers that phones and carriers know:
+//! Diversion (RFC 5806) and History-Info (RFC 7044).
+
+use strowger_core::call::{CallRow, LegRole, LegRow, Why};
+use strowger_core::pbx::forwarding::ForwardWhen;
+use strowger_core::pbx::rules::forward::Diverted;
+use strowger_dialplan::numbering;
+use strowger_sip::message::{HeaderName, Uri};
+
+use crate::Shared;
+
+/// The headers for a leg to `to`, at this host of ours or of a carrier. None for a party that the
+/// caller dialled.
+pub fn headers(
+    shared: &Shared,
+    call: &CallRow,
+    leg: Option<&LegRow>,
+    to: &Uri,
+    host: &str,
+) -> Vec<(HeaderName, String)> {
+    let diverted = leg.map(|leg| {
+        let state = shared.state.read();
+        let mut diverted = state.diverted(call, leg);
+        let site = state.site(&call.tenant);
+        if let LegRole::Trunk(name, _) = &leg.role
+            && let Some((site, trunk)) = site.and_then(|site| Some((site, site.trunks.get(name)?)))
+        {
+            for one in &mut diverted {
+                one.number = numbering::shown_over(site, trunk, &one.number);
+            }
+        }
+        diverted
+    });
+    written(&diverted.unwrap_or_default(), to, host)
+}
+
+fn written(diverted: &[Diverted], to: &Uri, host: &str) -> Vec<(HeaderName, String)> {
+    if diverted.is_empty() {
+        return Vec::new();
+    }
+    let uri = |one: &Diverted| Uri::sip(Some(&one.number), host, None);
+    // The last one comes first.
+    let diversion = diverted.iter().rev();
+    let diversion =
+        diversion.map(|one| format!("<{}>;reason={};counter=1", uri(one), reason(one.why)));
+    let diversion: Vec<String> = diversion.collect();
+    let mut index = "1".to_owned();
+    let mut history = Vec::new();
+    let places = diverted.iter().map(uri).chain([to.clone()]);
+    for (n, place) in places.enumerate() {
+        // Each place but the first was reached from the one before it.
+        history.push(
+            match n.checked_sub(1).and_then(|before| diverted.get(before)) {
+                None => format!("<{place}>;index={index}"),
+                Some(before) => {
+                    let from = index.clone();
+                    index.push_str(".1");
+                    format!(
+                        "<{place};cause={}>;index={index};mp={from}",
+                        cause(before.why)
+                    )
+                }
+            },
+        );
+    }
+    vec![
+        (HeaderName::Diversion, diversion.join(", ")),
+        (HeaderName::HistoryInfo, history.join(", ")),
+    ]
+}
+
+/// The reason in Diversion (RFC 5806 §4).
+fn reason(why: Why) -> &'static str {
+    match why {
+        Why::Phone | Why::Transfer => "deflection",
+        Why::Set(ForwardWhen::Always) => "unconditional",
+        Why::Set(ForwardWhen::Busy) => "user-busy",
+        Why::Set(ForwardWhen::NoAnswer) => "no-answer",
+        Why::Set(ForwardWhen::Unreachable) => "unavailable",
+    }
+}
+
+/// The cause in the URI of the new target (RFC 4458 §2).
+fn cause(why: Why) -> u16 {
+    match why {
+        Why::Phone | Why::Transfer => 480,
+        Why::Set(ForwardWhen::Always) => 302,
+        Why::Set(ForwardWhen::Busy) => 486,
+        Why::Set(ForwardWhen::NoAnswer) => 408,
+        Why::Set(ForwardWhen::Unreachable) => 503,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_forwards_are_told_in_both_orders() {
+        let by = |number: &str, when| Diverted {
+            number: number.to_owned(),
+            why: Why::Set(when),
+        };
+        let diverted = [
+            by("1002", ForwardWhen::Always),
+            by("1003", ForwardWhen::Busy),
+        ];
+        let to = Uri::sip(Some("030123"), "192.0.2.50", None);
+        let told = written(&diverted, &to, "192.0.2.1");
+        let diversion = "<sip:1003@192.0.2.1>;reason=user-busy;counter=1, \
+                         <sip:1002@192.0.2.1>;reason=unconditional;counter=1";
+        let history = "<sip:1002@192.0.2.1>;index=1, \
+                       <sip:1003@192.0.2.1;cause=302>;index=1.1;mp=1, \
+                       <sip:030123@192.0.2.50;cause=486>;index=1.1.1;mp=1.1";
+        assert_eq!(
+            told,
+            [
+                (HeaderName::Diversion, diversion.to_owned()),
+                (HeaderName::HistoryInfo, history.to_owned()),
+            ]
+        );
+        assert_eq!(written(&[], &to, "192.0.2.1"), []);
+    }
+}

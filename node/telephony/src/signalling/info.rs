@@ -1,0 +1,117 @@
+//! INFO requests within a call: key presses of phones that send them this way, and messages
+//! that the two ends of a bridge send each other.
+
+use strowger_core::ids::LegId;
+use strowger_core::ivr::speech::Key;
+use strowger_media::Digit;
+use tracing::debug;
+
+use crate::Shared;
+use crate::legs::dtmf::{self, Press};
+
+/// The type of a key press as we write it.
+pub const KEY_TYPE: &str = "application/dtmf-relay";
+/// The length of a key press that names none, in ms.
+const PRESS_MS: u32 = 160;
+
+/// Takes in an INFO of a leg. A key press is passed to the call, and unless it belongs to a code to the other
+/// end of the bridge, in the way that it knows. Any other content goes there as it is.
+pub fn pass(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Bytes) {
+    let key = key_of_info(content_type, &body);
+    if let Some(digit) = key.and_then(|key| Digit::from_char(key.as_char())) {
+        let ms = field(&body, "duration").and_then(|ms| ms.parse().ok());
+        let ms = ms.unwrap_or(PRESS_MS);
+        return dtmf::told(shared, leg, Press { digit, ms });
+    }
+    for other in peers(shared, leg) {
+        if let Some(sip) = shared.legs.sip(other)
+            && let Err(why) = sip.info(content_type, body.clone())
+        {
+            debug!(%leg, %why, "a leg did not take an INFO");
+        }
+    }
+}
+
+/// The legs that a leg talks with.
+pub fn peers(shared: &Shared, leg: LegId) -> Vec<LegId> {
+    let Some(call) = shared.legs.call_of(leg) else {
+        return Vec::new();
+    };
+    let state = shared.state.read();
+    // In a conference room keys are for nobody.
+    let row = state.calls.get(&call).filter(|row| row.room().is_none());
+    // A party that is asked about a transfer counts as well.
+    let peers = row
+        .into_iter()
+        .flat_map(|row| row.peers(leg).chain(row.counterpart(leg)));
+    peers.map(|peer| peer.id).collect()
+}
+
+/// A key press as the body of an INFO.
+pub fn key_body(press: Press) -> String {
+    format!("Signal={}\r\nDuration={}\r\n", press.digit, press.ms)
+}
+
+/// A value of application/dtmf-relay.
+fn field<'b>(body: &'b [u8], name: &str) -> Option<&'b str> {
+    let text = std::str::from_utf8(body).ok()?;
+    let mut lines = text.lines().filter_map(|line| line.split_once('='));
+    let (_, value) = lines.find(|(own, _)| own.trim().eq_ignore_ascii_case(name))?;
+    Some(value.trim())
+}
+
+/// The key named in an INFO, in either of the two forms that phones use: `Signal=5` in
+/// application/dtmf-relay, the key alone in application/dtmf.
+fn key_of_info(content_type: &str, body: &[u8]) -> Option<Key> {
+    let kind = content_type.split(';').next()?.trim();
+    let key = if kind.eq_ignore_ascii_case(KEY_TYPE) {
+        field(body, "signal")?
+    } else if kind.eq_ignore_ascii_case("application/dtmf") {
+        std::str::from_utf8(body).ok()?.trim()
+    } else {
+        return None;
+    };
+    // Some phones write the event numbers 10 and 11 for * and #.
+    let key = match key {
+        "10" => "*",
+        "11" => "#",
+        key => key,
+    };
+    let mut chars = key.chars();
+    let first = chars.next()?;
+    Key::parse(first).filter(|_| chars.next().is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_read_from_both_kinds_of_info() {
+        let key = |kind: &str, body: &str| key_of_info(kind, body.as_bytes()).map(Key::as_char);
+        let relay = "application/dtmf-relay";
+        assert_eq!(key(relay, "Signal=5\r\nDuration=160\r\n"), Some('5'));
+        assert_eq!(key(relay, "Duration=160\r\nSignal= * \r\n"), Some('*'));
+        assert_eq!(key(relay, "signal=11"), Some('#'));
+        assert_eq!(key("Application/DTMF; charset=utf-8", "7\r\n"), Some('7'));
+        for (kind, body) in [
+            (relay, ""),
+            (relay, "Signal=55"),
+            (relay, "Signal="),
+            ("application/dtmf", "x"),
+            ("text/plain", "5"),
+        ] {
+            assert_eq!(key(kind, body), None, "{kind} {body}");
+        }
+    }
+
+    #[test]
+    fn written_keys_are_read_again() {
+        let digit = Digit::from_char('#').expect("a key");
+        let body = key_body(Press { digit, ms: 90 });
+        assert_eq!(body, "Signal=#\r\nDuration=90\r\n");
+        let key = key_of_info(KEY_TYPE, body.as_bytes());
+        assert_eq!(key.map(Key::as_char), Some('#'));
+        assert_eq!(field(body.as_bytes(), "duration"), Some("90"));
+    }
+}

@@ -1,0 +1,106 @@
+//! Events of SIP legs, on their way to the task that takes them in.
+//!
+//! A SIP leg reports while it is locked, and so may not wait: the channel has no bound of its
+//! own. Instead the events of each leg are bounded, however slowly they are taken in.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use strowger_core::ids::LegId;
+use strowger_sip::leg::{LegEvent, LegSink};
+use strowger_sip::token::LegToken;
+
+use crate::Shared;
+
+/// Events of one leg that may wait. Beyond that, events that the far end can repeat at will
+/// (INFO, provisional responses) are dropped and counted. All others happen a handful of times
+/// in the life of a leg and are never dropped.
+const WAITING_MAX: usize = 128;
+
+/// An event on its way.
+pub struct Report {
+    /// The leg it belongs to. An event that arrives after its leg has ended finds no entry.
+    pub leg: LegId,
+    /// The leg's token in the SIP endpoint.
+    pub token: LegToken,
+    /// The event.
+    pub event: LegEvent,
+    _place: Place,
+}
+
+/// A place among the waiting events of a leg, given back when the event is taken in.
+struct Place(Arc<AtomicUsize>);
+
+impl Place {
+    /// A place among those counted by `waiting`. `None` when all are taken and the event may be
+    /// dropped.
+    fn of(waiting: &Arc<AtomicUsize>, event: &LegEvent) -> Option<Self> {
+        let repeatable = matches!(
+            event,
+            LegEvent::Info { .. } | LegEvent::Ringing | LegEvent::Progress { .. }
+        );
+        if repeatable && waiting.load(Ordering::Relaxed) >= WAITING_MAX {
+            return None;
+        }
+        waiting.fetch_add(1, Ordering::Relaxed);
+        Some(Self(Arc::clone(waiting)))
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The function through which a SIP leg reports its events.
+pub fn sink(shared: &Arc<Shared>, leg: LegId) -> LegSink {
+    let shared = Arc::downgrade(shared);
+    let waiting = Arc::new(AtomicUsize::new(0));
+    Arc::new(move |token, event| {
+        let Some(shared) = shared.upgrade() else {
+            return;
+        };
+        let Some(place) = Place::of(&waiting, &event) else {
+            let dropped = &shared.legs.reports_dropped;
+            dropped.fetch_add(1, Ordering::Relaxed);
+            return;
+        };
+        let report = Report {
+            leg,
+            token,
+            event,
+            _place: place,
+        };
+        // The receiver lives as long as telephony.
+        let _ = shared.reports.send(report);
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waiting_events_are_bounded_but_end_of_leg_gets_through() {
+        let info = LegEvent::Info {
+            content_type: String::new(),
+            body: bytes::Bytes::new(),
+        };
+        let waiting = Arc::new(AtomicUsize::new(0));
+        let places: Vec<Place> = (0..1_000)
+            .filter_map(|_| Place::of(&waiting, &info))
+            .collect();
+        assert_eq!(places.len(), WAITING_MAX);
+        assert!(Place::of(&waiting, &LegEvent::Ringing).is_none());
+        assert!(Place::of(&waiting, &LegEvent::Cancelled).is_some());
+        let other = Arc::new(AtomicUsize::new(0));
+        assert!(
+            Place::of(&other, &info).is_some(),
+            "another leg's are its own"
+        );
+        drop(places);
+        assert_eq!(waiting.load(Ordering::Relaxed), 0);
+        assert!(Place::of(&waiting, &info).is_some());
+    }
+}

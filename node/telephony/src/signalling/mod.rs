@@ -1,0 +1,13 @@
+//! SIP request handling, call admission, and the headers of PBX features.
+
+pub mod admission;
+pub mod auto_answer;
+pub mod call_return;
+pub mod caller_id;
+pub mod diversion;
+pub mod handler;
+pub mod info;
+pub mod late_notice;
+pub mod leg_events;
+pub mod options;
+pub mod replaces;

@@ -1,0 +1,75 @@
+//! Sends SIP OPTIONS probes. [`strowger_actors::probe`] schedules them.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::probe::is_reachable;
+use strowger_core::call::LegTarget;
+use strowger_sip::message::{HeaderName, Method, Uri, host_of, new_request};
+use strowger_sip::transport::Flow;
+
+use crate::Shared;
+use crate::legs::{NodeLegs, route_of};
+
+/// SIP retransmits the request twice within this time.
+const TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// Asks all contacts of a phone, or all addresses of a trunk's host. The best of their answers; 408
+/// if none answers.
+pub(crate) async fn ask(shared: &Arc<Shared>, targets: &[(IpAddr, LegTarget)]) -> u16 {
+    let mut asking = tokio::task::JoinSet::new();
+    let legs = NodeLegs::new(Arc::clone(shared));
+    for (address, target) in targets {
+        let Some(uri) = Uri::parse(&target.uri) else {
+            continue;
+        };
+        for flow in legs.flows(*address, target, &uri, 0) {
+            let (shared, route) = (Arc::clone(shared), route_of(target).to_vec());
+            let uri = uri.clone();
+            asking.spawn(async move { ask_one(&shared, uri, &route, flow).await });
+        }
+    }
+    let mut worst = 408;
+    while let Some(status) = asking.join_next().await {
+        match status {
+            Ok(Some(status)) if is_reachable(status) => {
+                // Of the other addresses it is noted whether they answer.
+                asking.detach_all();
+                return status;
+            }
+            Ok(Some(status)) => worst = status,
+            Ok(None) | Err(_) => {}
+        }
+    }
+    worst
+}
+
+/// Asks one far end. Returns the status of its answer; `None` if there was none in time.
+pub(crate) async fn ask_one(
+    shared: &Arc<Shared>,
+    uri: Uri,
+    route: &[String],
+    flow: Flow,
+) -> Option<u16> {
+    let endpoint = shared.endpoint()?;
+    let to = format!("<{uri}>");
+    let mut request = new_request(Method::Options, uri);
+    for proxy in route {
+        request.headers.push(HeaderName::Route, proxy.as_str());
+    }
+    let us = endpoint.seen_from(flow.remote.ip(), flow.local).ip();
+    let us = format!("<sip:{}>", host_of(us));
+    request.headers.push(HeaderName::From, us);
+    request.headers.push(HeaderName::To, to);
+    request.headers.push(HeaderName::Accept, "application/sdp");
+    let answer = tokio::time::timeout(TIMEOUT, endpoint.request(request, flow)).await;
+    let status = answer.ok().and_then(Result::ok);
+    let status = status.map(|response| response.status);
+    match status {
+        Some(_) => shared.names.answers(flow.remote),
+        None if shared.cluster.lease_valid() => shared.names.silent(flow.remote),
+        None => {}
+    }
+    status
+}

@@ -1,0 +1,183 @@
+//! Finds the leg that a Replaces header names (RFC 3891), on whichever node it is.
+//!
+//! Our tag in a dialog names its leg under a keyed MAC, so nobody can guess one: a phone that names it
+//! has had that dialog, or was told of it. Whether it may have the other party is decided by `apply`.
+//!
+//! Lamps name a call that rings without its dialog ([`PICKUP_TAG`]).
+
+use strowger_core::call::rules::join::OtherLeg;
+use strowger_core::call::{Caller, Cause, Desired, LegRow};
+use strowger_core::ids::LegId;
+use strowger_sip::message::{HeaderName, Replaces, Request};
+use strowger_sip::subscription::PICKUP_TAG;
+use strowger_sip::token::LegToken;
+
+use crate::Shared;
+use crate::failover::checkpoint::Checkpoint;
+use crate::failover::peer_relay;
+use crate::limits;
+
+/// The header cannot be read (Q.850: invalid information element contents).
+const MALFORMED: Cause = Cause {
+    status: 400,
+    q850: 100,
+};
+
+/// The leg that a lamp names. Only phones of the house have lamps.
+fn leg_of_lamp(dialog: &Replaces, from: &Caller) -> Option<LegId> {
+    let phone = from.extension.as_ref();
+    phone.and_then(|_| dialog.call_id.parse().ok())
+}
+
+/// The call of a leg that rings.
+fn leg_rung(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
+    let state = shared.state.read();
+    let call = state.call_with(leg)?;
+    let rings = |row: &LegRow| row.is_live() && row.want == Desired::Alert;
+    let call = call.leg(leg).is_some_and(rings).then_some(call.id)?;
+    Some(OtherLeg { call, leg })
+}
+
+/// The entry that made a leg, if this node has not applied it yet: another node has begun the call
+/// a moment ago.
+fn ahead(shared: &Shared, leg: LegId) -> Option<u64> {
+    let index = leg.index();
+    (index > *shared.cluster.applied().borrow()).then_some(index)
+}
+
+/// The leg that a dialog names by our tag, whether or not it still stands.
+fn token_in(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
+    let endpoint = shared.endpoint()?;
+    let mut tags = [&dialog.to_tag, &dialog.from_tag].into_iter();
+    tags.find_map(|tag| endpoint.tokens().from_tag(tag))
+}
+
+/// The entry that made the leg of a dialog, if this node has not applied it yet.
+pub fn entry_ahead(shared: &Shared, dialog: &Replaces) -> Option<u64> {
+    let token = token_in(shared, dialog)?;
+    ahead(shared, peer_relay::leg_of(token))
+}
+
+/// True if an INVITE names a dialog that we have or had, and wants the place of its party.
+pub fn names_ours(shared: &Shared, request: &Request) -> bool {
+    let value = request.headers.get(&HeaderName::Replaces);
+    let dialog = value.and_then(Replaces::parse);
+    dialog.is_some_and(|dialog| token_in(shared, &dialog).is_some())
+}
+
+/// The same for the leg whose place the sender of an INVITE wants. A lamp's name for a leg has no
+/// MAC, so that it can name an entry that never comes.
+pub fn wanted_ahead(shared: &Shared, request: &Request, from: &Caller) -> Option<u64> {
+    let value = request.headers.get(&HeaderName::Replaces)?;
+    let dialog = Replaces::parse(value).filter(|_| from.is_proven())?;
+    if dialog.to_tag == PICKUP_TAG {
+        return ahead(shared, leg_of_lamp(&dialog, from)?);
+    }
+    entry_ahead(shared, &dialog)
+}
+
+/// Waits until this node has applied an entry, or for a moment if there is no such entry.
+pub async fn catch_up(shared: &Shared, index: u64) {
+    let applied = shared.cluster.wait_applied(index);
+    // Without it, the leg is unknown and the request is refused.
+    drop(tokio::time::timeout(limits::CATCH_UP, applied).await);
+}
+
+/// The live leg of a dialog.
+pub fn leg_named(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
+    let endpoint = shared.endpoint()?;
+    let tokens = endpoint.tokens();
+    // Some phones write the tags as they see them, not as we do.
+    let (to, from) = (&dialog.to_tag, &dialog.from_tag);
+    let named = [(to, from), (from, to)].into_iter();
+    let mut named = named.filter_map(|(ours, theirs)| Some((tokens.from_tag(ours)?, theirs)));
+    let (token, theirs) = named.next()?;
+    let leg = peer_relay::leg_of(token);
+    let (call, sip_call_id, checkpoint) = {
+        let state = shared.state.read();
+        let call = state.call_with(leg)?;
+        let row = call.leg(leg).filter(|row| row.is_live())?;
+        (call.id, row.sip_call_id.clone(), row.checkpoint.clone())
+    };
+    let is_named = dialog.call_id == sip_call_id || dialog.call_id == tokens.call_id(token);
+    let known = checkpoint.as_deref();
+    let known = known.and_then(|bytes| Checkpoint::read(bytes, &shared.vault));
+    let known = known.and_then(|known| known.dialog(endpoint, leg));
+    let is_peer = known.is_none_or(|known| known.remote_tag == *theirs);
+    (is_named && is_peer).then_some(OtherLeg { call, leg })
+}
+
+/// The caller's leg of a call for which we have sent nothing but 100, so that its phone knows no tag of ours. A Call-ID
+/// alone proves nothing: this is for a REFER, where `apply` checks that both legs are those of one party.
+pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
+    if !dialog.to_tag.is_empty() {
+        return None;
+    }
+    let state = shared.state.read();
+    state.calls.values().find_map(|call| {
+        let caller = call.caller().filter(|leg| leg.is_live())?;
+        let is_named = caller.answered_at.is_none() && caller.sip_call_id == dialog.call_id;
+        let (call, leg) = (call.id, caller.id);
+        is_named.then_some(OtherLeg { call, leg })
+    })
+}
+
+/// The leg whose place the sender of an INVITE wants, if it names one.
+///
+/// # Errors
+/// The cause for which the INVITE is refused.
+pub fn wanted(
+    shared: &Shared,
+    request: &Request,
+    from: &Caller,
+) -> Result<Option<OtherLeg>, Cause> {
+    let mut values = request.headers.get_all(&HeaderName::Replaces);
+    let Some(value) = values.next() else {
+        return Ok(None);
+    };
+    let dialog = Replaces::parse(value).filter(|_| values.next().is_none());
+    let dialog = dialog.ok_or(MALFORMED)?;
+    if !from.is_proven() {
+        return Err(Cause::NO_DIALOG);
+    }
+    let leg = if dialog.to_tag == PICKUP_TAG {
+        leg_of_lamp(&dialog, from).and_then(|leg| leg_rung(shared, leg))
+    } else {
+        leg_named(shared, &dialog)
+    };
+    let leg = leg.ok_or(Cause::NO_DIALOG)?;
+    let is_answered = {
+        let state = shared.state.read();
+        let call = state.calls.get(&leg.call);
+        let row = call.and_then(|call| call.leg(leg.leg));
+        row.is_some_and(|row| row.answered_at.is_some())
+    };
+    if dialog.early_only && is_answered {
+        return Err(Cause::BUSY);
+    }
+    Ok(Some(leg))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_phones_of_the_house_name_a_leg_by_its_lamp() {
+        let leg = LegId::from_parts(7, 1);
+        let dialog = Replaces {
+            call_id: leg.to_string(),
+            to_tag: PICKUP_TAG.to_owned(),
+            from_tag: PICKUP_TAG.to_owned(),
+            early_only: false,
+        };
+        let phone = Caller::at_extension("1001".into());
+        assert_eq!(leg_of_lamp(&dialog, &phone), Some(leg));
+        let over_trunk = Caller {
+            extension: None,
+            trunk: Some("telco".into()),
+            ..phone
+        };
+        assert_eq!(leg_of_lamp(&dialog, &over_trunk), None);
+    }
+}

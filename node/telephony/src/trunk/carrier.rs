@@ -1,0 +1,403 @@
+//! Calls to and from a carrier: the account whose password answers its challenges, the way its calls
+//! are recognised, and how numbers and addresses are written there.
+//!
+//! A registration names a service address and a user part that nobody can guess. A call to that
+//! user comes from the carrier, whatever its source address; so does a call from an address of the
+//! registrar. The registration itself is kept by [`super::registration`].
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use strowger_core::call::Shown;
+use strowger_core::ids::{CallId, TenantId, TrunkName};
+use strowger_core::site::{CallerId, Site, TrunkSpec};
+use strowger_core::state::Of;
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_sip::credentials::Credentials;
+use strowger_sip::leg::Leg;
+use strowger_sip::message::{HeaderName, NameAddr, Request, Uri, escape_user, host_of};
+use strowger_sip::transport::Flow;
+
+use super::dns::hosts;
+use crate::Shared;
+use crate::legs::flows_to;
+use crate::limits;
+use crate::security::internal_phones;
+
+/// The user part of the address that is registered for a trunk.
+pub fn line_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> String {
+    shared.vault.alias(&format!("line {tenant} {trunk}"))
+}
+
+/// The caller as the carrier of a trunk is told: the number has the form of those that are called there.
+pub fn shown_over(shared: &Shared, trunk: &Of<TrunkName>, shown: Shown) -> Shown {
+    let state = shared.state.read();
+    let site = state.site(&trunk.0);
+    let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));
+    match spec {
+        Some((site, spec)) => Shown {
+            number: numbering::shown_over(site, spec, &shown.number),
+            ..shown
+        },
+        None => shown,
+    }
+}
+
+/// Name and password for the challenges of a trunk's carrier, and the realms that get an answer.
+/// `None` for a trunk without an account.
+pub fn credentials(shared: &Shared, trunk: &Of<TrunkName>) -> Option<Credentials> {
+    let (user, realms) = {
+        let state = shared.state.read();
+        let spec = state.site(&trunk.0)?.trunks.get(&trunk.1)?;
+        let account = spec.account.as_ref()?;
+        let row = state.trunks.get(trunk);
+        let learnt = row.and_then(|row| row.registration.as_ref()?.realm.clone());
+        let host = || Some(Uri::parse(account.registrar.as_ref()?)?.host);
+        let realms = match &account.realm {
+            Some(realm) => vec![realm.clone()],
+            None => host().into_iter().chain(learnt).collect(),
+        };
+        (account.login().to_owned(), realms)
+    };
+    let rows = shared.cluster.rows();
+    let password = shared.vault.account_password(&*rows, &trunk.0, &trunk.1)?;
+    Some(Credentials {
+        user,
+        password,
+        realms,
+    })
+}
+
+/// Lets a leg over this trunk answer the challenges of its carrier. Legs that we call can do so
+/// from the beginning.
+pub fn authenticate(shared: &Shared, trunk: Option<&Of<TrunkName>>, sip: &Leg) {
+    if let Some(credentials) = trunk.and_then(|trunk| credentials(shared, trunk)) {
+        sip.authenticate_as(credentials);
+    }
+}
+
+/// The trunk over which a request comes: the one whose registered address it is for, else the first
+/// one with its source address, unless a phone of the house is there.
+pub fn trunk_of<'s>(
+    shared: &Shared,
+    site: &'s Site,
+    request: &Request,
+    remote: SocketAddr,
+) -> Option<&'s TrunkName> {
+    let source = remote.ip();
+    let registered = || {
+        site.trunks
+            .iter()
+            .filter(|(_, trunk)| trunk.registrar().is_some())
+    };
+    let user = request.uri.user_text().unwrap_or_default();
+    let mut lines = registered();
+    let line = lines.find(|(name, _)| is_line(shared, site, name, &user));
+    let of_carrier = |trunk: &TrunkSpec| {
+        let mut hosts = hosts(trunk);
+        hosts.any(|host| shared.names.addresses(&host).contains(&source))
+    };
+    let by_address = || {
+        let mut trunks = site.trunks.iter();
+        let named = trunks.find(|(_, trunk)| is_source(trunk, source));
+        let found = named.or_else(|| registered().find(|(_, trunk)| of_carrier(trunk)));
+        found.filter(|(_, trunk)| {
+            let is_far_end = internal_phones::names_host(trunk, source) || of_carrier(trunk);
+            let state = shared.state.read();
+            !internal_phones::is_phone(&state, site, request, (remote, is_far_end))
+        })
+    };
+    line.or_else(by_address).map(|(name, _)| name)
+}
+
+/// True for an address that the trunk names in `sources`.
+pub fn is_source(trunk: &TrunkSpec, source: IpAddr) -> bool {
+    let mut sources = trunk.sources.iter();
+    sources.any(|network| network.contains(&source))
+}
+
+fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool {
+    let line = line_user(shared, &site.tenant, trunk);
+    // Hashes are compared in constant time.
+    blake3::hash(line.as_bytes()) == blake3::hash(user.as_bytes())
+}
+
+/// The dialled number of an INVITE. A carrier that calls the address we registered, or our account,
+/// names the number elsewhere: in P-Called-Party-ID (RFC 7315 §4.2), or in To. If it names none, as
+/// Asterisk does that dials an account, the call is for the number of the account.
+pub fn dialled(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
+    let is_contact = |trunk: &TrunkName, user: &str| is_line(shared, site, trunk, user);
+    called(&shared.directories.of(site), site, request, is_contact)
+}
+
+/// The same; `is_contact` knows the user that we registered for a trunk.
+fn called(
+    directory: &Directory,
+    site: &Site,
+    request: &Request,
+    is_contact: impl Fn(&TrunkName, &str) -> bool,
+) -> Option<Subscriber> {
+    let own = Subscriber::of(&request.uri)?;
+    let is_ours = |name: &TrunkName, trunk: &TrunkSpec, user: &str| {
+        let account = trunk.account.as_ref();
+        let account = account.filter(|account| account.registrar.is_some());
+        account.is_some_and(|account| account.user == user || is_contact(name, user))
+    };
+    let mut trunks = site.trunks.iter();
+    let Some((name, trunk)) = trunks.find(|(name, trunk)| is_ours(name, trunk, &own.text)) else {
+        return Some(own);
+    };
+    let called = request.headers.get(&HeaderName::PCalledPartyId);
+    let called = called.and_then(NameAddr::parse);
+    let named = called.into_iter().chain(request.headers.to());
+    let mut named = named.filter_map(|named| Subscriber::of(&named.uri));
+    let other = named.find(|named| !is_ours(name, trunk, &named.text));
+    // Phones may dial the digits of an account too, and mean a number outside.
+    if other.is_none() && !numbering::is_number(&own.text) {
+        return number_of(directory, site, trunk);
+    }
+    other.or(Some(own))
+}
+
+/// The number of our account, for calls that name none: the account itself, unless the site has only the
+/// number that the trunk always shows.
+fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Subscriber> {
+    let account = &trunk.account.as_ref()?.user;
+    let shown = match &trunk.caller_id {
+        CallerId::Fixed(number) => Some(number),
+        CallerId::Own { .. } => None,
+    };
+    let written = |text: &String| Subscriber {
+        text: text.clone(),
+        in_context: None,
+    };
+    let mut numbers = std::iter::once(account).chain(shown).map(written);
+    let known = numbers.find(|number| {
+        let own = directory.find_here(site, number);
+        site.numbers.contains_key(&own)
+    });
+    known.or_else(|| Some(written(account)))
+}
+
+/// Orders servers with weights for a call out. Each call draws anew, but not over a trunk that
+/// registers: its registrar may know us at one of its servers only. Every node comes to the same
+/// result.
+pub fn draw(shared: &Shared, trunk: Option<&Of<TrunkName>>, call: CallId) -> u64 {
+    let registers = |trunk: &&Of<TrunkName>| {
+        let state = shared.state.read();
+        let site = state.site(&trunk.0);
+        let spec = site.and_then(|site| site.trunks.get(&trunk.1));
+        spec.is_some_and(|spec| spec.registrar().is_some())
+    };
+    // The site's own weights are drawn by the number itself.
+    trunk
+        .filter(registers)
+        .map_or(!call.0, |trunk| line_draw(shared, trunk))
+}
+
+/// The same for a trunk that registers.
+pub fn line_draw(shared: &Shared, (tenant, trunk): &Of<TrunkName>) -> u64 {
+    let line = blake3::hash(line_user(shared, tenant, trunk).as_bytes());
+    let [a, b, c, d, e, f, g, h, ..] = *line.as_bytes();
+    u64::from_be_bytes([a, b, c, d, e, f, g, h])
+}
+
+/// The paths to the proxy that a registrar has named, unless they are in the clear and those `before` are
+/// not: then the call goes to the server where we registered over TLS, which knows that proxy.
+fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
+    let are_secure = |flows: &[Flow]| flows.iter().all(|flow| flow.protocol.is_secure());
+    if !before.is_empty() && are_secure(&before) && !are_secure(&named) {
+        return before;
+    }
+    named
+}
+
+/// An INVITE on its way out, as far as it depends on the carrier.
+pub struct Way {
+    /// Request-URI.
+    pub uri: Uri,
+    /// The paths it can take, the best first. Only to a host name there are several.
+    pub flows: Vec<Flow>,
+    /// Route values, the nearest proxy first.
+    pub route: Vec<String>,
+    /// The host in the caller's address.
+    pub host: String,
+    /// Our account, if it stands in From in the place of the caller's number.
+    pub account: Option<String>,
+    /// Answers the far end's challenges.
+    pub credentials: Option<Credentials>,
+}
+
+impl Way {
+    /// The way of a call for a far end without wishes, which knows us by `address`.
+    pub fn new(uri: Uri, flows: Vec<Flow>, route: &[String], address: IpAddr) -> Self {
+        Self {
+            uri,
+            flows,
+            route: route.to_vec(),
+            host: host_of(address),
+            account: None,
+            credentials: None,
+        }
+    }
+
+    /// The same as the carrier of a trunk wants it: the number in its form, and if we register
+    /// there, the server that knows us, our address as it is registered, the carrier's domain in
+    /// the caller's address, and the proxies that the registrar has named.
+    pub fn over(mut self, shared: &Shared, trunk: &Of<TrunkName>) -> Self {
+        self.credentials = credentials(shared, trunk);
+        let (calls_registrar, registration, registered) = {
+            let state = shared.state.read();
+            let site = state.site(&trunk.0);
+            let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));
+            let Some((site, spec)) = spec else {
+                return self;
+            };
+            self.account = spec.account_in_from().map(str::to_owned);
+            if let Some(number) = self.uri.user_text() {
+                let sent = numbering::sent_over(site, spec, &number);
+                if sent != number {
+                    self.uri.user = Some(escape_user(&sent));
+                }
+            }
+            let Some(registrar) = spec.registrar().and_then(Uri::parse) else {
+                return self;
+            };
+            let calls_registrar = self.uri.host.eq_ignore_ascii_case(&registrar.host);
+            self.host = registrar.host;
+            let row = state.trunks.get(trunk);
+            let registration = row.and_then(|row| row.registration.clone());
+            let Some(registration) = registration.filter(|known| known.is_up) else {
+                return self;
+            };
+            (calls_registrar, registration, state.carrier_address(trunk))
+        };
+        // The site may send calls elsewhere than to the registrar, and then knows the way.
+        let first = registration.route.first().filter(|_| calls_registrar);
+        let first = first.and_then(|route| NameAddr::parse(route));
+        if let Some((first, address)) = first.zip(registered) {
+            let flows = flows_to(shared, &first.uri, address, line_draw(shared, trunk));
+            if !flows.is_empty() {
+                self.flows = as_secure(std::mem::take(&mut self.flows), flows);
+                self.route.clone_from(&registration.route);
+            }
+        }
+        shared.names.prefer(registration.server, &mut self.flows);
+        for flow in &mut self.flows {
+            let ours = registered.and_then(|ours| shared.face(ours, flow.remote.ip()));
+            flow.local.set_ip(ours.unwrap_or(flow.local.ip()));
+        }
+        self
+    }
+
+    /// Leaves out addresses that did not take the call, and those for which this turn of their host
+    /// has no time. If no other is left, one of them gets it once more.
+    pub fn leave_out(&mut self, tried: &[SocketAddr]) {
+        let last = self.flows.first().copied();
+        self.flows.retain(|flow| !tried.contains(&flow.remote));
+        let left = limits::ADDRESSES_PER_TURN.saturating_sub(tried.len());
+        self.flows.truncate(left.max(1));
+        if self.flows.is_empty() {
+            self.flows.extend(last);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_sip::message::{Message, parse};
+    use strowger_sip::transport::Protocol;
+
+    use super::*;
+
+    /// A site with the number 030555010, and a registered trunk that has these lines.
+    fn site(trunk: &str) -> Site {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+             domain = \"t.example\"\ncountry = \"49\"\narea = \"30\"\n\
+             [[extension]]\nrange = \"1001\"\n\
+             [[number]]\nnumber = \"030555010\"\ntarget = \"extension:1001\"\n\
+             [[trunk]]\nname = \"telco\"\nauth = \"register\"\n\
+             registrar = \"sip:telco.example\"\npassword_file = \"telco.secret\"\n{trunk}"
+        );
+        let files = BTreeMap::from([("telco.secret".to_owned(), b"geheim\n".to_vec())]);
+        let read = strowger_site::read("site.toml", &text, &files);
+        read.expect("valid").site
+    }
+
+    /// An INVITE to a user, with another one in To.
+    fn invite(user: &str, to: &str) -> Request {
+        let text = format!(
+            "INVITE sip:{user}@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\n\
+             Call-ID: c\r\nFrom: <sip:030123450@h>;tag=1\r\nTo: <sip:{to}@h>\r\n\
+             CSeq: 1 INVITE\r\n\r\n"
+        );
+        match parse(text.as_bytes()) {
+            Ok(Message::Request(request)) => request,
+            other => panic!("{user}: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn call_to_the_registered_contact_is_for_the_accounts_number() {
+        let number = "user = \"4930555010\"\n";
+        let name = "user = \"co1\"\ncaller_id = \"fixed:+4930555010\"\n";
+        let other = "user = \"4930555019\"\ncaller_id = \"fixed:+4930555010\"\n";
+        // The trunk, the users in the Request-URI and in To, and the number as the site writes it.
+        for (trunk, user, to, wanted) in [
+            (number, "wgx4", "wgx4", "030555010"),
+            (number, "wgx4", "4930555010", "030555010"),
+            (number, "wgx4", "+4930555011", "+4930555011"),
+            (number, "4930555010", "1001", "1001"),
+            (name, "wgx4", "wgx4", "030555010"),
+            (name, "co1", "co1", "030555010"),
+            (name, "1001", "wgx4", "1001"),
+            ("user = \"co1\"\n", "wgx4", "wgx4", "co1"),
+            (other, "wgx4", "wgx4", "030555010"),
+            // A phone dials these digits.
+            (other, "4930555019", "4930555019", "4930555019"),
+        ] {
+            let site = site(trunk);
+            let directory = Directory::of(&site);
+            let is_contact = |_: &TrunkName, user: &str| user == "wgx4";
+            let dialled = called(&directory, &site, &invite(user, to), is_contact);
+            let dialled = dialled.expect("a number");
+            let found = directory.find_here(&site, &dialled);
+            assert_eq!(found, wanted, "{user}, {to} at {trunk}");
+        }
+    }
+
+    #[test]
+    fn a_proxy_named_in_the_clear_ends_no_encryption() {
+        let to = |protocol, n: u8| {
+            let ours = SocketAddr::from(([192, 0, 2, 99], 5_061));
+            vec![Flow::new(protocol, ours, ([192, 0, 2, n], 5_061).into())]
+        };
+        let (udp, tls) = (Protocol::Udp, Protocol::Tls);
+        assert_eq!(as_secure(to(tls, 1), to(udp, 2)), to(tls, 1));
+        assert_eq!(as_secure(to(tls, 1), to(tls, 2)), to(tls, 2));
+        assert_eq!(as_secure(to(udp, 1), to(udp, 2)), to(udp, 2));
+    }
+
+    #[test]
+    fn one_turn_of_a_host_has_only_some_of_its_addresses() {
+        let ours = SocketAddr::from(([192, 0, 2, 99], 5_060));
+        let to = |n: u8| Flow::udp(ours, SocketAddr::from(([192, 0, 2, n], 5_060)));
+        let mut tried = Vec::new();
+        loop {
+            let uri = Uri::parse("sip:1@telco.example").expect("a URI");
+            let mut way = Way::new(uri, (1..=9).map(to).collect(), &[], ours.ip());
+            way.leave_out(&tried);
+            let next = way.flows[0].remote;
+            assert!(!tried.contains(&next), "{next}");
+            tried.push(next);
+            if way.flows.len() == 1 {
+                break;
+            }
+        }
+        assert_eq!(tried.len(), limits::ADDRESSES_PER_TURN);
+    }
+}

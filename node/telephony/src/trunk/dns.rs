@@ -1,0 +1,383 @@
+//! Addresses of the hosts that trunks name: looked up ahead and kept, so that no call waits for a
+//! name server.
+//!
+//! Each node asks for itself. The state machine knows hosts only by the names in the site. The order
+//! in which addresses are tried follows from the records and the call alone, so that all nodes have
+//! the same one. Only an address that has not answered a node comes last there for a while.
+
+mod resolver;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use strowger_actors::wake::WakeHub;
+use strowger_core::ids::TrunkName;
+use strowger_core::operations::condition::Severity;
+use strowger_core::site::TrunkSpec;
+use strowger_core::state::State;
+use strowger_platform::alarms::Conditions;
+use strowger_platform::fault::code;
+use strowger_sip::message::{NameAddr, Uri};
+use strowger_sip::transport::{Flow, Protocol};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout};
+use tracing::info;
+
+use self::resolver::{Found, Servers};
+use crate::Shared;
+use crate::network::dual_stack::Families;
+
+/// Records are used for as long as they say, but never for less or more than this.
+const AGE_MIN: Duration = Duration::from_secs(5);
+const AGE_MAX: Duration = Duration::from_secs(300);
+/// Pause before a host is looked up again about which name servers said nothing, or not everything.
+const AGAIN: Duration = Duration::from_secs(5);
+/// How often it is checked which hosts are named.
+const LOOK: Duration = Duration::from_secs(5);
+/// Hosts looked up at a time.
+const AT_ONCE: usize = 64;
+/// How long one look-up may take. It can be several questions, each of them repeated.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// Failures in a row after which operators are told: at once when the host has no known address, and
+/// after a minute or more when the last known ones are still used.
+const FAILURES_TOLD: u32 = 2;
+const FAILURES_TOLD_LATE: u32 = 12;
+
+/// How long an address is tried last that has not answered; twice as long each further time.
+const REST: Duration = Duration::from_secs(60);
+const REST_MAX: Duration = Duration::from_secs(600);
+
+/// A host as URIs name it: what has to be looked up.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Host {
+    /// In small letters.
+    name: String,
+    port: Option<u16>,
+    protocol: Option<Protocol>,
+}
+
+impl Host {
+    /// The host in a URI; `None` if that has an address.
+    fn of(uri: &Uri) -> Option<Self> {
+        uri.socket_address().is_none().then(|| Self {
+            name: uri.host.to_ascii_lowercase(),
+            port: uri.port,
+            protocol: protocol_of(uri),
+        })
+    }
+}
+
+/// The protocol that a URI asks for, of those over which we can call.
+pub fn protocol_of(uri: &Uri) -> Option<Protocol> {
+    Protocol::of(uri).filter(|one| !one.is_of_browsers())
+}
+
+/// An address at which a host can be called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Remote {
+    /// How it is called.
+    pub protocol: Protocol,
+    /// The address.
+    pub address: SocketAddr,
+}
+
+/// An address that has not answered.
+#[derive(Clone, Copy, Debug)]
+struct Rest {
+    until: Instant,
+    lasts: Duration,
+}
+
+/// The known addresses of hosts.
+#[derive(Debug, Default)]
+pub struct DnsCache {
+    known: RwLock<BTreeMap<Host, Servers>>,
+    resting: Mutex<BTreeMap<SocketAddr, Rest>>,
+    /// Signals a changed DNS result.
+    pub(crate) changed: tokio::sync::watch::Sender<()>,
+}
+
+impl DnsCache {
+    /// The addresses of the host in a URI that are reached, in the order in which they are tried. `draw`
+    /// orders servers with weights.
+    pub fn remotes(&self, uri: &Uri, reached: Families, draw: u64) -> Vec<Remote> {
+        let Some(host) = Host::of(uri) else {
+            let protocol = protocol_of(uri).unwrap_or(Protocol::Udp);
+            let address = uri.socket_address().filter(|one| reached.have(one.ip()));
+            let remote = address.map(|address| Remote { protocol, address });
+            return remote.into_iter().collect();
+        };
+        let known = self.known.read();
+        let Some(servers) = known.get(&host) else {
+            return Vec::new();
+        };
+        let mut remotes = servers.in_turn(draw);
+        remotes.retain(|remote| reached.have(remote.ip()));
+        remotes.sort_by_cached_key(|address| self.rests(*address));
+        let remotes = remotes.into_iter().map(|address| Remote {
+            protocol: servers.protocol,
+            address,
+        });
+        remotes.collect()
+    }
+
+    /// True while an address is tried last because it has not answered.
+    fn rests(&self, address: SocketAddr) -> bool {
+        let resting = self.resting.lock();
+        let rest = resting.get(&address);
+        rest.is_some_and(|rest| rest.until > Instant::now())
+    }
+
+    /// Puts the path to this server first, unless the server has not answered.
+    pub fn prefer(&self, server: Option<SocketAddr>, flows: &mut [Flow]) {
+        let server = server.filter(|server| !self.rests(*server));
+        flows.sort_by_key(|flow| Some(flow.remote) != server);
+    }
+
+    /// The addresses of the host in a URI.
+    pub fn addresses(&self, uri: &Uri) -> Vec<IpAddr> {
+        if let Some(address) = uri.socket_address() {
+            return vec![address.ip()];
+        }
+        let known = self.known.read();
+        let servers = Host::of(uri).and_then(|host| known.get(&host));
+        let addresses = servers.map(|servers| servers.in_turn(0));
+        let addresses = addresses.into_iter().flatten();
+        addresses.map(|address| address.ip()).collect()
+    }
+
+    /// The protocol over which the host in a URI is called.
+    pub fn protocol(&self, uri: &Uri) -> Protocol {
+        let known = self.known.read();
+        let servers = Host::of(uri).and_then(|host| known.get(&host));
+        let protocol = servers.map(|servers| servers.protocol);
+        protocol.or(protocol_of(uri)).unwrap_or(Protocol::Udp)
+    }
+
+    /// An address has not answered: others of its host come first for a while.
+    pub fn silent(&self, address: SocketAddr) {
+        let is_known = {
+            let known = self.known.read();
+            let mut all = known.values().flat_map(|servers| servers.in_turn(0));
+            all.any(|one| one == address)
+        };
+        if !is_known {
+            return;
+        }
+        let now = Instant::now();
+        let mut resting = self.resting.lock();
+        resting.retain(|_, rest| rest.until + REST_MAX > now);
+        let rest = resting.entry(address).or_insert(Rest {
+            until: now,
+            lasts: REST / 2,
+        });
+        if rest.until <= now {
+            rest.lasts = (rest.lasts * 2).min(REST_MAX);
+            rest.until = now + rest.lasts;
+        }
+    }
+
+    /// An address answers.
+    pub fn answers(&self, address: SocketAddr) {
+        self.resting.lock().remove(&address);
+    }
+
+    /// The addresses at which the host in a URI can be called now, as people read them: those of its name, or the one
+    /// that stands there.
+    pub fn shown(&self, uri: &str, reached: Families) -> Vec<String> {
+        let all = Uri::parse(uri).map(|uri| self.remotes(&uri, reached, 0));
+        let all = all.into_iter();
+        let shown = |one: Remote| {
+            let protocol = one.protocol.as_str().to_ascii_lowercase();
+            format!("{}/{protocol}", one.address)
+        };
+        all.flatten().map(shown).collect()
+    }
+
+    /// Takes in the result of a look-up.
+    fn found(&self, host: &Host, servers: Servers) {
+        let mut known = self.known.write();
+        if known.get(host) != Some(&servers) {
+            let (addresses, protocol) = (servers.in_turn(0), servers.protocol);
+            let name = &host.name;
+            info!(
+                name,
+                ?addresses,
+                ?protocol,
+                "a host of a trunk has these addresses"
+            );
+            known.insert(host.clone(), servers);
+            self.changed.send_replace(());
+        }
+    }
+}
+
+/// The URIs of the exchanges at the other end of a trunk.
+pub fn hosts(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
+    let destinations = trunk.destinations.iter().map(|choice| choice.what.as_str());
+    let all = destinations.chain(trunk.registrar());
+    all.filter_map(Uri::parse)
+}
+
+/// How the look-ups of one host stand.
+struct LookUps {
+    /// A trunk that names it.
+    trunk: TrunkName,
+    /// When it is looked up next; `None` while that is under way.
+    due: Option<Instant>,
+    /// Look-ups in a row that found nothing.
+    failures: u32,
+}
+
+/// Looks up the hosts of all trunks, for ever. Asks these name servers, or those of this machine if
+/// none are given.
+pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) {
+    let mut site = wakes.site();
+    let mut look_ups: BTreeMap<Host, LookUps> = BTreeMap::new();
+    let mut asking = JoinSet::new();
+    let servers: Arc<[SocketAddr]> = servers.into();
+    loop {
+        follow(&shared, &mut look_ups);
+        let now = Instant::now();
+        for (host, own) in &mut look_ups {
+            if asking.len() < AT_ONCE && own.due.is_some_and(|due| due <= now) {
+                own.due = None;
+                let before = shared.names.known.read().get(host).cloned();
+                asking.spawn(ask(Arc::clone(&servers), host.clone(), before));
+            }
+        }
+        let dues = look_ups.values().filter_map(|own| own.due);
+        let next = dues.min().filter(|_| asking.len() < AT_ONCE);
+        let next = next.map_or(now + LOOK, |next| next.min(now + LOOK));
+        tokio::select! {
+            _ = site.changed() => {}
+            Some(answer) = asking.join_next() => match answer {
+                Ok((host, found)) => note(&shared, &mut look_ups, &host, found),
+                Err(why) => {
+                    info!(%why, "a look-up has failed");
+                    for own in look_ups.values_mut() {
+                        own.due.get_or_insert(now + AGAIN);
+                    }
+                }
+            },
+            () = sleep_until(next) => {}
+        }
+    }
+}
+
+/// Takes in which hosts are named now.
+fn follow(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>) {
+    let named = named(&shared.state.read());
+    look_ups.retain(|host, _| {
+        let stays = named.contains_key(host);
+        if !stays {
+            shared.names.known.write().remove(host);
+            shared.conditions.clear(code::NAME_UNKNOWN, &host.name);
+        }
+        stays
+    });
+    for (host, trunk) in named {
+        let own = look_ups.entry(host).or_insert_with(|| LookUps {
+            trunk: trunk.clone(),
+            due: Some(Instant::now()),
+            failures: 0,
+        });
+        own.trunk = trunk;
+    }
+}
+
+/// The hosts whose addresses are not written in the sites, each with a trunk that names it: as
+/// registrar or destination, or because its registrar sends calls there.
+fn named(state: &State) -> BTreeMap<Host, TrunkName> {
+    let sites = state.sites.values();
+    let trunks = sites.flat_map(|row| &row.site.trunks);
+    let own = trunks.flat_map(|(name, trunk)| hosts(trunk).map(move |uri| (uri, name)));
+    let proxies = state.trunks.values().filter_map(|row| {
+        let first = row.registration.as_ref()?.route.first()?;
+        Some((NameAddr::parse(first)?.uri, &row.name))
+    });
+    let all = own.chain(proxies);
+    let named = all.filter_map(|(uri, name)| Some((Host::of(&uri)?, name.clone())));
+    named.collect()
+}
+
+async fn ask(
+    servers: Arc<[SocketAddr]>,
+    host: Host,
+    before: Option<Servers>,
+) -> (Host, Result<Found, String>) {
+    // Made anew each time, so that changes of this machine's settings are followed.
+    let resolver = tokio::task::spawn_blocking(move || resolver::resolver(&servers)).await;
+    let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
+    let found = match resolver {
+        Ok(resolver) => {
+            let asking = resolver::look_up(&resolver, &host, before.as_ref());
+            let late = |_| Err("no name server answers in time".to_owned());
+            timeout(PATIENCE, asking).await.unwrap_or_else(late)
+        }
+        Err(why) => Err(why),
+    };
+    (host, found)
+}
+
+/// Refuses a host that none of our service addresses can call.
+fn callable(found: Found, reached: Families) -> Result<Found, String> {
+    let addresses = found.servers.in_turn(0);
+    if addresses.iter().any(|address| reached.have(address.ip())) {
+        return Ok(found);
+    }
+    let family = if reached.four { "IPv6" } else { "IPv4" };
+    Err(format!(
+        "it has {family} addresses only, and no service address is one"
+    ))
+}
+
+/// Takes in the result of a look-up. Without one the last known addresses stay.
+fn note(
+    shared: &Shared,
+    look_ups: &mut BTreeMap<Host, LookUps>,
+    host: &Host,
+    found: Result<Found, String>,
+) {
+    let Some(own) = look_ups.get_mut(host) else {
+        // The site does not name it any more.
+        return;
+    };
+    let pause = match found.and_then(|found| callable(found, shared.families())) {
+        Ok(found) => {
+            shared.names.found(host, found.servers);
+            own.failures = 0;
+            shared.conditions.clear(code::NAME_UNKNOWN, &host.name);
+            found.lasts.map_or(AGAIN, |age| age.clamp(AGE_MIN, AGE_MAX))
+        }
+        Err(why) => {
+            own.failures = own.failures.saturating_add(1);
+            let is_known = shared.names.known.read().contains_key(host);
+            tell(&shared.conditions, host, own, (is_known, &why));
+            AGAIN
+        }
+    };
+    own.due = Some(Instant::now() + pause);
+}
+
+/// Tells operators that a name cannot be found.
+fn tell(conditions: &Conditions, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
+    let (name, trunk) = (&host.name, &own.trunk);
+    let mut what = format!("the host {name} of trunk {trunk} cannot be found: {why}");
+    let (severity, patience) = if is_known {
+        what.push_str("; calls go to its last known addresses");
+        (Severity::Warning, FAILURES_TOLD_LATE)
+    } else {
+        (Severity::Critical, FAILURES_TOLD)
+    };
+    if own.failures >= patience {
+        let next = "check the name in the site, and the name servers of this node";
+        conditions.raise(code::NAME_UNKNOWN, name, severity, what, next);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,223 @@
+//! Calls whose answer nobody acknowledges. Over UDP anybody can forge the address by which a trunk is known, but a
+//! forger never gets our answer: no ACK follows.
+//!
+//! Which of a trunk's calls are forged is not known before, so nothing is refused for it. After a few answers without
+//! ACK, calls that lack theirs leave most of the trunk's channels to others
+//! ([`AckProof::Doubted`]), and an alarm tells of them: the way between the carrier and us may be broken as well.
+//!
+//! A node has only so many places for calls without ACK. When they run short, the answer that has waited longest is
+//! given up, as a TCP stack does with half-open connections (RFC 4987 §3.4): a carrier needs its place for a round trip.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_core::call::{AckProof, Caller};
+use strowger_core::ids::{LegId, TrunkName};
+use strowger_core::limits::ACK_LATE_MS;
+use strowger_core::site::Site;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity, wall};
+use strowger_platform::fault::code;
+use strowger_sip::limits::ACK_HURRIED;
+use strowger_sip::transport::{Flow, Protocol};
+
+use super::carrier;
+use crate::Shared;
+use crate::audio::allowed_hosts::{Contact, FarEnd};
+
+/// So many answers without ACK within [`WITHIN_MS`] are no chance.
+const ANSWERS_MIN: usize = 3;
+/// See [`ANSWERS_MIN`].
+const WITHIN_MS: u64 = 60_000;
+/// The alarm ends this long after the last of them, ms.
+const STANDS_MS: u64 = 600_000;
+
+/// While calls over a trunk are doubted and places run short, an answer waits at least this long for its ACK: a round trip
+/// to another continent.
+const ROUND_TRIP: Duration = Duration::from_millis(200);
+
+/// The answers of this node to calls over each trunk, and which of them had no ACK.
+#[derive(Default)]
+pub struct Unacknowledged {
+    /// When the last few answers without ACK were given up.
+    lost: Mutex<BTreeMap<Of<TrunkName>, Vec<TimeMs>>>,
+    /// The answers that may still wait for their ACK, oldest first.
+    answers: Mutex<BTreeMap<Of<TrunkName>, VecDeque<Answer>>>,
+}
+
+/// Our answer to a call over a trunk.
+struct Answer {
+    leg: LegId,
+    sent_at: Instant,
+}
+
+/// Removes the oldest answer if it is at least so old, and returns its leg.
+fn take_oldest(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> Option<LegId> {
+    let oldest = answers.pop_front_if(|answer| now.duration_since(answer.sent_at) >= age);
+    oldest.map(|answer| answer.leg)
+}
+
+fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
+    let recent = lately.iter().filter(|at| now.since(**at) < WITHIN_MS);
+    recent.count() >= ANSWERS_MIN
+}
+
+impl Unacknowledged {
+    /// A call over this trunk is answered now.
+    pub(crate) fn answered(&self, trunk: &Of<TrunkName>, leg: LegId, now: Instant) {
+        let mut all = self.answers.lock();
+        let answers = all.entry(trunk.clone()).or_default();
+        // These legs have their ACK, or have ended for want of it.
+        while take_oldest(answers, ACK_HURRIED, now).is_some() {}
+        answers.push_back(Answer { leg, sent_at: now });
+    }
+
+    /// An answer to a call over this trunk has had no ACK.
+    fn note(&self, conditions: &Conditions, trunk: Of<TrunkName>, now: TimeMs) {
+        let mut all = self.lost.lock();
+        let name = trunk.1.clone();
+        let lately = all.entry(trunk).or_default();
+        if lately.len() >= ANSWERS_MIN {
+            lately.remove(0);
+        }
+        lately.push(now);
+        if are_many(lately, now) {
+            let what = format!(
+                "our answers to calls over trunk {name} are not acknowledged: somebody may forge such calls"
+            );
+            let next = "if the carrier's calls break off after 5 s, look at the way of its packets; else let the router \
+                        drop those that only claim to be the carrier's";
+            let severity = Severity::Warning;
+            conditions.raise(
+                code::TRUNK_UNACKNOWLEDGED,
+                name.as_str(),
+                severity,
+                what,
+                next,
+            );
+        }
+    }
+
+    /// True if several answers to calls over this trunk have lately had no ACK.
+    fn doubts(&self, trunk: &Of<TrunkName>, now: TimeMs) -> bool {
+        let all = self.lost.lock();
+        all.get(trunk).is_some_and(|lately| are_many(lately, now))
+    }
+
+    /// Ends the alarms whose cause is over.
+    pub(crate) fn review(&self, conditions: &Conditions, now: TimeMs) {
+        self.lost.lock().retain(|(_, name), lately| {
+            let stays = lately.last().is_some_and(|at| now.since(*at) < STANDS_MS);
+            if !stays {
+                conditions.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
+            }
+            stays
+        });
+    }
+}
+
+/// Whether the ACK has to prove that a caller is there, who has been found to be `from` by an INVITE on this path.
+pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
+    let source = flow.remote.ip();
+    let is_by_address = from.is_proven() && FarEnd::caller(site, from, source).is_doubted();
+    if flow.protocol != Protocol::Udp || !is_by_address || shared.trusts(source) {
+        return AckProof::Unneeded;
+    }
+    let trunk = from.trunk.clone();
+    let trunk = trunk.map(|trunk| (site.tenant.clone(), trunk));
+    let doubts = |trunk: &Of<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
+    if trunk.as_ref().is_some_and(doubts) {
+        AckProof::Doubted
+    } else {
+        AckProof::Awaited
+    }
+}
+
+/// The places for calls over a trunk run short, and another call comes: ends the one that has waited longest for its ACK.
+/// Only one ends, so that the others wait as long as the rate of new calls allows.
+pub(crate) fn make_room(shared: &Shared, trunk: &Of<TrunkName>) {
+    let patience = if shared.unacknowledged.doubts(trunk, wall()) {
+        ROUND_TRIP
+    } else {
+        Duration::from_millis(ACK_LATE_MS)
+    };
+    let next_late = || {
+        let mut all = shared.unacknowledged.answers.lock();
+        take_oldest(all.get_mut(trunk)?, patience, Instant::now())
+    };
+    if let Some(sip) = std::iter::from_fn(next_late).find_map(|leg| shared.legs.without_ack(leg)) {
+        sip.give_up_ack();
+    }
+}
+
+/// Our answer to a caller has had no ACK. One to a change of the session says nothing about the caller.
+pub(crate) fn answer_lost(shared: &Shared, leg: LegId) {
+    let contact = shared.legs.with(leg, |entry| entry.far.contact);
+    let call = shared.legs.call_of(leg);
+    let Some(call) = call.filter(|_| contact == Some(Contact::Answered)) else {
+        return;
+    };
+    let trunk = {
+        let state = shared.state.read();
+        let call = state.calls.get(&call);
+        call.and_then(|call| State::trunk_of(call, call.leg(leg)?))
+    };
+    if let Some(trunk) = trunk {
+        let conditions = &shared.conditions;
+        shared.unacknowledged.note(conditions, trunk, wall());
+    }
+}
+
+/// Our refusal of a call from this address has had no ACK.
+pub(crate) fn refusal_lost(shared: &Shared, source: IpAddr) {
+    let source = source.to_canonical();
+    let trunk = {
+        let state = shared.state.read();
+        let mut sites = state.sites.values().map(|row| &row.site);
+        sites.find_map(|site| {
+            let mut trunks = site.trunks.iter();
+            let own = trunks.find(|(_, trunk)| carrier::is_source(trunk, source));
+            own.map(|(name, _)| (site.tenant.clone(), name.clone()))
+        })
+    };
+    if let Some(trunk) = trunk {
+        let conditions = &shared.conditions;
+        shared.unacknowledged.note(conditions, trunk, wall());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn several_answers_without_ack_raise_an_alarm_for_a_while() {
+        let (unacknowledged, conditions) = (Unacknowledged::default(), Conditions::default());
+        let trunk = |name: &str| ("t".into(), TrunkName::from(name));
+        let start = TimeMs(1_000_000_000);
+        let lost = |after_ms: u64| {
+            unacknowledged.note(&conditions, trunk("carrier"), start.plus(after_ms));
+            unacknowledged.doubts(&trunk("carrier"), start.plus(after_ms))
+        };
+        // A packet is lost now and then.
+        assert_eq!([0, 50_000, 100_000].map(lost), [false; 3]);
+        assert!(conditions.list().is_empty());
+        assert!(lost(105_000));
+        assert!(!unacknowledged.doubts(&trunk("other"), start.plus(105_000)));
+        let last = start.plus(105_000);
+        assert!(!unacknowledged.doubts(&trunk("carrier"), last.plus(WITHIN_MS)));
+        let raised = |at: TimeMs| {
+            unacknowledged.review(&conditions, at);
+            conditions
+                .list()
+                .iter()
+                .map(|one| one.key.clone())
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(raised(last.plus(STANDS_MS - 1)), ["carrier"]);
+        assert!(raised(last.plus(STANDS_MS)).is_empty());
+    }
+}

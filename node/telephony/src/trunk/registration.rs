@@ -1,0 +1,431 @@
+//! Registration at a carrier: the SIP side of the trunk actor.
+//!
+//! The state names a service address for each trunk that registers; its holder registers that
+//! address. After a takeover the new holder goes on at once with the same contact and Call-ID and
+//! higher numbers, so the carrier sees one contact all the time. Results are proposed when they
+//! change.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use parking_lot::Mutex;
+use strowger_actors::trunk::Registration;
+use strowger_actors::wake::WakeHub;
+use strowger_core::ids::TrunkName;
+use strowger_core::state::Of;
+use strowger_core::state::command::{Command, RegistrarSeen};
+use strowger_sip::credentials::Credentials;
+use strowger_sip::message::{Request, Response, Scheme, Uri};
+use strowger_sip::registrant::{self, Registrant, RegistrationState};
+use strowger_sip::transport::{Flow, Protocol, PublicAddress};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, info, warn};
+
+use super::carrier;
+use crate::Shared;
+use crate::legs::flows_to;
+use crate::network::nat;
+
+/// The delay before a failed proposal is repeated.
+const RETRY: Duration = Duration::from_secs(1);
+/// The poll interval while an address is being bound or resolved.
+const BIND_POLL: Duration = Duration::from_millis(20);
+/// How often it is checked whether this node has a lease again. After the death of a leader it is
+/// without one for a moment, and its registrations are due then.
+const LEASE_POLL: Duration = Duration::from_millis(100);
+/// How long a REGISTER may stay without a response. SIP repeats it four times within that.
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// The same if the registrar has another address.
+const TIMEOUT_WITH_FALLBACK: Duration = Duration::from_secs(4);
+/// How long to wait for the address of a host name.
+const NAME_KNOWN: Duration = Duration::from_secs(2);
+/// How long one proposal may take.
+const PROPOSE: Duration = Duration::from_secs(2);
+/// Beginning of the year 2026, in seconds since 1970. Numbers of requests count from here.
+const YEAR_2026: u64 = 1_767_225_600;
+/// By how much these numbers rise when an address gets another holder: more than one node sends
+/// within a second.
+const NUMBERS_PER_EPOCH: u64 = 16;
+
+/// The last CSeq of each trunk. It outlives the actor, so that a restart within a second does not repeat one.
+#[derive(Default)]
+pub(crate) struct SequenceNumbers(Mutex<BTreeMap<Of<TrunkName>, Arc<AtomicU32>>>);
+
+/// The inputs of a registration that only this node can resolve. A change restarts it.
+#[derive(Clone, PartialEq, Eq)]
+struct Settings {
+    /// `None` if the cluster does not have the password.
+    password: Option<String>,
+    protocol: Protocol,
+    /// An external registrar gets this address as our contact.
+    public: Option<PublicAddress>,
+}
+
+/// Maintains a registration; after `unregister`, removes it and returns.
+pub(crate) async fn run(
+    shared: &Arc<Shared>,
+    wakes: &WakeHub,
+    plan: Registration,
+    unregister: CancellationToken,
+) {
+    let server = shared
+        .state
+        .read()
+        .trunks
+        .get(&plan.trunk)
+        .and_then(|row| row.registration.as_ref()?.server);
+    let number = Arc::clone(
+        shared
+            .register_cseqs
+            .0
+            .lock()
+            .entry(plan.trunk.clone())
+            .or_default(),
+    );
+    let line = Line {
+        shared: Arc::clone(shared),
+        registrar: plan.account.registrar.as_deref().and_then(Uri::parse),
+        plan,
+        last: Mutex::default(),
+        tried: Mutex::default(),
+        server: Mutex::new(server),
+        number,
+    };
+    while !unregister.is_cancelled() {
+        let Some(settings) = line.settings() else {
+            tokio::time::sleep(if shared.is_local { RETRY } else { BIND_POLL }).await;
+            continue;
+        };
+        let registering = async {
+            line.register(&settings, &unregister).await;
+            unregister.cancelled().await;
+        };
+        tokio::select! {
+            () = registering => {}
+            () = line.settings_changed(wakes, &settings) => {}
+        }
+    }
+}
+
+/// One registration, as its task has it.
+struct Line {
+    shared: Arc<Shared>,
+    plan: Registration,
+    registrar: Option<Uri>,
+    /// The registrar's last known addresses. A host that has left the site is not looked up any more.
+    last: Mutex<Vec<Flow>>,
+    /// Those that did not take the request that is due.
+    tried: Mutex<Vec<SocketAddr>>,
+    /// The server that accepted our registration last, here or at the node that kept it before.
+    server: Mutex<Option<SocketAddr>>,
+    number: Arc<AtomicU32>,
+}
+
+impl Line {
+    /// `None` while the address is not bound yet, or a node without quorum expects no emergency callback.
+    fn settings(&self) -> Option<Settings> {
+        let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
+        let is_bound = shared.endpoint()?.bound().contains(&self.plan.address);
+        (is_bound && (!shared.is_local || shared.may_register())).then(|| Settings {
+            password: shared
+                .vault
+                .account_password(&*shared.cluster.rows(), tenant, trunk),
+            protocol: self
+                .registrar
+                .as_ref()
+                .map_or(Protocol::Udp, |registrar| shared.names.protocol(registrar)),
+            public: nat::in_force(&shared.state.read(), shared.ports),
+        })
+    }
+
+    async fn settings_changed(&self, wakes: &WakeHub, current: &Settings) {
+        let (mut site, mut cluster, mut dns) = (
+            wakes.site(),
+            wakes.cluster(),
+            self.shared.names.changed.subscribe(),
+        );
+        // A removed account loses its password, but still has to unregister with it.
+        while self.settings().as_ref() == Some(current)
+            || self.plan.is_obsolete(&self.shared.state.read())
+        {
+            tokio::select! {
+                _ = site.changed() => {}
+                _ = cluster.changed() => {}
+                _ = dns.changed() => {}
+                () = tokio::time::sleep(RETRY), if self.shared.is_local => {}
+            }
+        }
+    }
+
+    /// Registers until the task is aborted, or until the contact is removed after `leave`.
+    async fn register(&self, settings: &Settings, leave: &CancellationToken) {
+        let Some(registrar) = self.registrar.clone() else {
+            return;
+        };
+        let Some(password) = settings.password.clone() else {
+            return self.lacks_password().await;
+        };
+        let contact = self.contact(settings, &registrar).await;
+        let mut registrant = self.registrant(password, registrar.clone(), contact);
+        let (mut told, mut is_leaving) = (true, false);
+        while let Some(due) = registrant.due() {
+            let due = if told {
+                due
+            } else {
+                due.min(Instant::now() + RETRY)
+            };
+            tokio::select! {
+                () = tokio::time::sleep_until(due.into()) => {}
+                () = leave.cancelled(), if !is_leaving => {
+                    is_leaving = true;
+                    registrant.leave(Instant::now());
+                }
+            }
+            if !self.shared.may_register() {
+                // Nothing would be sent, so that the silence would prove nothing.
+                tokio::time::sleep(LEASE_POLL).await;
+                continue;
+            }
+            // A registrar's name may have been found only now, or lead to another network.
+            registrant.reach_at(self.contact(settings, &registrar).await);
+            if let Some(request) = registrant.request(Instant::now(), self.next_number()) {
+                let response = self.exchange(request).await;
+                let status = response.as_ref().map_or(408, |response| response.status);
+                if matches!(status, 408 | 503) && self.has_other_address() {
+                    registrant.elsewhere();
+                    continue;
+                }
+                // After a challenge, the answer goes to the same address.
+                if !matches!(status, 401 | 407 | 423) {
+                    self.tried.lock().clear();
+                }
+                let response = response.as_ref().map_err(String::as_str);
+                registrant.answered(Instant::now(), rand::random(), response);
+            }
+            told = self.tell(registrant.state()).await;
+        }
+        info!(trunk = %self.plan.trunk.1, "the registration at a carrier has ended");
+    }
+
+    /// The password left the exchange with its trunk, and an earlier site came back without it.
+    async fn lacks_password(&self) {
+        let registration = RegistrationState {
+            is_failing: true,
+            answer: "the exchange has no password for it; apply the site file again".to_owned(),
+            ..RegistrationState::default()
+        };
+        while !self.tell(&registration).await {
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// Our address as the registrar reaches it. One whose own address nobody knows yet is taken to be
+    /// outside.
+    async fn contact(&self, settings: &Settings, registrar: &Uri) -> Uri {
+        let shared = &self.shared;
+        let port = shared.ports.of(settings.protocol);
+        let mut ours = SocketAddr::new(self.plan.address, port);
+        if settings.public.is_some() || shared.families_at(self.plan.address).six {
+            let flows = self.flows(registrar).await;
+            let host = flows.first().map(|flow| flow.remote.ip());
+            let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+            ours.set_ip(
+                shared
+                    .face(self.plan.address, host)
+                    .unwrap_or(self.plan.address),
+            );
+            let public = settings.public.as_ref();
+            ours = public.map_or(ours, |public| public.seen_from(host, ours));
+        }
+        let (tenant, name) = &self.plan.trunk;
+        let user = carrier::line_user(shared, tenant, name);
+        let mut contact = Uri::of_address(Some(&user), ours);
+        if registrar.scheme == Scheme::Sips {
+            // It means TLS, and both sides have to write it (RFC 3261 §8.1.1.8).
+            contact.scheme = Scheme::Sips;
+            return contact;
+        }
+        match settings.protocol.parameter().or(registrar.transport()) {
+            Some(transport) => contact.with_param("transport", Some(transport)),
+            None => contact,
+        }
+    }
+
+    /// The registration of this contact.
+    fn registrant(&self, password: String, registrar: Uri, contact: Uri) -> Registrant {
+        let (shared, account) = (&self.shared, &self.plan.account);
+        let (tenant, name) = &self.plan.trunk;
+        let known = carrier::credentials(shared, &self.plan.trunk);
+        let realms = known.map(|known| known.realms).unwrap_or_default();
+        let (is_up, has_learnt) = {
+            let state = shared.state.read();
+            let row = state.trunks.get(&self.plan.trunk);
+            let row = row.and_then(|row| row.registration.as_ref());
+            (
+                row.is_some_and(|row| row.is_up),
+                row.is_some_and(|row| row.realm.is_some()),
+            )
+        };
+        let now = Instant::now();
+        let lasts = Duration::from_secs(u64::from(account.expires_s));
+        let account = registrant::Account {
+            registrar,
+            user: account.user.clone(),
+            credentials: Credentials {
+                user: account.login().to_owned(),
+                password,
+                realms,
+            },
+            learns_realm: account.realm.is_none() && !has_learnt,
+            contact,
+            call_id: shared
+                .vault
+                .alias(&format!("call {tenant} {name} {}", self.plan.address)),
+            expires_s: account.expires_s,
+        };
+        Registrant::new(account, is_up.then(|| now + lasts), now)
+    }
+
+    /// A number that is higher than those of all earlier requests, also of other nodes.
+    fn next_number(&self) -> u32 {
+        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
+        let seconds = since_1970.map_or(0, |time| time.as_secs());
+        let epoch = self.shared.held_epoch(self.plan.address).unwrap_or(0);
+        let least = seconds.saturating_sub(YEAR_2026) + NUMBERS_PER_EPOCH * u64::from(epoch);
+        // CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
+        let least = u32::try_from(least % (1 << 31)).unwrap_or(0);
+        let next = self
+            .number
+            .load(Ordering::Relaxed)
+            .saturating_add(1)
+            .max(least);
+        self.number.store(next, Ordering::Relaxed);
+        next
+    }
+
+    /// The paths to the registrar's addresses, the best first. A host that a site has just named is
+    /// still being looked up.
+    async fn flows(&self, registrar: &Uri) -> Vec<Flow> {
+        let until = Instant::now() + NAME_KNOWN;
+        let draw = carrier::line_draw(&self.shared, &self.plan.trunk);
+        loop {
+            let known = {
+                let server = *self.server.lock();
+                let mut last = self.last.lock();
+                let mut known = flows_to(&self.shared, registrar, self.plan.address, draw);
+                self.shared.names.prefer(server, &mut known);
+                if !known.is_empty() {
+                    *last = known;
+                }
+                last.clone()
+            };
+            if !known.is_empty() || Instant::now() >= until {
+                return known;
+            }
+            tokio::time::sleep(BIND_POLL).await;
+        }
+    }
+
+    /// True if the registrar has an address that is still to be tried after others have failed.
+    fn has_other_address(&self) -> bool {
+        let (last, tried) = (self.last.lock(), self.tried.lock());
+        !tried.is_empty() && last.iter().any(|flow| !tried.contains(&flow.remote))
+    }
+
+    /// Sends a REGISTER to the next address that was not tried. Without a response, says why.
+    async fn exchange(&self, request: Request) -> Result<Response, String> {
+        let shared = &self.shared;
+        let flows = self.flows(&request.uri).await;
+        let tried = self.tried.lock().clone();
+        let mut left = flows.iter().filter(|flow| !tried.contains(&flow.remote));
+        let Some(flow) = left.next().or(flows.first()) else {
+            return Err(format!("no address is known of {}", request.uri.host));
+        };
+        let endpoint = shared.endpoint().ok_or("not started yet")?;
+        let timeout = if flows.len() > 1 {
+            TIMEOUT_WITH_FALLBACK
+        } else {
+            TIMEOUT
+        };
+        let response = tokio::time::timeout(timeout, endpoint.request(request, *flow)).await;
+        let response = response.ok().and_then(Result::ok);
+        if response.is_some() {
+            shared.names.answers(flow.remote);
+        } else {
+            shared.names.silent(flow.remote);
+        }
+        if response.as_ref().is_some_and(Response::is_success) {
+            *self.server.lock() = Some(flow.remote);
+        }
+        if response
+            .as_ref()
+            .is_none_or(|response| response.status == 503)
+        {
+            self.tried.lock().push(flow.remote);
+        }
+        response.ok_or_else(|| format!("no answer from {}", flow.remote))
+    }
+
+    /// Proposes how the registration stands, if the state does not say so already. False when it
+    /// has to be proposed again.
+    async fn tell(&self, registration: &RegistrationState) -> bool {
+        let shared = &self.shared;
+        if registration.answer.is_empty() {
+            // The registrar has said nothing final yet. What the state says still holds.
+            return true;
+        }
+        let known = {
+            let state = shared.state.read();
+            if state.carrier_address(&self.plan.trunk) != Some(self.plan.address)
+                || self.plan.is_obsolete(&state)
+            {
+                return true;
+            }
+            let row = state.trunks.get(&self.plan.trunk);
+            row.and_then(|row| row.registration.clone())
+        };
+        let server = *self.server.lock();
+        let is_known = known.as_ref().is_some_and(|known| {
+            known.is_up == registration.is_registered
+                && known.failing_since.is_some() == registration.is_failing
+                && known.answer == registration.answer
+                && known.route == registration.route
+                && known.server == server
+                && (registration.realm.is_none() || known.realm == registration.realm)
+        });
+        if is_known {
+            return true;
+        }
+        let Some(epoch) = shared.held_epoch(self.plan.address) else {
+            return true;
+        };
+        let (tenant, trunk) = self.plan.trunk.clone();
+        let (answer, address) = (&registration.answer, self.plan.address);
+        // An earlier registration may still last while the registrar refuses to renew it.
+        if registration.is_registered && !registration.is_failing {
+            info!(%trunk, answer, %address, "registered at a carrier");
+        } else {
+            warn!(%trunk, answer, %address, "a carrier does not let us register");
+        }
+        let command = Command::RegistrarSeen(RegistrarSeen {
+            tenant,
+            trunk,
+            address,
+            epoch,
+            is_up: registration.is_registered,
+            is_failing: registration.is_failing,
+            answer: answer.clone(),
+            realm: registration.realm.clone(),
+            route: registration.route.clone(),
+            server,
+        });
+        let told = shared.commands.propose(&command, PROPOSE).await;
+        if let Err(why) = &told {
+            debug!(%why, "how a registration stands is not committed yet");
+        }
+        told.is_ok()
+    }
+}

@@ -1,0 +1,465 @@
+//! Alarms about calls that are rejected although nothing is down: a phone requires SRTP, a certificate is invalid, or a
+//! carrier calls from an unlisted address. Rejections by a carrier are passed to its trunk actor.
+//!
+//! Each node tells what it has seen itself. An alarm ends when its cause does, and at the latest
+//! [`limits::REFUSALS_STAND_MS`] after the last refused call.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_actors::hint::Hint;
+use strowger_actors::placement::ActorId;
+use strowger_core::call::{CallRow, Caller, Cause, Transport};
+use strowger_core::ids::{Extension, LegId, TenantId, TrunkName};
+use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
+use strowger_core::site::Secure;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_core::trunk::is_refusal;
+use strowger_platform::alarms::{Conditions, Severity, wall};
+use strowger_platform::fault::code;
+use strowger_sip::leg::LegEvent;
+
+use super::carrier;
+use crate::Shared;
+use crate::audio::session::Offer;
+use crate::audio::srtp_policy::is_encrypted_only;
+use crate::limits;
+use crate::registrar::{bindings, unknown_extension};
+
+/// How often alarms are compared with the state.
+const LOOK: Duration = Duration::from_secs(5);
+
+/// The alarm about strangers names the latest address, but changes no more often than this.
+const RENAMED_MS: u64 = 30_000;
+
+/// Alarms about single phones at once. A node may report only some alarms, and others matter more.
+const PHONES_TOLD: usize = 8;
+
+/// The refused calls of this node.
+#[derive(Default)]
+pub struct Rejections(Mutex<Noted>);
+
+#[derive(Default)]
+struct Noted {
+    /// The stranger who had too many calls last, and when.
+    stranger: Option<(IpAddr, TimeMs)>,
+    /// Servers of trunks that have not proved over TLS who they are, and when that was last.
+    unproved: BTreeMap<Server, TimeMs>,
+    /// Phones that insist on encrypted sound where their line has none.
+    phones: BTreeMap<Phone, Strict>,
+}
+
+/// A phone that insists on encrypted sound.
+struct Strict {
+    /// When a call failed last for that reason.
+    at: TimeMs,
+    /// The calls that fail. If those from the phone do, others may still come through.
+    way: Way,
+}
+
+/// The direction of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    /// To the phone.
+    To,
+    /// From the phone.
+    From,
+}
+
+/// An extension, and the host of one of its phones.
+type Phone = (Of<Extension>, IpAddr);
+
+fn name_of(((_, extension), host): &Phone) -> String {
+    format!("{extension} at {host}")
+}
+
+/// A trunk, and the address of one of its servers; `None` stands for the far end when it connects to us.
+type Server = (TrunkName, Option<IpAddr>);
+
+/// Each server has an alarm of its own: where only some are wrong, one for all would come and go.
+fn key_of((trunk, address): &Server) -> String {
+    match address {
+        Some(address) => format!("{trunk} at {address}"),
+        None => format!("calls of {trunk}"),
+    }
+}
+
+impl Rejections {
+    /// A stranger was refused a call to a public number because of too many others.
+    fn crowded(&self, conditions: &Conditions, source: IpAddr, now: TimeMs) {
+        let mut noted = self.0.lock();
+        let last = noted.stranger.map(|(_, at)| at);
+        if last.is_some_and(|at| now.since(at) < RENAMED_MS) {
+            return;
+        }
+        noted.stranger = Some((source, now));
+        let most = STRANGER_CALLS_PER_SOURCE;
+        let what = format!(
+            "calls from {source} are refused: an address that no trunk names may have {most} at once"
+        );
+        let next = "if it is a carrier's, add it to `sources` of the trunk and apply the site";
+        conditions.raise(code::CALLER_UNNAMED, "", Severity::Warning, what, next);
+    }
+
+    /// A server of a trunk has shown a certificate that is not accepted, or its far end none.
+    pub(crate) fn unproved(
+        &self,
+        conditions: &Conditions,
+        (server, now): (Server, TimeMs),
+        what: String,
+    ) {
+        let next = match server.1 {
+            Some(_) => {
+                "correct the host in the site, or name the carrier's certificate in `ca_file`"
+            }
+            None => "let the far end show its certificate, or write shows_certificate = false",
+        };
+        let (key, severity) = (key_of(&server), Severity::Critical);
+        conditions.raise(code::TRUNK_CERTIFICATE, key, severity, what, next);
+        self.0.lock().unproved.insert(server, now);
+    }
+
+    /// A server of a trunk has proved who it is.
+    pub(crate) fn proved(&self, conditions: &Conditions, server: &Server) {
+        if self.0.lock().unproved.remove(server).is_some() {
+            conditions.clear(code::TRUNK_CERTIFICATE, &key_of(server));
+        }
+    }
+
+    /// A phone has refused sound in the clear, or has called and offered no other than encrypted sound.
+    fn clear_refused(&self, conditions: &Conditions, (phone, way): (Phone, Way), now: TimeMs) {
+        let mut noted = self.0.lock();
+        if noted.phones.len() >= PHONES_TOLD && !noted.phones.contains_key(&phone) {
+            return;
+        }
+        let name = name_of(&phone);
+        let cannot = match way {
+            Way::To => "be called",
+            Way::From => "call",
+        };
+        let what = format!("phone {name} cannot {cannot}: it refuses sound that is not encrypted");
+        let next = "set the phone to TLS and its extension to secure = \"wanted\", or SRTP at the phone to \
+                    \"optional\"";
+        let severity = Severity::Warning;
+        conditions.raise(code::CLEAR_REFUSED, name, severity, what, next);
+        let before = noted.phones.get(&phone).map(|before| before.way);
+        let way = before.filter(|before| *before == Way::From).unwrap_or(way);
+        noted.phones.insert(phone, Strict { at: now, way });
+    }
+
+    /// A phone rings or has answered, or calls with sound in the clear.
+    fn phone_takes(&self, conditions: &Conditions, phone: &Phone, way: Way) {
+        let mut noted = self.0.lock();
+        // Some phones take calls in the clear, and make none.
+        let strict = noted.phones.get(phone);
+        if strict.is_some_and(|strict| strict.way == way) {
+            noted.phones.remove(phone);
+            conditions.clear(code::CLEAR_REFUSED, &name_of(phone));
+        }
+    }
+
+    /// Ends the alarms whose cause is over.
+    fn review(&self, conditions: &Conditions, state: &State) {
+        let now = state.meta.now;
+        let is_old = |at: TimeMs| now.since(at) >= limits::REFUSALS_STAND_MS;
+        let mut noted = self.0.lock();
+        let sites = || state.sites.values().map(|row| &row.site.trunks);
+        noted.unproved.retain(|(trunk, address), at| {
+            let mut named = sites().filter_map(|trunks| trunks.get(trunk));
+            let is_checked = named.any(|spec| address.is_some() || spec.shows_certificate);
+            let stays = !is_old(*at) && is_checked;
+            if !stays {
+                let server = (trunk.clone(), *address);
+                conditions.clear(code::TRUNK_CERTIFICATE, &key_of(&server));
+            }
+            stays
+        });
+        noted.phones.retain(|phone, strict| {
+            let stands = match strict.way {
+                Way::To => is_offered_clear(state, phone),
+                Way::From => has_no_encryption(state, &phone.0),
+            };
+            let stays = !is_old(strict.at) && stands;
+            if !stays {
+                conditions.clear(code::CLEAR_REFUSED, &name_of(phone));
+            }
+            stays
+        });
+        let mut trunks = sites().flat_map(BTreeMap::values);
+        let over = noted.stranger.take_if(|(source, at)| {
+            is_old(*at) || trunks.any(|trunk| carrier::is_source(trunk, *source))
+        });
+        if over.is_some() {
+            conditions.clear(code::CALLER_UNNAMED, "");
+        }
+    }
+}
+
+/// The registered phone that is called on a leg. Those in browsers are left out: their sound is always encrypted.
+fn phone_at(state: &State, call: &CallRow, leg: LegId) -> Option<Phone> {
+    let flow = call.leg(leg)?.target.as_ref()?.flow.as_ref()?;
+    let is_browser = matches!(flow.transport, Transport::Ws | Transport::Wss);
+    let phone = bindings::phone_in(state, call, leg).filter(|_| !is_browser)?;
+    Some((phone, flow.remote.ip().to_canonical()))
+}
+
+/// True while the site wants no encrypted sound with this extension.
+fn has_no_encryption(state: &State, (tenant, extension): &Of<Extension>) -> bool {
+    let site = state.site(tenant);
+    let spec = site.and_then(|site| site.extensions.get(extension));
+    spec.is_some_and(|spec| spec.secure == Secure::Off)
+}
+
+/// True while the phone of this extension at this host is offered sound in the clear alone.
+fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
+    let site = state.site(&phone.0);
+    let spec = site.and_then(|site| site.extensions.get(&phone.1));
+    let is_off = spec.is_none_or(|spec| spec.secure == Secure::Off);
+    let row = state.registrations.get(phone);
+    let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
+    bindings.any(|binding| {
+        let flow = &binding.flow;
+        flow.remote.ip().to_canonical() == *host && (is_off || !flow.transport.is_secure())
+    })
+}
+
+/// Tells operators of a phone that has refused our offer of sound in the clear. False if the far end of the leg is
+/// no registered phone.
+pub fn refuses_clear(shared: &Shared, leg: LegId) -> bool {
+    let Some(id) = shared.legs.call_of(leg) else {
+        return false;
+    };
+    let (phone, now) = {
+        let state = shared.state.read();
+        let call = state.calls.get(&id);
+        let phone = call.and_then(|call| phone_at(&state, call, leg));
+        (phone, state.meta.now)
+    };
+    let Some(phone) = phone else {
+        return false;
+    };
+    let conditions = &shared.conditions;
+    let phone = (phone, Way::To);
+    shared.refusals.clear_refused(conditions, phone, now);
+    true
+}
+
+/// Notes the sound that a caller offers, and why the call is refused, if it is. Operators are told of a phone that
+/// offers encrypted sound alone where its line has none.
+pub fn offers(
+    shared: &Shared,
+    (tenant, from, source): (&TenantId, &Caller, IpAddr),
+    (offer, refused): (&Offer, Option<Cause>),
+) {
+    let Some(extension) = &from.extension else {
+        return;
+    };
+    let phone = ((tenant.clone(), extension.clone()), source.to_canonical());
+    let (refusals, conditions) = (&shared.refusals, &shared.conditions);
+    match (is_encrypted_only(offer), refused) {
+        (true, Some(Cause::NO_CODEC)) => {
+            let now = shared.state.read().meta.now;
+            refusals.clear_refused(conditions, (phone, Way::From), now);
+        }
+        (false, None) => refusals.phone_takes(conditions, &phone, Way::From),
+        // An emergency call goes through in any way, and a refusal may have another reason.
+        (true, None) | (_, Some(_)) => {}
+    }
+}
+
+/// Notes what a carrier answers to a call of ours, and that a phone takes one after all.
+pub fn heard(shared: &Shared, leg: LegId, event: &LegEvent) {
+    let refusal = match event {
+        LegEvent::Failed { status, reason, .. } if is_refusal(*status) => {
+            Some(format!("{status} {reason}"))
+        }
+        LegEvent::Ringing | LegEvent::Progress { status: 180, .. } | LegEvent::Answered { .. } => {
+            None
+        }
+        _ => return,
+    };
+    let refusals = &shared.refusals;
+    let has_phone_alarms = !refusals.0.lock().phones.is_empty();
+    let Some(id) = shared.legs.call_of(leg) else {
+        return;
+    };
+    let (trunk, phone) = {
+        let state = shared.state.read();
+        let call = state.calls.get(&id);
+        let trunk = call.and_then(|call| State::trunk_of(call, call.leg(leg)?));
+        let phone = call
+            .filter(|_| has_phone_alarms)
+            .and_then(|call| phone_at(&state, call, leg));
+        (trunk, phone)
+    };
+    if let Some(phone) = phone.filter(|_| refusal.is_none()) {
+        refusals.phone_takes(&shared.conditions, &phone, Way::To);
+    }
+    if let Some(trunk) = trunk {
+        let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
+        shared.hint(
+            ActorId::Trunk(trunk),
+            refusal.map_or(Hint::CallAccepted, rejected),
+        );
+    }
+}
+
+/// Notes that a stranger was refused a call to a public number because of too many others.
+pub fn crowded(shared: &Shared, source: IpAddr) {
+    let now = shared.state.read().meta.now;
+    let source = source.to_canonical();
+    shared.refusals.crowded(&shared.conditions, source, now);
+}
+
+/// Ends alarms whose cause is over, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let (conditions, leads) = (&shared.conditions, shared.cluster.leads_up_to_date());
+        let state = shared.state.read();
+        shared.refusals.review(conditions, &state);
+        shared.unacknowledged.review(conditions, wall());
+        shared.lost_callers.review(conditions, &state);
+        let phones_gone = &shared.phones_gone;
+        let now = TimeMs(shared.cluster.clock_ms());
+        phones_gone.review(conditions, &state, (shared.ports, leads), now);
+        shared.no_account.review(conditions, &state, wall());
+        shared.pushed_out.review(conditions, &state, now);
+        unknown_extension::review(&shared, &state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::operations::condition::Condition;
+    use strowger_core::site::{ExtensionSpec, Site, TrunkSpec};
+    use strowger_core::state::SiteRow;
+
+    use super::*;
+
+    fn told(conditions: &Conditions) -> Vec<String> {
+        let words = |one: &Condition| format!("{} {}", one.code, one.what);
+        conditions.list().iter().map(words).collect()
+    }
+
+    fn state_with(site: Site) -> State {
+        let mut state = State::default();
+        state.sites.insert(Arc::new(SiteRow {
+            version: 1,
+            applied_at: TimeMs(0),
+            site: Arc::new(site),
+            text: String::new(),
+        }));
+        state
+    }
+
+    #[test]
+    fn one_server_that_proves_itself_ends_no_alarm_about_another() {
+        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let server = |n: u8| {
+            let address = IpAddr::from([192, 0, 2, n]);
+            (TrunkName::from("telco"), Some(address))
+        };
+        let now = TimeMs(1_000);
+        refusals.unproved(&conditions, (server(1), now), "it is wrong".to_owned());
+        refusals.proved(&conditions, &server(2));
+        assert_eq!(told(&conditions), ["SW0638 it is wrong"]);
+        refusals.proved(&conditions, &server(1));
+        assert!(told(&conditions).is_empty());
+    }
+
+    #[test]
+    fn alarm_about_calls_ends_when_no_certificate_is_wanted() {
+        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let state = |shows_certificate| {
+            let spec = TrunkSpec {
+                shows_certificate,
+                ..TrunkSpec::default()
+            };
+            state_with(Site {
+                trunks: [("telco".into(), spec)].into(),
+                ..Site::default()
+            })
+        };
+        let calls = (TrunkName::from("telco"), None);
+        refusals.unproved(&conditions, (calls, TimeMs(0)), "it shows none".to_owned());
+        refusals.review(&conditions, &state(true));
+        assert_eq!(told(&conditions), ["SW0638 it shows none"]);
+        refusals.review(&conditions, &state(false));
+        assert!(told(&conditions).is_empty());
+    }
+
+    #[test]
+    fn phone_that_refuses_clear_sound_is_told_until_it_rings() {
+        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let phone = |n: u8| -> Phone {
+            let extension = ("t".into(), Extension::from("1005"));
+            (extension, IpAddr::from([192, 0, 2, n]))
+        };
+        let now = TimeMs(1_000);
+        refusals.clear_refused(&conditions, (phone(1), Way::To), now);
+        refusals.phone_takes(&conditions, &phone(2), Way::To);
+        let list = told(&conditions);
+        assert!(list[0].starts_with("SW0640 phone 1005 at 192.0.2.1 "));
+        refusals.phone_takes(&conditions, &phone(1), Way::To);
+        assert!(told(&conditions).is_empty());
+        refusals.clear_refused(&conditions, (phone(1), Way::To), now);
+        refusals.review(&conditions, &State::default());
+        assert!(told(&conditions).is_empty(), "it is registered no more");
+    }
+
+    #[test]
+    fn phone_that_calls_with_encrypted_sound_alone_is_told() {
+        let state = |secure| {
+            let spec = ExtensionSpec {
+                secure,
+                ..ExtensionSpec::default()
+            };
+            state_with(Site {
+                tenant: "t".into(),
+                extensions: [("1005".into(), spec)].into(),
+                ..Site::default()
+            })
+        };
+        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let phone: Phone = (("t".into(), "1005".into()), IpAddr::from([192, 0, 2, 1]));
+        let refuse = || {
+            let refused = (phone.clone(), Way::From);
+            refusals.clear_refused(&conditions, refused, TimeMs(0));
+        };
+        refuse();
+        refusals.phone_takes(&conditions, &phone, Way::To);
+        refusals.review(&conditions, &state(Secure::Off));
+        let list = told(&conditions);
+        let what = "SW0640 phone 1005 at 192.0.2.1 cannot call: ";
+        assert!(list[0].starts_with(what), "although it rings: {list:?}");
+        refusals.review(&conditions, &state(Secure::Wanted));
+        assert!(told(&conditions).is_empty(), "its line has encryption now");
+        refuse();
+        refusals.phone_takes(&conditions, &phone, Way::From);
+        assert!(told(&conditions).is_empty(), "it calls in the clear");
+    }
+
+    #[test]
+    fn a_crowded_stranger_is_told_for_an_hour() {
+        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let mut state = State::default();
+        for n in 1..=3 {
+            let source = IpAddr::from([192, 0, 2, n]);
+            refusals.crowded(&conditions, source, TimeMs(u64::from(n) * 20_000));
+        }
+        let list = told(&conditions);
+        assert_eq!(list.len(), 1);
+        assert!(list[0].contains("from 192.0.2.3 "), "{list:?}");
+        state.meta.now = TimeMs(limits::REFUSALS_STAND_MS);
+        refusals.review(&conditions, &state);
+        assert_eq!(told(&conditions).len(), 1);
+        state.meta.now = TimeMs(60_000 + limits::REFUSALS_STAND_MS);
+        refusals.review(&conditions, &state);
+        assert!(told(&conditions).is_empty());
+    }
+}

@@ -1,0 +1,90 @@
+//! Notices that calls come from a carrier to which this machine has no route. The node is up and holds its addresses,
+//! but none of its answers leaves, so every caller gives up.
+//!
+//! Only hosts from which a call over a trunk has come are checked, so that a stranger cannot raise the alarm.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{IpAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_cluster::beat;
+use strowger_core::call::Caller;
+use strowger_platform::alarms::Severity;
+use strowger_platform::fault::code;
+use strowger_sip::transport::Flow;
+
+use crate::Shared;
+
+/// How often the routes are checked.
+const EVERY: Duration = Duration::from_secs(2);
+/// Routes that are checked at a time. Further ones are checked after a later call.
+const ROUTES_MAX: usize = 64;
+/// Any port will do: nothing is sent.
+const PORT: u16 = 5_060;
+
+/// The route from one of our addresses to the host of a carrier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    from: IpAddr,
+    to: IpAddr,
+}
+
+impl Route {
+    /// The reason why the kernel has no such route. `None` if it has, or if the address has left this machine.
+    fn fault(self) -> Option<io::Error> {
+        let socket = UdpSocket::bind((self.from, 0)).ok()?;
+        socket.connect((self.to, PORT)).err()
+    }
+
+    fn key(self) -> String {
+        format!("{} to {}", self.from, self.to)
+    }
+}
+
+/// The routes that calls have needed lately, and those that are missing.
+#[derive(Default)]
+pub struct Routes(Mutex<BTreeSet<Route>>, tokio::sync::Notify);
+
+impl Routes {
+    /// A call has come by this flow. Only those over trunks count.
+    pub(crate) fn note(&self, caller: &Caller, flow: &Flow) {
+        if caller.trunk.is_none() {
+            return;
+        }
+        let mut routes = self.0.lock();
+        if routes.len() < ROUTES_MAX {
+            let (from, to) = (flow.local.ip(), flow.remote.ip());
+            routes.insert(Route { from, to });
+            self.1.notify_one();
+        }
+    }
+}
+
+/// Checks the routes, and raises and ends the alarms, for ever.
+pub async fn run(shared: Arc<Shared>) {
+    loop {
+        if shared.routes.0.lock().is_empty() {
+            shared.routes.1.notified().await;
+        }
+        tokio::time::sleep_until(beat::within(EVERY)).await;
+        let (routes, node) = (shared.routes.0.lock().clone(), shared.node);
+        for route in routes {
+            let Some(why) = route.fault() else {
+                shared.routes.0.lock().remove(&route);
+                shared.conditions.clear(code::NO_ROUTE, &route.key());
+                continue;
+            };
+            let Route { from, to } = route;
+            shared.conditions.raise(
+                code::NO_ROUTE,
+                route.key(),
+                Severity::Critical,
+                format!("calls from {to} to {from} cannot be answered: this machine has no route there ({why})"),
+                format!("mend it (`ip route get {to}`); until then: `strowger node drain {node}`"),
+            );
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! TLS between this node and carriers and other exchanges: where it may connect, how a server there proves who it
+//! is, and which far ends have to do so when they connect to us. Also which web pages may be phones.
+//!
+//! Phones connect to us. Nobody else is called over TLS but the far ends of trunks, because their names are
+//! in the site: a certificate proves a name.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use rustls::RootCertStore;
+use rustls::client::ResolvesClientCert;
+use rustls_pki_types::CertificateDer;
+use strowger_core::ids::TrunkName;
+use strowger_core::site::{Site, TrunkSpec};
+use strowger_core::state::{Of, State};
+use strowger_platform::fault::printable;
+use strowger_platform::http_client::authorities;
+use strowger_sip::message::{NameAddr, Uri};
+use strowger_sip::transport::{Flow, Protocol, Server, TlsClient};
+use tracing::warn;
+use x509_parser::prelude::{FromDer, X509Certificate};
+
+use super::carrier;
+use super::dns::hosts;
+use crate::Shared;
+use crate::security::auth;
+
+/// The certificate shown to carriers that ask for one; `None` = none is shown.
+pub type Shown = Option<Arc<dyn ResolvesClientCert>>;
+
+/// The trunk whose far end is at an address, and the host that its certificate has to be for.
+struct Beyond {
+    trunk: TrunkName,
+    host: String,
+    authorities: Option<String>,
+}
+
+/// The addresses and host names under which phones know the exchange, separated by spaces: those that the
+/// certificate for SIP has to name. Phones may still have the first domain as their server.
+pub fn names(state: &State) -> String {
+    let sites = state.sites.values().map(|row| &row.site);
+    let names = sites.flat_map(|site| {
+        let public = site.public.as_ref().map(|public| public.address);
+        let own = site.service_addresses.iter().copied().chain(public);
+        own.map(|address| address.to_string())
+            .chain([site.domain.clone(), site.realm().to_owned()])
+    });
+    let names: BTreeSet<String> = names.collect();
+    Vec::from_iter(names).join(" ")
+}
+
+/// The server to which this node may connect over TLS at this address.
+pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<Server> {
+    let beyond = beyond(shared, &shared.state.read(), remote.ip())?;
+    let (roots, known) = trusted(beyond.authorities.as_deref());
+    let server = Server::new(&beyond.host, roots, known, shared.shown.clone());
+    server
+        .inspect_err(|why| warn!(trunk = %beyond.trunk, why, "a carrier cannot be called over TLS"))
+        .ok()
+}
+
+/// The authorities that vouch for the far end of a trunk, and certificates that need nobody who does. `own` are
+/// those that the site names.
+fn trusted(own: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
+    let own = own.map(authorities);
+    let known = own.and_then(Result::ok).unwrap_or_default();
+    let mut roots = RootCertStore::empty();
+    if known.is_empty() {
+        roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+    } else {
+        roots.add_parsable_certificates(known.iter().cloned());
+    }
+    (roots, known)
+}
+
+/// The far ends at this address that have to show a certificate when they connect to us: those of trunks that say so.
+pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
+    let address = remote.ip().to_canonical();
+    let is_there = |uri: &Uri| shared.names.addresses(uri).contains(&address);
+    let mut asked = Vec::new();
+    {
+        let state = shared.state.read();
+        for site in state.sites.values().map(|row| &row.site) {
+            let trunks = site.trunks.iter();
+            for (trunk, spec) in trunks.filter(|(_, spec)| spec.shows_certificate) {
+                let proxy = proxy_of(&state, &(site.tenant.clone(), trunk.clone()));
+                let hosts: Vec<Uri> = secure_hosts(spec, proxy).collect();
+                if carrier::is_source(spec, address) || hosts.iter().any(is_there) {
+                    let hosts: Vec<String> = hosts.into_iter().map(|uri| uri.host).collect();
+                    asked.push((client_name(site, trunk), hosts, spec.authorities.clone()));
+                }
+            }
+        }
+    }
+    let clients = asked.into_iter().filter_map(|(name, hosts, own)| {
+        let (roots, known) = trusted(own.as_deref());
+        let authorities = names_in(&known);
+        TlsClient::new(name.clone(), &hosts, roots, known)
+            .inspect_err(|why| warn!(trunk = %name, why, "its far end cannot prove itself"))
+            .ok()
+            .map(|client| client.asked_for(authorities))
+    });
+    clients.collect()
+}
+
+/// The name by which the transport knows the far end of a trunk that has proved itself.
+fn client_name(site: &Site, trunk: &TrunkName) -> String {
+    format!("{trunk} of {}", site.tenant)
+}
+
+/// The names (DER) in these certificates: of those whom they are for, and of those who have signed them.
+fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
+    let read = certificates
+        .iter()
+        .map(|one| X509Certificate::from_der(one));
+    let names = read.flatten().flat_map(|(_, one)| {
+        let names = [one.subject(), one.issuer()];
+        names.map(|name| name.as_raw().to_vec())
+    });
+    names.collect()
+}
+
+/// True if a call may come over this trunk by this way: the far end has shown its certificate on the connection, or
+/// need not. Those in the clear are refused elsewhere, with better words.
+pub fn is_proved(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flow) -> bool {
+    let spec = site.trunks.get(trunk);
+    let Some(spec) = spec.filter(|spec| spec.shows_certificate) else {
+        return true;
+    };
+    match flow.protocol {
+        Protocol::Udp | Protocol::Tcp => return true,
+        Protocol::Ws | Protocol::Wss => return false,
+        Protocol::Tls => {}
+    }
+    let endpoint = shared.endpoint();
+    let client = (trunk.clone(), None);
+    let name = client_name(site, trunk);
+    if endpoint.is_some_and(|endpoint| endpoint.has_proved(flow, &name)) {
+        shared.refusals.proved(&shared.conditions, &client);
+        return true;
+    }
+    let host = secure_hosts(spec, None).next();
+    let host = host.map_or_else(String::new, |uri| uri.host);
+    let what = format!(
+        "calls over trunk {trunk} are not taken: its far end connects without a certificate for {host}"
+    );
+    let now = shared.state.read().meta.now;
+    let refusals = &shared.refusals;
+    refusals.unproved(&shared.conditions, (client, now), what);
+    false
+}
+
+/// The URIs of a trunk that are called over TLS. The registrar may have named a proxy.
+fn secure_hosts(spec: &TrunkSpec, proxy: Option<Uri>) -> impl Iterator<Item = Uri> {
+    let all = hosts(spec).chain(proxy);
+    all.filter(|uri| Protocol::of(uri) == Some(Protocol::Tls))
+}
+
+/// The proxy that the registrar of a trunk has named.
+fn proxy_of(state: &State, trunk: &Of<TrunkName>) -> Option<Uri> {
+    let registration = state.trunks.get(trunk)?.registration.as_ref()?;
+    let proxy = NameAddr::parse(registration.route.first()?)?;
+    Some(proxy.uri)
+}
+
+/// Raises or ends the alarm about the certificate of a trunk's far end.
+pub fn server_proved(shared: &Shared, remote: SocketAddr, outcome: Result<(), String>) {
+    let Some(beyond) = beyond(shared, &shared.state.read(), remote.ip()) else {
+        return;
+    };
+    let (address, host) = (remote.ip(), &beyond.host);
+    let server = (beyond.trunk, Some(address));
+    let Err(why) = outcome else {
+        return shared.refusals.proved(&shared.conditions, &server);
+    };
+    let (trunk, why) = (&server.0, printable(&why));
+    let what = format!(
+        "trunk {trunk} is not called at {address}, which does not prove that it is {host}: {why}"
+    );
+    let now = shared.state.read().meta.now;
+    let refusals = &shared.refusals;
+    refusals.unproved(&shared.conditions, (server, now), what);
+}
+
+fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
+    let address = address.to_canonical();
+    let sites = state.sites.values().map(|row| &row.site);
+    let mut trunks = sites.flat_map(|site| {
+        let trunks = site.trunks.iter();
+        trunks.map(move |trunk| (&site.tenant, trunk))
+    });
+    trunks.find_map(|(tenant, (name, spec))| {
+        let is_there = |host: &Uri| shared.names.addresses(host).contains(&address);
+        let proxy = proxy_of(state, &(tenant.clone(), name.clone()));
+        let host = host_at(spec, proxy, is_there, address)?;
+        Some(Beyond {
+            trunk: name.clone(),
+            host,
+            authorities: spec.authorities.clone(),
+        })
+    })
+}
+
+/// The host that is called over TLS at an address: the one that is found there, or the first one of a
+/// trunk whose calls come from there.
+fn host_at(
+    spec: &TrunkSpec,
+    proxy: Option<Uri>,
+    is_there: impl Fn(&Uri) -> bool,
+    address: IpAddr,
+) -> Option<String> {
+    let secure = || secure_hosts(spec, proxy.clone());
+    let found = secure().find(is_there);
+    let calls = || carrier::is_source(spec, address);
+    let host = found.or_else(|| secure().next().filter(|_| calls()));
+    host.map(|uri| uri.host)
+}
+
+/// True if browsers may be phones on pages of this origin: those of the exchange, and of hosts that a site
+/// names.
+pub fn admits_origin(shared: &Shared, origin: &str) -> bool {
+    let Some(host) = host_of_origin(origin) else {
+        return false;
+    };
+    let is_named = {
+        let state = shared.state.read();
+        let mut named = state.sites.values().flat_map(|row| &row.site.origins);
+        let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+        let is_node = |address: IpAddr| state.nodes.values().any(|node| node.address == address);
+        named.any(|one| one.eq_ignore_ascii_case(host)) || address.is_ok_and(is_node)
+    };
+    is_named || auth::is_ours(shared, host)
+}
+
+/// The host in an origin such as `https://crm.example:8443` (RFC 6454 §6.2).
+fn host_of_origin(origin: &str) -> Option<&str> {
+    let (_, authority) = origin.split_once("://")?;
+    let end = match authority.find(']') {
+        Some(end) => end + 1,
+        None => authority.find(':').unwrap_or(authority.len()),
+    };
+    authority.get(..end).filter(|host| !host.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::site::{Choice, Site};
+    use strowger_core::state::SiteRow;
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    #[test]
+    fn phones_whose_server_is_the_first_domain_find_its_name() {
+        let site = |domain: &str| Site {
+            domain: domain.to_owned(),
+            ..Site::default()
+        };
+        let mut corrected = site("new.example");
+        corrected.keep_realm(&site("first.example"));
+        let mut state = State::default();
+        state.sites.insert(Arc::new(SiteRow {
+            version: 2,
+            applied_at: TimeMs(0),
+            site: Arc::new(corrected),
+            text: String::new(),
+        }));
+        assert_eq!(names(&state), "first.example new.example");
+    }
+
+    #[test]
+    fn an_origin_is_known_by_its_host() {
+        for (origin, host) in [
+            ("https://crm.example", Some("crm.example")),
+            ("https://crm.example:8443", Some("crm.example")),
+            ("http://[2001:db8::1]:8080", Some("[2001:db8::1]")),
+            ("null", None),
+            ("https://", None),
+        ] {
+            assert_eq!(host_of_origin(origin), host, "{origin}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_is_for_the_host_that_the_site_names() {
+        let to = |uri: &str| Choice::plain(uri.to_owned());
+        let spec = TrunkSpec {
+            destinations: vec![to("sip:old.example"), to("sips:sbc.example")],
+            sources: vec!["198.51.100.0/24".parse().expect("a network")],
+            ..TrunkSpec::default()
+        };
+        let host = |found: &str, address: [u8; 4]| {
+            let is_there = |uri: &Uri| uri.host == found;
+            let proxy = Uri::parse("sip:edge.example;transport=tls;lr");
+            host_at(&spec, proxy, is_there, address.into())
+        };
+        assert_eq!(
+            host("sbc.example", [192, 0, 2, 1]).as_deref(),
+            Some("sbc.example")
+        );
+        let edge = host("edge.example", [192, 0, 2, 2]);
+        assert_eq!(edge.as_deref(), Some("edge.example"));
+        // Its calls come from there, and a connection is to be made anew.
+        assert_eq!(host("", [198, 51, 100, 7]).as_deref(), Some("sbc.example"));
+        assert_eq!(
+            host("old.example", [192, 0, 2, 1]),
+            None,
+            "not called over TLS"
+        );
+    }
+}

@@ -1,0 +1,134 @@
+//! An alarm about a DID that a carrier calls and the site does not define.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use strowger_core::ids::TrunkName;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::fault::{code, printable};
+
+use crate::limits;
+
+/// The lost callers that this node has noticed.
+#[derive(Default)]
+pub struct LostCallers {
+    /// Calls to numbers that the site lacks.
+    lacking: Mutex<BTreeMap<Number, Lacking>>,
+}
+
+/// A number as a trunk has sent it.
+type Number = (Of<TrunkName>, String);
+
+struct Lacking {
+    calls: u32,
+    at: TimeMs,
+    /// The version of the site that lacks it.
+    version: u64,
+}
+
+/// The name of an alarm about a number.
+fn key_of((trunk, number): &Number) -> String {
+    format!("{} over {}", printable(number), trunk.1)
+}
+
+fn version(state: &State, number: &Number) -> u64 {
+    let row = state.sites.get(&number.0.0);
+    row.map_or(0, |row| row.version)
+}
+
+impl LostCallers {
+    /// A call over a trunk was refused, since nothing of the site has the number.
+    pub fn lacks(&self, conditions: &Conditions, state: &State, number: Number) {
+        let mut lacking = self.lacking.lock();
+        if lacking.len() >= limits::LACKING_MAX && !lacking.contains_key(&number) {
+            return;
+        }
+        let version = version(state, &number);
+        let known = lacking.entry(number.clone()).or_insert(Lacking {
+            calls: 0,
+            at: state.meta.now,
+            version,
+        });
+        known.calls = known.calls.saturating_add(1);
+        (known.at, known.version) = (state.meta.now, version);
+        if known.calls < limits::REFUSALS_TOLD {
+            return;
+        }
+        let (trunk, dialled) = (&number.0.1, printable(&number.1));
+        let what = format!("trunk {trunk} calls {dialled}, and the site has no such number: 404");
+        let next = format!(
+            "if it is yours, add a [[number]] with number = \"{dialled}\" and a target to the site"
+        );
+        let severity = Severity::Warning;
+        conditions.raise(code::NUMBER_LACKING, key_of(&number), severity, what, next);
+    }
+
+    /// Clears the alarms whose cause is over.
+    pub fn review(&self, conditions: &Conditions, state: &State) {
+        let now = state.meta.now;
+        self.lacking.lock().retain(|number, known| {
+            let is_old = now.since(known.at) >= limits::REFUSALS_STAND_MS;
+            let stays = !is_old && version(state, number) == known.version;
+            if !stays {
+                conditions.clear(code::NUMBER_LACKING, &key_of(number));
+            }
+            stays
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use strowger_core::ids::TenantId;
+    use strowger_core::operations::condition::Condition;
+    use strowger_core::state::SiteRow;
+
+    use super::*;
+
+    const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+        domain = \"t.example\"\n[[extension]]\nrange = \"1001\"\n\
+        [[queue]]\nname = \"main\"\nno_agents = \"extension:1001\"\n";
+
+    fn in_force(state: &mut State, version: u64) {
+        let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
+        state.sites.insert(Arc::new(SiteRow {
+            version,
+            applied_at: TimeMs(0),
+            site: Arc::new(read.expect("valid").site),
+            text: String::new(),
+        }));
+    }
+
+    fn told(conditions: &Conditions) -> Vec<String> {
+        let words = |one: &Condition| format!("{} {}; {}", one.code, one.what, one.next);
+        conditions.list().iter().map(words).collect()
+    }
+
+    #[test]
+    fn number_that_the_site_lacks_is_named_until_the_site_changes() {
+        let (lost, conditions) = (LostCallers::default(), Conditions::default());
+        let mut state = State::default();
+        in_force(&mut state, 1);
+        let trunk = (TenantId::from("t"), TrunkName::from("telco"));
+        for calls in 1..=3 {
+            assert!(told(&conditions).is_empty(), "{calls}");
+            let number = (trunk.clone(), "+4930555019".to_owned());
+            lost.lacks(&conditions, &state, number);
+        }
+        let all = told(&conditions).join("\n");
+        assert!(
+            all.starts_with("SW0623 trunk telco calls +4930555019"),
+            "{all}"
+        );
+        assert!(all.contains("number = \"+4930555019\""), "{all}");
+        lost.review(&conditions, &state);
+        assert_eq!(told(&conditions).len(), 1);
+        in_force(&mut state, 2);
+        lost.review(&conditions, &state);
+        assert!(told(&conditions).is_empty());
+    }
+}

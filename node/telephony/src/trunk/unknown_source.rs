@@ -1,0 +1,177 @@
+//! An alarm about calls to direct-dial numbers that come from an address of no trunk, are asked for a password and
+//! give none. They are mostly those of a carrier that calls from an address which the site does not name: the people
+//! who call hear that it does not work, and the exchange has no record of it.
+//!
+//! Strangers can fill only so much here, and none of their calls writes a line of the log.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use parking_lot::Mutex;
+use strowger_core::ids::Extension;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::fault::{code, printable};
+
+use super::carrier;
+use crate::limits;
+
+/// Addresses that are remembered.
+const SOURCES_MAX: usize = 64;
+/// Programs that search for a way out try short numbers. Those that people dial from outside have more digits.
+const DIGITS_MIN: usize = 6;
+
+/// The callers of this node who gave no account, by their address.
+#[derive(Default)]
+pub struct NoAccount(Mutex<BTreeMap<IpAddr, Asked>>);
+
+struct Asked {
+    calls: u32,
+    at: TimeMs,
+    /// The number that was called last.
+    number: String,
+}
+
+/// True for a number of the site that people dial from outside.
+fn is_direct(site: &Site, to: &str) -> bool {
+    let digits = to.chars().filter(char::is_ascii_digit).count();
+    digits >= DIGITS_MIN
+        && site.numbers.contains_key(to)
+        && !site.extensions.contains_key(&Extension::from(to))
+}
+
+impl NoAccount {
+    /// A caller from this address was asked for a password.
+    pub(crate) fn asked(&self, site: &Site, (source, now): (IpAddr, TimeMs), to: &str) {
+        if !is_direct(site, to) {
+            return;
+        }
+        let source = source.to_canonical();
+        let mut sources = self.0.lock();
+        if sources.len() >= SOURCES_MAX && !sources.contains_key(&source) {
+            let least = sources.iter().min_by_key(|(_, one)| (one.calls, one.at));
+            let least = least.map(|(source, _)| *source);
+            if let Some(least) = least {
+                sources.remove(&least);
+            }
+        }
+        let calls = sources.get(&source).map_or(0, |one| one.calls);
+        let asked = Asked {
+            calls: calls.saturating_add(1),
+            at: now,
+            number: to.to_owned(),
+        };
+        sources.insert(source, asked);
+    }
+
+    /// Somebody there has given the right password: a phone, whose calls all begin without one.
+    pub(crate) fn proved(&self, source: IpAddr) {
+        self.0.lock().remove(&source.to_canonical());
+    }
+
+    /// Raises the alarm, or ends it when trunks name the addresses or nobody has called for a while.
+    pub(crate) fn review(&self, conditions: &Conditions, state: &State, now: TimeMs) {
+        let mut sources = self.0.lock();
+        sources.retain(|source, asked| {
+            let sites = state.sites.values();
+            let mut trunks = sites.flat_map(|row| row.site.trunks.values());
+            let is_named = trunks.any(|trunk| carrier::is_source(trunk, *source));
+            !is_named && now.since(asked.at) < limits::REFUSALS_STAND_MS
+        });
+        let often = sources.iter();
+        let often = often.filter(|(_, asked)| asked.calls >= limits::REFUSALS_TOLD);
+        let often: Vec<(&IpAddr, &Asked)> = often.collect();
+        let Some((source, last)) = often.iter().max_by_key(|(_, asked)| asked.at) else {
+            return conditions.clear(code::CALLER_NO_ACCOUNT, "");
+        };
+        let calls: u64 = often.iter().map(|(_, asked)| u64::from(asked.calls)).sum();
+        let number = printable(&last.number);
+        let what = format!(
+            "{calls} calls to your numbers were refused with 401: the last from {source} to {number}, and no trunk \
+             names that address"
+        );
+        let next = "if it is a carrier's, add it to `sources` of its trunk and apply the site";
+        let severity = Severity::Warning;
+        conditions.raise(code::CALLER_NO_ACCOUNT, "", severity, what, next);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use strowger_core::state::SiteRow;
+
+    use super::*;
+
+    const NUMBER: &str = "+4930555010";
+
+    fn site(sources: &str) -> Site {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+             [[extension]]\nrange = \"1001\"\n[[number]]\nnumber = \"{NUMBER}\"\ntarget = \"extension:1001\"\n\
+             [[number]]\nnumber = \"4008\"\ntarget = \"extension:1001\"\n\
+             [[trunk]]\nname = \"telco\"\nsources = [\"{sources}\"]\n"
+        );
+        let read = strowger_site::read("site.toml", &text, &BTreeMap::new());
+        read.expect("valid").site
+    }
+
+    /// The alarm at this time while the trunk has these sources.
+    fn told(callers: &NoAccount, sources: &str, now: u64) -> Option<String> {
+        let (conditions, mut state) = (Conditions::default(), State::default());
+        state.sites.insert(Arc::new(SiteRow {
+            version: 1,
+            applied_at: TimeMs(0),
+            site: Arc::new(site(sources)),
+            text: String::new(),
+        }));
+        callers.review(&conditions, &state, TimeMs(now));
+        conditions.list().pop().map(|one| one.what)
+    }
+
+    #[test]
+    fn carrier_at_an_unnamed_address_is_told_until_it_is_named() {
+        let (callers, site) = (NoAccount::default(), site("192.0.2.50"));
+        let carrier = IpAddr::from([192, 0, 2, 51]);
+        for call in 1..=15 {
+            assert_eq!(told(&callers, "192.0.2.50", call).is_some(), call > 3);
+            callers.asked(&site, (carrier, TimeMs(call)), NUMBER);
+        }
+        let what = told(&callers, "192.0.2.50", 20).expect("it is told");
+        let begin = "15 calls to your numbers were refused with 401: the last from 192.0.2.51 to +4930555010";
+        assert!(what.starts_with(begin) && what.len() < 256, "{what}");
+        assert_eq!(told(&callers, "192.0.2.51", 21), None);
+        assert_eq!(told(&callers, "192.0.2.50", 22), None, "it is forgotten");
+    }
+
+    #[test]
+    fn phones_and_scanners_are_not_taken_for_carriers() {
+        let (callers, site) = (NoAccount::default(), site("192.0.2.50"));
+        let phone = IpAddr::from([192, 0, 2, 60]);
+        for call in 1..=9 {
+            callers.asked(&site, (phone, TimeMs(call)), NUMBER);
+            callers.proved(phone);
+            for number in ["4008", "1001", "0011972555019"] {
+                callers.asked(&site, (phone, TimeMs(call)), number);
+            }
+        }
+        assert_eq!(told(&callers, "192.0.2.50", 10), None);
+        let carrier = IpAddr::from([192, 0, 2, 51]);
+        for call in 1..=3 {
+            callers.asked(&site, (carrier, TimeMs(call)), NUMBER);
+        }
+        for forged in 0..=255 {
+            let source = IpAddr::from([203, 0, 113, forged]);
+            callers.asked(&site, (source, TimeMs(9)), NUMBER);
+        }
+        assert_eq!(callers.0.lock().len(), SOURCES_MAX);
+        let what = told(&callers, "192.0.2.50", 10).expect("it is not crowded out");
+        assert!(
+            what.starts_with("3 calls ") && what.contains("192.0.2.51"),
+            "{what}"
+        );
+    }
+}
