@@ -25,7 +25,7 @@ mod webhooks;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -50,6 +50,7 @@ use strowger_platform::config::NodeConfig;
 use strowger_service::{Gauges, NodeContext};
 use strowger_speech::sounds::Sounds;
 use strowger_speech::tts::Voices;
+use strowger_tests::ports::free_port;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
@@ -99,11 +100,6 @@ struct Bench {
     wakes: WakeHub,
     has_room: Arc<AtomicBool>,
     _folder: tempfile::TempDir,
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("bound").port()
 }
 
 async fn bench() -> Bench {

@@ -4,7 +4,6 @@
 //! `packaging/setup.sh databases` installs them.
 
 use std::fs::File;
-use std::net::TcpListener;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -16,6 +15,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::poll::eventually;
+use crate::ports::free_port;
 use crate::programs;
 
 /// A busy machine takes some seconds to start a server.
@@ -51,11 +51,6 @@ pub fn install() -> Option<PathBuf> {
     }
     let folder = String::from_utf8_lossy(&installed.stdout);
     Some(PathBuf::from(folder.trim()))
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("bound").port()
 }
 
 impl Databases {

@@ -38,6 +38,7 @@ pub mod netstring;
 pub mod network;
 pub mod phone;
 pub mod poll;
+pub mod ports;
 pub mod programs;
 pub mod rtp;
 pub mod seaweedfs;
