@@ -139,7 +139,11 @@ async fn dial(context: Arc<ActorContext>, agent: Of<AgentId>, changed: Arc<Notif
             drop(permit);
             // Any entry may add a task, open the calling hours or empty a queue.
             let earliest = context.tick_after(DIAL_INTERVAL / 2);
-            let _ = timeout(wait, applied.changed()).await;
+            let next_entry = async {
+                let _turn = context.idle_dialers.acquire().await;
+                applied.changed().await
+            };
+            let _ = timeout(wait, next_entry).await;
             sleep_until(earliest).await;
             continue;
         }

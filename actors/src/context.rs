@@ -89,6 +89,8 @@ pub struct ActorContext {
     pub(crate) effects: Arc<dyn Effects>,
     pub(crate) probes: Semaphore,
     pub(crate) dials: Semaphore,
+    /// Idle dialers queue here for the next change, because a watch channel wakes its receivers in random order.
+    pub(crate) idle_dialers: Semaphore,
     /// The rolling statistics of all queues.
     pub windows: Windows,
     /// Notified when a caller's wait exceeds its target in any queue.
@@ -116,6 +118,7 @@ impl ActorContext {
             effects,
             probes: Semaphore::new(limits::PROBES_MAX),
             dials: Semaphore::new(limits::DIALS_MAX),
+            idle_dialers: Semaphore::new(1),
             windows: Windows::default(),
             threshold_exceeded: Notify::new(),
             without_desktop: Mutex::default(),

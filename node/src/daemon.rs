@@ -28,7 +28,7 @@ use strowger_http::api;
 use strowger_lookup::LookUps;
 use strowger_media::EngineConfig;
 use strowger_notifications::{voicemail, webhooks};
-use strowger_platform::alarms::{self, Conditions};
+use strowger_platform::alarms::Conditions;
 use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::certificate::{Certificate, Certificates};
 use strowger_platform::config::NodeConfig;
@@ -326,7 +326,6 @@ impl Node {
         let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
         peers.set_voices(Arc::clone(&voices));
         let conditions = Conditions::default();
-        strowger_supervisor::spawn("crash-alarms", &conditions, alarms::report_crashes);
         let checked = (Arc::clone(&voices), state.clone(), conditions.clone());
         strowger_supervisor::spawn("tts-check", &checked, |(voices, state, conditions)| {
             tts::check::run(voices, state, conditions)

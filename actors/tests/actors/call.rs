@@ -5,7 +5,7 @@ mod keys;
 mod menus;
 mod strangers;
 mod talks;
-mod told;
+pub mod told;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};

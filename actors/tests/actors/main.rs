@@ -2,4 +2,5 @@
 
 mod call;
 mod cluster_duties;
+mod entities;
 mod withdrawal;

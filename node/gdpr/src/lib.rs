@@ -1,4 +1,4 @@
-//! Somebody outside asks for what the exchange knows, or wants it gone.
+//! Data-subject requests (GDPR): export and erasure of a person's data.
 //!
 //! | module | purpose |
 //! |---|---|

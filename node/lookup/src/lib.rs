@@ -1,4 +1,4 @@
-//! Answers what flows look up while a caller waits: from the customers of the exchange, over HTTP, or
+//! Data dips for IVR flows and screen pops: from the built-in CRM, over HTTP, or
 //! from a program that speaks the line protocol.
 //!
 //! The node that carries a call asks. A call never waits longer than its flow allows, whatever the host
@@ -8,11 +8,11 @@
 pub mod answers;
 pub mod circuit_breaker;
 pub mod customers;
+#[cfg(test)]
+mod host_tests;
 pub mod http;
 pub mod limits;
 pub mod line;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,3 +1,5 @@
+//! Voicemail-to-e-mail.
+//!
 //! Sends messages in mailboxes by e-mail, with their sound.
 //!
 //! The leader sends them, one after the other, and no call waits for it. Once the mail server has taken a

@@ -1,4 +1,4 @@
-//! The sound of recorded calls, in files of the nodes.
+//! Storage, replication and export of call recordings and voicemail audio.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Figures for people and programs: the one place where counts are summed up, live and by
+//! Queue and agent statistics: the one place where counts are summed up, live and by
 //! intervals, for the console, the commands, the metrics and reports.
 //!
 //! The figures of queues and agents are stored; those of a team or tenant are sums made here.

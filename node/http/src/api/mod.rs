@@ -107,6 +107,9 @@ pub async fn serve(
             Arc::clone(&certificate).keep(context.conditions.clone())
         });
     }
+    context.spawn("crash-alarms", |context| {
+        strowger_platform::alarms::report_crashes(context.conditions.clone())
+    });
     context.spawn("conditions", |context| {
         let life = (
             NodeId(context.cluster.node()),

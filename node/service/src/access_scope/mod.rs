@@ -1,3 +1,5 @@
+//! Access scope.
+//!
 //! Which things of the exchange an access token sees: all of them, those of its queues, of its client
 //! company, or of its agent. Lists, figures, records and events are all narrowed here.
 //!

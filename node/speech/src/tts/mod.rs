@@ -1,3 +1,5 @@
+//! Text-to-speech.
+//!
 //! Texts in sound. A program of this machine speaks them: espeak-ng, unless the node file names another.
 //!
 //! Texts of a site are spoken when it is applied ([`of_site`]). A value that is known only during a call is

@@ -1,3 +1,5 @@
+//! RTP timeout.
+//!
 //! Asks far ends that send no audio whether they are still there. A phone that loses its power
 //! or network sends no BYE, and without a session timer (RFC 4028) nothing else would end its
 //! call: the other party would talk to nobody, and the extension or agent would stay busy.

@@ -1,3 +1,5 @@
+//! ARP and NDP.
+//!
 //! The frames with which machines tell their neighbours which address they have: ARP for IPv4 (RFC 826,
 //! RFC 5227), neighbour discovery for IPv6 (RFC 4861).
 

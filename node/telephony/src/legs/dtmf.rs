@@ -1,3 +1,5 @@
+//! DTMF relay.
+//!
 //! Key presses on their way to the other party: each far end gets them in its own way.
 //!
 //! Telephone events go on to a far end that takes them, and tones to one that listens for them,

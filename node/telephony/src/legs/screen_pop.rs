@@ -1,3 +1,5 @@
+//! Screen pop.
+//!
 //! The customer's card is on an agent's screen before the phone rings.
 //!
 //! The screen learns of the offer from the same commit as this node, but may be connected to another node, and has to

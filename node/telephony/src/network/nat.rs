@@ -1,3 +1,5 @@
+//! NAT.
+//!
 //! One public address in front of all service addresses (`[public]` of the site). Far ends outside
 //! are told that address, and each service address has SIP and RTP ports of its own there, so that
 //! a router can forward each port to one of them without looking into messages.

@@ -1,4 +1,6 @@
-//! Lamps: tells phones what the phones of a colleague do, and how many messages there are for them (NOTIFY,
+//! BLF and MWI.
+//!
+//! Tells phones what the phones of a colleague do, and how many messages there are for them (NOTIFY,
 //! RFC 6665).
 //!
 //! Level-triggered: a phone is told whenever the rows say something else than what it was told last.

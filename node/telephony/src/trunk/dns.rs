@@ -1,3 +1,5 @@
+//! DNS.
+//!
 //! Addresses of the hosts that trunks name: looked up ahead and kept, so that no call waits for a
 //! name server.
 //!
