@@ -127,16 +127,14 @@ else
 	    of_another_build --ignored --nocapture --test-threads=1
 endif
 
-# Cost of calls, packets, commits and idle state; written to docs/FIGURES.md. ONLY measures one part
-# again and keeps the tables of the others: compare, signalling, saturation, queue, state, idle, takeover,
-# gap, or sound (three minutes), which alone needs no daemon. The part compare (six minutes) gives the
-# same phones to Asterisk, Kamailio and rtpengine, and PAIRS times (3) to the programs of commit FROM.
+# Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
+# centre, gap, takeover, queue, media or idle. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	$(if $(filter-out sound,$(or $(ONLY),all)),$(BUILD) &&) \
+	$(if $(filter-out media,$(or $(ONLY),all)),$(BUILD) &&) \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) cargo bench --locked -p strowger-tests --bench figures \
+	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 
 # Formatting and lints of Rust; linters and type checkers of the other languages.

@@ -24,7 +24,6 @@ pub mod customers;
 pub mod daemon;
 pub mod databases;
 pub mod dice;
-pub mod figures;
 pub mod g711;
 pub mod history;
 pub mod kamailio;

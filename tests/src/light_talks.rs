@@ -14,8 +14,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-pub use self::sound::Heard;
 use self::sound::Order;
+pub use self::sound::{Encrypt, Heard};
 use crate::phone::Login;
 use crate::phone::message::{
     Algorithm, Message, audio_of, authorization, description, response_to, uri_of,
@@ -45,6 +45,15 @@ pub struct Pair {
     pub called: Login,
 }
 
+/// How the calls are made.
+#[derive(Clone, Copy, Default)]
+pub struct Options {
+    /// The number that every caller dials, instead of the called phone's extension.
+    pub number: Option<&'static str>,
+    /// The phones' `AES_CM_128_HMAC_SHA1_80` key in base64, and a function that makes a cipher with it.
+    pub srtp: Option<(&'static str, fn() -> Encrypt)>,
+}
+
 /// Calls that talk. The phones fall silent when this is dropped.
 pub struct LightTalks {
     socket: UdpSocket,
@@ -58,6 +67,7 @@ pub struct LightTalks {
 
 #[derive(Default)]
 struct Shared {
+    options: Options,
     stop: AtomicBool,
     /// Dialogs in which a BYE has come.
     ended: AtomicUsize,
@@ -73,10 +83,18 @@ struct Request<'l> {
 impl LightTalks {
     /// Makes the calls. When this returns, every end is heard, and the counts are reset.
     pub fn begin(pairs: &[Pair]) -> Self {
+        Self::begin_with(pairs, Options::default())
+    }
+
+    /// The same, through a queue or with SRTP.
+    pub fn begin_with(pairs: &[Pair], options: Options) -> Self {
         let socket = UdpSocket::bind(SIP).expect("the port is free");
-        let (sound, carrying) = sound::start(RTP);
+        let (sound, carrying) = sound::start(RTP, options.srtp.map(|(_, cipher)| cipher));
         let (tell, finals) = channel();
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(Shared {
+            options,
+            ..Shared::default()
+        });
         let reading = {
             let socket = socket.try_clone().expect("a socket can be copied");
             let (sound, shared) = (sound.clone(), Arc::clone(&shared));
@@ -92,7 +110,7 @@ impl LightTalks {
         };
         for some in pairs.chunks(TOGETHER) {
             talks.ask(some.iter().map(register));
-            for (answer, server) in talks.ask(some.iter().map(invite)) {
+            for (answer, server) in talks.ask(some.iter().map(|pair| invite(pair, options))) {
                 let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
                 let _ = talks.sound.send(Order::Add(to));
                 talks.calls.push((answer, server));
@@ -214,17 +232,17 @@ fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, sha
             }
             _ => {}
         }
-        send(accept(&message));
+        send(accept(&message, shared.options));
     }
 }
 
-fn accept(request: &Message) -> Message {
+fn accept(request: &Message, options: Options) -> Message {
     let mut response = response_to(request, 200).with("Contact", format!("<sip:{SIP}>"));
     if let (None, Some(to)) = (request.tag("To"), request.header("To")) {
         set(&mut response, "To", format!("{to};tag=called"));
     }
     if request.method() == Some("INVITE") {
-        return response.with_sdp(sdp());
+        return response.with_sdp(sdp(options, Some(&request.body)));
     }
     response
 }
@@ -239,10 +257,14 @@ fn register(pair: &Pair) -> Request<'_> {
     }
 }
 
-fn invite(pair: &Pair) -> Request<'_> {
-    let uri = format!("sip:{}@{}", pair.called.name, pair.server.ip());
+fn invite(pair: &Pair, options: Options) -> Request<'_> {
+    let uri = format!(
+        "sip:{}@{}",
+        options.number.unwrap_or(&pair.called.name),
+        pair.server.ip()
+    );
     Request {
-        message: first("INVITE", &uri, &pair.caller, pair).with_sdp(sdp()),
+        message: first("INVITE", &uri, &pair.caller, pair).with_sdp(sdp(options, None)),
         server: pair.server,
         login: Some(&pair.caller),
     }
@@ -308,8 +330,21 @@ fn via(call_id: &str, step: &str) -> String {
     format!("SIP/2.0/UDP {SIP};branch=z9hG4bK{call_id}-{step};rport")
 }
 
-fn sdp() -> String {
-    description(HOST, RTP.port(), "sendrecv", 1)
+/// An offer, or the answer to one.
+fn sdp(options: Options, offer: Option<&str>) -> String {
+    const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
+    let mut sdp = description(HOST, RTP.port(), "sendrecv", 1);
+    let Some((key, _)) = options.srtp else {
+        return sdp;
+    };
+    if offer.is_none_or(|offer| offer.contains("RTP/SAVP")) {
+        sdp = sdp.replace("RTP/AVP", "RTP/SAVP");
+    }
+    let attribute = offer.map_or("a=crypto:1 ", |offer| {
+        let offered = offer.lines().find_map(|line| line.split_once(SUITE));
+        offered.expect("the server offers SRTP").0
+    });
+    format!("{sdp}{attribute}{SUITE} inline:{key}\r\n")
 }
 
 fn set(message: &mut Message, name: &str, value: String) {

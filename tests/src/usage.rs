@@ -30,6 +30,12 @@ pub fn resident_kib(process: impl Display) -> f64 {
     field(&status.expect("the process runs"), "VmRSS:").expect("the kernel tells")
 }
 
+/// Its proportional set size in MiB, which counts shared pages once across processes.
+pub fn proportional_mib(process: impl Display) -> f64 {
+    let maps = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup"));
+    field(&maps.expect("the process runs"), "Pss:").expect("Linux reports it") / 1_024.0
+}
+
 /// The context switches of each of its threads so far, by the id of the thread.
 pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process runs");

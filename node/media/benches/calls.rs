@@ -82,22 +82,22 @@ static CASES: [Case; 8] = [
         connect: record,
     },
     Case {
-        name: "three talk, G.711",
+        name: "three-way conference, G.711",
         codecs: &[Codec::Pcmu, Codec::Pcmu, Codec::Pcmu],
         connect: mix,
     },
     Case {
-        name: "G.722 with G.711",
+        name: "transcoded, G.722 to G.711",
         codecs: &[Codec::G722, Codec::Pcmu],
         connect: bridge,
     },
     Case {
-        name: "Opus with G.711",
+        name: "transcoded, Opus to G.711",
         codecs: &[Codec::Opus, Codec::Pcmu],
         connect: bridge,
     },
     Case {
-        name: "one caller hears a menu and presses keys, G.711",
+        name: "IVR menu, G.711",
         codecs: &[Codec::Pcmu],
         connect: |engine, _, legs| play_menu(engine, legs[0]),
     },
@@ -193,17 +193,14 @@ fn main() {
 fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
     let gap = GAP.as_millis();
     println!(
-        "Calls in which all phones speak, with 20 ms packets. Processor time of the threads \
-         that carry the sound, system calls included; the phones are on the same machine, so \
-         some of the gaps are theirs. A gap is a time of more than {gap} ms between two packets \
-         that a phone receives. Medians of {rounds} rounds in which all take turns; packets \
-         lost, gaps and the longest one are those of all rounds. The recorded sound is not \
-         written to a disk. In a menu, each caller presses a key every two seconds, and the \
-         prompt begins anew.\n"
+        "CPU time of the media threads in user space, including system calls, with every party speaking in 20 ms \
+         packets. A gap is more than {gap} ms between two received packets; the phones share the machine and cause \
+         some of them. CPU is the median of {rounds} rounds, while losses and gaps are totals. Lost packets mean that \
+         the workload saturated the media thread. Recordings are not written to disk. IVR callers send a DTMF digit \
+         every two seconds, which restarts the prompt.\n"
     );
     println!(
-        "| call | at once | % of a core per call | against a relayed one | packets lost | gaps | \
-         longest, ms |"
+        "| Call | Concurrent | % of a core per call | Relative to relay | Packets lost | Gaps | Longest gap, ms |"
     );
     println!("|---|---|---|---|---|---|---|");
     let other = other.map(|version| {

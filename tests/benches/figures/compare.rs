@@ -4,14 +4,14 @@
 //! The speed of a machine changes from minute to minute. So the two builds take turns, `PAIRS` times, and a ratio is
 //! the median of the ratios within the pairs. `SCALE` makes every measurement longer or shorter.
 
-mod server;
+pub mod server;
 mod table;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use strowger_tests::agent_calls::quantile;
 use strowger_tests::cores::Cores;
 use strowger_tests::light_talks::{LightTalks, Pair};
 use strowger_tests::phone::Login;
@@ -30,6 +30,8 @@ const RATE_MAX: u32 = 20_000;
 const REGISTERS: f64 = 8_000.0;
 const CALLS: f64 = 2_000.0;
 const STEADY_CALLS: f64 = 400.0;
+const LOW_CALLS: f64 = 12.0;
+const LOW_RATE: u32 = 2;
 /// Calls that talk at once, and for how long they are measured.
 const TALKS: u32 = 200;
 const TALK_S: f64 = 4.0;
@@ -43,17 +45,18 @@ const SETTLES: Duration = Duration::from_millis(300);
 struct Cost {
     each: Used,
     per_second: f64,
+    /// Median time from the authenticated request to its 200.
+    latency_ms: f64,
     /// Registrations or calls that failed, or packets that were lost.
     failed: f64,
 }
 
-/// The costs of a subject in one turn: a registration and a call at saturation, a call at a steady rate, a talk.
-type Turn = [Cost; 4];
+/// The costs of a subject in one turn: a registration and a call at saturation, a call at a steady and at a low
+/// rate, and a relayed call.
+type Turn = [Cost; 5];
 
 /// Measures and writes the table. To fetch the peers, this thread must still have the network of the machine.
 pub fn measure(text: &mut String) {
-    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("the kernel tells");
-    setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("the hard limit is allowed");
     let (peers, missing) = Subject::peers();
     let old = std::env::var_os("STROWGER_FROM_DIR").filter(|folder| !folder.is_empty());
     let old = old.map(|folder| {
@@ -62,7 +65,7 @@ pub fn measure(text: &mut String) {
     });
     let mut builds: Vec<Column> = old.into_iter().collect();
     let own = Subject::Strowger(programs::folder());
-    builds.push(Column::new("now".to_owned(), own));
+    builds.push(Column::new("Strowger".to_owned(), own));
     for pair in 0..asked("PAIRS", PAIRS) as usize {
         // Each build goes first in every other pair.
         for position in 0..builds.len() {
@@ -75,7 +78,8 @@ pub fn measure(text: &mut String) {
         .map(|peer| Column::new(peer.name(), peer))
         .collect();
     peers.iter_mut().for_each(take_turn);
-    for build in &mut builds {
+    let profiled = if builds.len() > 1 { builds.len() } else { 0 };
+    for build in &mut builds[..profiled] {
         build.counted = Some(turn(&build.subject, Allocations::Counted));
     }
     table::write(text, &builds, &peers, &missing);
@@ -106,8 +110,16 @@ fn turn(subject: &Subject, allocations: Allocations) -> Turn {
     let answering = answering();
     let steady = callers(&server, "500").calls((STEADY_CALLS * scale) as u32, CALL_RATE);
     let steady = cost(&server, &steady);
+    let low = callers(&server, "0").calls((LOW_CALLS * scale).ceil() as u32, LOW_RATE);
+    let low = cost(&server, &low);
     drop(answering);
-    [register, call, steady, talking(&server, TALK_S * scale)]
+    [
+        register,
+        call,
+        steady,
+        low,
+        talking(&server, TALK_S * scale),
+    ]
 }
 
 /// The server has one core, and SIPp the other.
@@ -130,13 +142,14 @@ fn saturated(subject: &Subject, allocations: Allocations, scale: f64) -> [Cost; 
 fn cost(server: &Server, phones: &Sipp) -> Cost {
     std::thread::sleep(SETTLES);
     let (before, began) = (server.reading(), Instant::now());
-    let counts = phones.run();
+    let counts = phones.clone().response_times().run();
     let took = began.elapsed();
     assert!(counts.successful > 0, "{counts:?}");
     let done = counts.successful as f64;
     Cost {
         each: server.reading().since(&before, done),
         per_second: done / took.as_secs_f64(),
+        latency_ms: quantile(&counts.response_ms, 0.5),
         failed: (counts.created - counts.successful) as f64,
     }
 }
@@ -160,6 +173,7 @@ fn talking(server: &Server, seconds: f64) -> Cost {
     Cost {
         each: after.since(&before, talked),
         per_second: f64::NAN,
+        latency_ms: f64::NAN,
         failed: heard.lost as f64,
     }
 }

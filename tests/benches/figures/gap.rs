@@ -32,8 +32,6 @@ const SOON: Duration = Duration::from_secs(30);
 /// How long the audio is watched before the node dies, and after.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(6);
-/// Upper limits of the columns of the histogram, in ms.
-const COLUMNS: [u32; 9] = [60, 80, 100, 150, 200, 300, 500, 1_000, 2_500];
 
 /// The rounds of each mode.
 const ROUNDS: [(&str, Victim, Fault); 5] = [
@@ -90,23 +88,18 @@ fn times(mode: Mode, what: &str) -> usize {
 pub fn measure(text: &mut String) {
     let _ = write!(
         text,
-        "## Silence when a node dies\n\nThree daemons and the phones in four network namespaces \
-         on one bridge of this machine, all on the same 2 cores; {} calls talk by way of one \
-         node, and {PAIRS} more are between baresip phones without sound. The thread that sends the \
-         phones' packets has priority, since real phones have processors of their own. The figure is \
-         the longest time from one RTP packet to \
-         the next of each stream that reaches a phone, captured there by dumpcap, from {} s before \
-         the fault to {} s after it. Packets are 20 ms apart, and that is not subtracted: a stream \
-         that loses nothing shows 20, one that loses two packets 60. The kernel relays these talks, and \
-         goes on for a moment when only the process is gone.\n\n\
-         | mode | what happens | busy % | streams | p50 ms | p90 | p99 | max | detected | \
-         declared dead | applied | connected | half of the streams flow |\n|{}\n",
+        "## Audio gap at failover\n\nThree nodes and the phones run in four bridged network namespaces. The failing \
+         node carries {} calls with audio, plus {PAIRS} baresip calls without. The phones' RTP thread has raised \
+         priority, since real phones have their own CPUs. The gap of a stream is its longest interval between two RTP \
+         packets, captured at the phones from {} s before the fault to {} s after it. A lossless stream shows 20 ms. \
+         The eBPF relay keeps forwarding briefly after the process has gone.\n\n\
+         | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
+         Declared down | Applied | Bridged | Half restored |\n|{}\n",
         calls(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
         "---|".repeat(13),
     );
-    let mut histogram = String::new();
     for mode in [Mode::Address, Mode::Reinvite] {
         let chosen = ROUNDS.into_iter();
         let chosen = chosen.flat_map(|one| std::iter::repeat_n(one, times(mode, one.0)));
@@ -119,28 +112,13 @@ pub fn measure(text: &mut String) {
             return;
         };
         for (what, victim, fault) in chosen {
-            round(
-                text,
-                &mut histogram,
-                &mut cluster,
-                mode,
-                what,
-                victim,
-                fault,
-            );
+            round(text, &mut cluster, mode, what, victim, fault);
         }
     }
-    let columns: Vec<String> = COLUMNS.iter().map(|end| format!("< {end} ms")).collect();
-    let _ = write!(
-        text,
-        "\nBusy is the share of both cores that was in use before the fault, phones and capture \
-         included. The last five columns are ms after the fault, the first four of them as the logs \
-         say: a survivor knows that the process is gone; the leader proposes `NodeDown`; the first new \
-         owner has applied that; the last one has opened the ports of all its talks, bridged them, and \
-         sent their re-INVITEs. Streams by their longest \
-         pause:\n\n| mode | what happens | {} | more |\n|---|---|{}---|\n{histogram}\n",
-        columns.join(" | "),
-        "---|".repeat(COLUMNS.len()),
+    text.push_str(
+        "\nThe last five columns are milliseconds after the fault: a survivor detects the exit; the leader proposes \
+         `NodeDown`; the first new owner applies it; all calls are bridged and their re-INVITEs sent; half of the \
+         streams are flowing again.\n\n",
     );
 }
 
@@ -161,7 +139,6 @@ fn site(mode: Mode) -> Site {
 
 fn round(
     text: &mut String,
-    histogram: &mut String,
     cluster: &mut Apart,
     mode: Mode,
     what: &str,
@@ -243,18 +220,6 @@ fn round(
         quantile(&pauses, 0.99),
         quantile(&pauses, 1.0),
         quantile(&back, 0.5),
-    );
-    let mut counts = [0_usize; COLUMNS.len() + 1];
-    for pause in pauses {
-        let column = COLUMNS.iter().position(|end| pause < f64::from(*end));
-        counts[column.unwrap_or(COLUMNS.len())] += 1;
-    }
-    let counts: Vec<String> = counts.iter().map(usize::to_string).collect();
-    let _ = writeln!(
-        histogram,
-        "| {} | {what} | {} |",
-        name_of(mode),
-        counts.join(" | ")
     );
 }
 

@@ -10,8 +10,6 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::Sipp;
 
-use crate::cpu_ms;
-
 const AGENTS: u32 = 50;
 /// Callers at a time, talk in ms, calls measured.
 const RUNS: [(u32, u32, u32); 3] = [(60, 2_000, 375), (100, 500, 1_500), (100, 100, 3_000)];
@@ -19,12 +17,10 @@ const RUNS: [(u32, u32, u32); 3] = [(60, 2_000, 375), (100, 500, 1_500), (100, 1
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
     text.push_str(
-        "## Queue, 50 agents, callers always waiting\n\nThree daemons on this machine with SIPp \
-         as callers and agents (all on the same 2 cores), wrap-up 0, every answer and end \
-         committed on three nodes with fsync. Free → offer is measured at the agents' SIPp: \
-         from an agent's BYE to the next INVITE for the same agent.\n\n\
-         | callers / talk ms | answered/s (ideal) | free → offer p50 / p99 ms | CPU ms per \
-         queued call, three nodes |\n|---|---|---|---|\n",
+        "## Queue throughput\n\nFifty agents without wrap-up time, with callers always waiting; SIPp plays both. \
+         Offer latency is the time from an agent's BYE to the next INVITE for that agent.\n\n\
+         | Callers / talk time, ms | Answered per second (ideal) | Offer latency p50 / p99, ms | CPU per call, ms |\n\
+         |---|---|---|---|\n",
     );
     for (callers, talk_ms, calls) in RUNS {
         run(text, callers, talk_ms, calls);
@@ -47,7 +43,7 @@ fn run(text: &mut String, callers: u32, talk_ms: u32, calls: u32) {
         .short_messages()
         .timeout(Duration::from_secs(180))
         .start();
-    let before = cpu_ms(&cluster);
+    let before = cluster.cpu_ms();
     let began = Instant::now();
     // The demo trusts this address: one source may send more than a phone would.
     let counts = Sipp::new("call", address("127.0.0.1:6092"))
@@ -58,7 +54,7 @@ fn run(text: &mut String, callers: u32, talk_ms: u32, calls: u32) {
         .timeout(Duration::from_secs(170))
         .run();
     let took = began.elapsed();
-    let per_call = (cpu_ms(&cluster) - before) / f64::from(calls);
+    let per_call = (cluster.cpu_ms() - before) / f64::from(calls);
     assert_eq!(counts.successful, u64::from(calls), "{counts:?}");
     let gaps = AgentCalls::read(&agents.messages()).gaps;
     let gaps: Vec<f64> = gaps.iter().map(|gap| gap.seconds * 1_000.0).collect();

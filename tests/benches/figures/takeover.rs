@@ -55,10 +55,9 @@ pub fn measure(text: &mut String) {
     }
     let _ = writeln!(
         text,
-        "## Control writes after the leader's death\n\nThree daemons on this machine; one client \
-         at a survivor signs an agent in and out over HTTP, one command after the other, and \
-         {KILLS} leaders are killed with SIGKILL. From the kill to the first command committed: \
-         p50 {:.0}, p90 {:.0}, p99 {:.0}, at most {:.0} ms.\n",
+        "## API writes after leader failure\n\nA client of a surviving node sends commands back to back while the \
+         leader is killed with SIGKILL, {KILLS} times. Time from the kill to the next committed command: \
+         p50 {:.0} ms, p90 {:.0} ms, p99 {:.0} ms, maximum {:.0} ms.\n",
         quantile(&resumed, 0.5),
         quantile(&resumed, 0.9),
         quantile(&resumed, 0.99),

@@ -2,8 +2,10 @@
 //! twentieth of the ends, and reads all that have come.
 //!
 //! The first bytes of the G.711 in a packet name the end that sent it, and number its packets. So no table of
-//! addresses is searched, and only sound that has passed through the exchange counts.
+//! addresses is searched, and only sound that has passed through the exchange counts. SRTP is not decrypted:
+//! its streams are told apart by source address, and losses by sequence number.
 
+use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
@@ -24,6 +26,11 @@ const OURS: u16 = 0xfe7d;
 const BUFFER_BYTES: usize = 64 << 20;
 /// A thread that is later than this does not catch up: it would send a flood.
 const LATE_MAX: Duration = Duration::from_millis(500);
+
+const SRTP_TAG: usize = 10;
+
+/// Encrypts the packet of the given length in place, and appends its authentication tag.
+pub type Encrypt = Box<dyn FnMut(&mut [u8], usize) + Send>;
 
 /// The sound that came within some time.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +53,7 @@ pub(super) enum Order {
 }
 
 struct End {
+    encrypt: Option<Encrypt>,
     to: SocketAddr,
     sent: u32,
     /// The last of its packets that came back: its number, and when, in ms since the start.
@@ -55,6 +63,8 @@ struct End {
 }
 
 struct Sound {
+    cipher: Option<fn() -> Encrypt>,
+    by_address: BTreeMap<SocketAddr, usize>,
     socket: UdpSocket,
     packet: Vec<u8>,
     ends: Vec<End>,
@@ -62,7 +72,10 @@ struct Sound {
 }
 
 /// Starts the thread, with its socket at this address.
-pub(super) fn start(address: SocketAddr) -> (Sender<Order>, JoinHandle<()>) {
+pub(super) fn start(
+    address: SocketAddr,
+    cipher: Option<fn() -> Encrypt>,
+) -> (Sender<Order>, JoinHandle<()>) {
     let socket = UdpSocket::bind(address).expect("the port is free");
     socket.set_nonblocking(true).expect("any socket can");
     // Only root may exceed the limit of the machine.
@@ -74,6 +87,8 @@ pub(super) fn start(address: SocketAddr) -> (Sender<Order>, JoinHandle<()>) {
     packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(400, u64::from(n)))));
     packet[HEADER..HEADER + 2].copy_from_slice(&OURS.to_be_bytes());
     let sound = Sound {
+        cipher,
+        by_address: BTreeMap::new(),
         socket,
         packet,
         ends: Vec::new(),
@@ -101,12 +116,16 @@ impl Sound {
             }
             for order in orders.try_iter() {
                 match order {
-                    Order::Add(to) => self.ends.push(End {
-                        to,
-                        sent: 0,
-                        last: None,
-                        pause_ms: None,
-                    }),
+                    Order::Add(to) => {
+                        self.by_address.insert(to, self.ends.len());
+                        self.ends.push(End {
+                            encrypt: self.cipher.map(|cipher| cipher()),
+                            to,
+                            sent: 0,
+                            last: None,
+                            pause_ms: None,
+                        });
+                    }
                     Order::Report(to) => drop(to.send(self.report())),
                     Order::Stop => return,
                 }
@@ -125,19 +144,34 @@ impl Sound {
         [packet[HEADER + 2], packet[HEADER + 3]] = (index as u16).to_be_bytes();
         [packet[HEADER + 4], packet[HEADER + 5]] = [packet[2], packet[3]];
         // A packet that is not sent counts as lost.
-        let _ = self.socket.send_to(packet, end.to);
+        let _ = if let Some(encrypt) = &mut end.encrypt {
+            let mut encrypted = [0; 256];
+            encrypted[..packet.len()].copy_from_slice(packet);
+            encrypt(&mut encrypted, packet.len());
+            self.socket
+                .send_to(&encrypted[..packet.len() + SRTP_TAG], end.to)
+        } else {
+            self.socket.send_to(packet, end.to)
+        };
     }
 
     fn receive(&mut self, now_ms: u64) {
         let mut bytes = [0; 256];
         let ends = self.ends.as_mut_slice();
-        while let Ok(length) = self.socket.recv(&mut bytes) {
+        while let Ok((length, from)) = self.socket.recv_from(&mut bytes) {
             let word = |at: usize| u16::from_be_bytes([bytes[HEADER + at], bytes[HEADER + at + 1]]);
-            let (index, number) = (word(2) as usize, word(4));
-            if length != HEADER + SAMPLES as usize || word(0) != OURS || index >= ends.len() {
+            let plain = HEADER + SAMPLES as usize;
+            let (index, number) = match self.cipher {
+                None if length == plain && word(0) == OURS => (Some(word(2) as usize), word(4)),
+                Some(_) if length == plain + SRTP_TAG => (
+                    self.by_address.get(&from).copied(),
+                    u16::from_be_bytes([bytes[2], bytes[3]]),
+                ),
+                _ => continue,
+            };
+            let Some(end) = index.and_then(|index| ends.get_mut(index)) else {
                 continue;
-            }
-            let end = &mut ends[index];
+            };
             self.heard.packets += 1;
             if let Some((last, at_ms)) = end.last {
                 let missing = number.wrapping_sub(last).wrapping_sub(1);

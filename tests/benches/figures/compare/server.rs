@@ -58,6 +58,7 @@ pub struct Rtpengine(Child);
 
 /// The counters of a server at one moment. NaN stands for one that it does not have.
 pub struct Reading {
+    memory_mib: f64,
     cpu_ms: f64,
     machine_cpu_ms: f64,
     /// By thread: the count of a thread is gone when the thread ends.
@@ -69,6 +70,8 @@ pub struct Reading {
 /// The resources that one piece of work has used, over all processes of a server.
 #[derive(Clone, Copy)]
 pub struct Used {
+    /// Of the whole server, at the end.
+    pub memory_mib: f64,
     pub cpu_ms: f64,
     /// That of the whole machine, with the phones and the kernel.
     pub machine_cpu_ms: f64,
@@ -124,7 +127,7 @@ impl Subject {
             }
             Self::Asterisk(package) => Server::Asterisk {
                 _network: Network::own(),
-                asterisk: asterisk(package),
+                asterisk: asterisk(package, ""),
             },
             Self::Kamailio(package) => kamailio(package, Network::own(), None),
             Self::KamailioWithRtpengine(package) => {
@@ -159,6 +162,7 @@ impl Server {
             }
         };
         Reading {
+            memory_mib: processes.iter().map(usage::proportional_mib).sum(),
             cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
             machine_cpu_ms: usage::machine_cpu_ms(),
             // Asterisk has threads for each call, whose counts are gone with the call.
@@ -178,6 +182,7 @@ impl Reading {
             now.iter().map(more).sum()
         });
         Used {
+            memory_mib: self.memory_mib,
             cpu_ms: (self.cpu_ms - before.cpu_ms) / count,
             machine_cpu_ms: (self.machine_cpu_ms - before.machine_cpu_ms) / count,
             switches: switches / count,
@@ -223,6 +228,7 @@ fn reading_of(cluster: &Cluster) -> Reading {
         |of: &dyn Fn(u64) -> Option<f64>| (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN);
     let switches = (1..=3).flat_map(|node| usage::switches(cluster.pid(node)));
     Reading {
+        memory_mib: sum(&|node| Some(usage::proportional_mib(cluster.pid(node)))),
         cpu_ms: cluster.cpu_ms(),
         machine_cpu_ms: usage::machine_cpu_ms(),
         switches: Some(switches.collect()),
@@ -255,16 +261,19 @@ fn kamailio(package: &Unpacked, network: Network, rtpengine: Option<Rtpengine>) 
     }
 }
 
-fn asterisk(package: &Unpacked) -> Asterisk {
+/// Asterisk tuned for throughput, with `options` added to every endpoint.
+pub fn asterisk(package: &Unpacked, options: &str) -> Asterisk {
     let phones = (0..REGISTRATIONS).map(extension).map(|own| {
         format!(
             "[{own}]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\nauth = {own}\naors = {own}\n\
-             [{own}]\ntype = auth\nusername = {own}\npassword = p{own}\n\
+             {options}[{own}]\ntype = auth\nusername = {own}\npassword = p{own}\n\
              [{own}]\ntype = aor\nmax_contacts = 1\nremove_existing = yes\n"
         )
     });
     let phones = format!(
-        "[global]\ntype = global\ntaskprocessor_overload_trigger = none\n\
+        "[system]\ntype = system\nthreadpool_initial_size = 20\nthreadpool_max_size = 100\n\
+         [global]\ntype = global\ntaskprocessor_overload_trigger = none\n\
+         endpoint_identifier_order = username\nmwi_disable_initial_unsolicited = yes\n\
          [udp]\ntype = transport\nprotocol = udp\nbind = {PEER}\n{}",
         phones.collect::<String>()
     );
@@ -274,6 +283,9 @@ fn asterisk(package: &Unpacked) -> Asterisk {
             "extensions.conf",
             "[phones]\nexten => _X.,1,Dial(PJSIP/${EXTEN})\n",
         ),
+        ("cdr.conf", "[general]\nenable = no\n"),
+        ("cel.conf", "[general]\nenable = no\n"),
+        ("stasis.conf", "[threadpool]\ninitial_size = 10\n"),
         ("rtp.conf", "[general]\nrtpstart = 20000\nrtpend = 29999\n"),
     ];
     let files = files.map(|(name, text)| (name, text.to_owned()));

@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 use strowger_tests::agent_calls::quantile;
 
 use super::server::Subject;
-use super::{Cost, TALKS, TOGETHER, Turn};
+use super::{Cost, LOW_RATE, TALKS, TOGETHER, Turn};
 use crate::CALL_RATE;
 
 /// The position of the talk in a [`Turn`].
-const TALK: usize = 3;
+const TALK: usize = 4;
 
 /// A subject with its measurements.
 pub struct Column {
@@ -25,6 +25,8 @@ enum Figure {
     Cpu,
     MachineCpu,
     PerSecond,
+    Latency,
+    Memory,
     Switches,
     Syncs,
     Allocations,
@@ -52,6 +54,8 @@ impl Column {
             Figure::Cpu => timed(|cost| cost.each.cpu_ms).collect(),
             Figure::MachineCpu => timed(|cost| cost.each.machine_cpu_ms / 10.0).collect(),
             Figure::PerSecond => timed(|cost| cost.per_second).collect(),
+            Figure::Latency => timed(|cost| cost.latency_ms).collect(),
+            Figure::Memory => timed(|cost| cost.each.memory_mib).collect(),
             Figure::Switches => timed(|cost| cost.each.switches).collect(),
             Figure::Syncs => timed(|cost| cost.each.syncs).collect(),
             Figure::Allocations => {
@@ -68,15 +72,15 @@ pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[
     let (now, old) = builds.split_last().expect("these programs are measured");
     let _ = writeln!(
         text,
-        "## Side by side\n\nThe same phones against each server, in one run. Strowger is three nodes, with everything \
-         replicated and synced, and its figures are their sums. Asterisk writes no call records here, and Kamailio \
-         is a proxy that keeps everything in memory. Every REGISTER and INVITE is challenged. At saturation the \
-         server has one core, and SIPp on the other has {TOGETHER} under way; else all share the cores. Only relayed \
-         calls have sound: G.711 in both directions. The kernel relays most of it for Strowger, and Linux \
-         charges that work to the sender of a packet. So the whole machine is measured too, with the phones.\n\n\
-         The figures of Strowger are medians of {} turns, and a peer has one turn. In parentheses is \"now\" divided \
-         by that column; for another build, it is the median over pairs of turns that followed each other. Syncs \
-         are those of the replicated log. jemalloc has counted the allocations in a further turn.\n",
+        "## Comparison with Asterisk and Kamailio\n\nThe same phones call each server, and every REGISTER and INVITE \
+         is challenged. Asterisk runs with a minimal module set, without CDR, CEL or AMI, with pre-started thread \
+         pools and native RTP bridging. Kamailio is a stateful proxy with in-memory registrations, and rtpengine runs \
+         in user space. Neither peer replicates anything. At saturation the server is pinned to one core, and SIPp \
+         keeps {TOGETHER} transactions in flight from the other. Only relayed calls have audio (G.711). Linux charges \
+         the eBPF relay's work to the sender, so compare the whole machine there.\n\n\
+         Strowger's figures are medians of {} runs, the peers' are single runs. Parentheses give Strowger divided by \
+         that column, in **bold** where Strowger is behind. Under load, Strowger batches commits for up to 30 ms, \
+         which trades setup time for CPU. At low load, heartbeats dominate its CPU.\n",
         now.turns.len()
     );
     let others: Vec<&Column> = old.iter().chain(peers).collect();
@@ -85,15 +89,27 @@ pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[
         .map(|one| format!(" {} |", one.name))
         .collect();
     let rule = "---|".repeat(others.len());
-    let _ = writeln!(text, "| Work | Figure | now |{names}\n|---|---|---|{rule}");
+    let _ = writeln!(
+        text,
+        "| Workload | Measure | Strowger |{names}\n|---|---|---|{rule}"
+    );
     let works = [
         "REGISTER at saturation".to_owned(),
         "call at saturation".to_owned(),
         format!("call at {CALL_RATE} calls/s"),
+        format!("call at {LOW_RATE} calls/s"),
         format!("relayed call, one of {TALKS}"),
     ];
     for (work, mut title) in works.into_iter().enumerate() {
         for &(name, figure) in figures(work) {
+            let is_internal = matches!(
+                figure,
+                Figure::Switches | Figure::Syncs | Figure::Allocations
+            );
+            let is_fixed_rate = work > 1 && matches!(figure, Figure::PerSecond);
+            if is_fixed_rate || (is_internal && old.is_empty()) {
+                continue;
+            }
             let own = now.values(work, figure);
             let title = std::mem::take(&mut title);
             let _ = write!(text, "| {title} | {name} | {} |", shown(median(&own)));
@@ -109,27 +125,26 @@ pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[
     }
     text.push('\n');
     for name in missing {
-        let _ = writeln!(
-            text,
-            "{name} cannot be had on this machine, and was left out.\n"
-        );
+        let _ = writeln!(text, "{name} is not available on this machine.\n");
     }
 }
 
 fn figures(work: usize) -> &'static [(&'static str, Figure)] {
-    const SIGNALLING: [(&str, Figure); 6] = [
+    const SIGNALLING: [(&str, Figure); 7] = [
         ("CPU ms", Figure::Cpu),
         ("context switches", Figure::Switches),
         ("syncs", Figure::Syncs),
         ("allocations", Figure::Allocations),
-        ("done per second", Figure::PerSecond),
-        ("failed, in all turns", Figure::Failed),
+        ("per second", Figure::PerSecond),
+        ("setup time p50, ms", Figure::Latency),
+        ("failed", Figure::Failed),
     ];
-    const SOUND: [(&str, Figure); 4] = [
+    const SOUND: [(&str, Figure); 5] = [
         ("% of a core, in the server's processes", Figure::Cpu),
         ("% of a core, on the whole machine", Figure::MachineCpu),
         ("context switches per second", Figure::Switches),
-        ("packets lost, in all turns", Figure::Failed),
+        ("total memory (PSS), MiB", Figure::Memory),
+        ("packets lost", Figure::Failed),
     ];
     if work == TALK { &SOUND } else { &SIGNALLING }
 }
@@ -144,7 +159,9 @@ fn cell(own: &[f64], other: &[f64], figure: Figure) -> String {
     };
     let value = shown(median(other));
     if ratio.is_finite() && !matches!(figure, Figure::Failed) {
-        return format!("{value} ({ratio:.2})");
+        let is_behind = (ratio > 1.0) != matches!(figure, Figure::PerSecond);
+        let bold = if is_behind { "**" } else { "" };
+        return format!("{value} ({bold}{ratio:.2}{bold})");
     }
     value
 }
