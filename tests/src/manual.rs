@@ -42,7 +42,7 @@ mod tests {
             "strowger-backup.service",
             "strowger-backup.timer",
         ];
-        let shown = blocks(&page("install.md"), "With the two programs alone", "ini");
+        let shown = blocks(&page("operators/systemd.md"), "Manual setup", "ini");
         assert_eq!(shown.len(), names.len());
         for (name, shown) in names.iter().zip(shown) {
             let unit = std::fs::read_to_string(folder.join(name)).expect("a unit");

@@ -1,6 +1,6 @@
 //! Three bare Debian machines become one exchange. Their operator types what the pages say: the
-//! commands and files below are read from `docs/install.md`, `docs/trunks.md` and
-//! `docs/disasters.md`. Nothing is replaced but the daemon's own answers (a token), so a page that
+//! commands and files below are read from `docs/getting-started/installation.md` and
+//! `docs/operators/`. Nothing is replaced but the daemon's own answers (a token), so a page that
 //! misleads fails here.
 
 use std::net::SocketAddr;
@@ -148,10 +148,10 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
     (machines, telco)
 }
 
-/// The site of `install.md` with the carrier of `trunks.md`.
+/// The site of `installation.md` with the carrier of `sip-trunks.md`.
 fn site_with_carrier(site: &str) -> String {
-    let part = "A carrier that wants a registration";
-    let example = blocks(&page("trunks.md"), part, "toml").remove(0);
+    let part = "Registering with a carrier";
+    let example = blocks(&page("operators/sip-trunks.md"), part, "toml").remove(0);
     let (tenant, trunk) = example.split_once("[[trunk]]").expect("it has one");
     let keys = tenant.lines();
     let keys = keys.filter(|line| line.starts_with("country") || line.starts_with("area"));
@@ -227,20 +227,20 @@ fn install(operator: &Operator) -> (String, String) {
     let [first, others @ ..] = &operator.machines[..] else {
         panic!("there are machines");
     };
-    operator.types(first, &operator.part("The first machine"));
+    operator.types(first, &operator.part("Install the first node"));
     let units = "systemd-analyze verify --man=no /usr/lib/systemd/system/strowger*";
     let said = first.run(units);
     assert_eq!(said, (0, String::new(), String::new()), "sound units");
 
-    let heading = "The site: extensions, queues, numbers";
+    let heading = "Apply a site file";
     let site = blocks(&operator.install, heading, "toml").remove(0);
     first.write("/srv/site.toml", &site);
     let passwords = operator.types(first, &operator.part(heading));
 
-    let by_package = operator.part("Further machines");
+    let by_package = blocks(&page("operators/cluster-setup.md"), "Add a node", "sh").concat();
     let (install, join) = by_package.split_once('\n').expect("several lines");
     assert!(install.starts_with("apt install "), "{install}");
-    let by_tarball = operator.part("Without apt") + join;
+    let by_tarball = operator.part("Install from the tarball") + join;
     for (machine, lines) in others.iter().zip([&by_package, &by_tarball]) {
         let token = operator.types(first, "strowger node invite");
         operator.types(machine, &lines.replace("TOKEN", token.trim()));
@@ -317,7 +317,9 @@ fn years_later(operator: &Operator) {
     let [first, second, ..] = &operator.machines[..] else {
         panic!("there are machines");
     };
-    operator.types(first, &operator.part("Backups"));
+    let backups = page("operators/backup-restore.md");
+    let save_key = blocks(&backups, "Save the backup key", "sh").concat();
+    operator.types(first, &save_key);
     // The timer, which the node has started, does this once a day.
     let daily = "systemctl is-active strowger-backup.timer\nsystemctl start strowger-backup\n\
                  ls -d /var/backups/strowger/*";
@@ -325,7 +327,7 @@ fn years_later(operator: &Operator) {
     let before = unit(second, "MainPID");
     operator.types(second, "apt install --reinstall ./strowger_*_amd64.deb");
     assert_eq!(unit(second, "MainPID"), before, "that restarts nothing");
-    let newer = blocks(&page("disasters.md"), "A newer version", "sh").concat();
+    let newer = blocks(&page("operators/upgrades.md"), "Rolling upgrade", "sh").concat();
     operator.types(second, &newer);
     assert_ne!(unit(second, "MainPID"), before);
     operator.sees_all_well(3);
@@ -344,7 +346,7 @@ fn three_bare_machines_become_an_exchange() {
     println!("Three bare machines run, and a carrier's. The operator follows the pages:");
     let operator = Operator {
         machines,
-        install: page("install.md"),
+        install: page("getting-started/installation.md"),
         began: Instant::now(),
     };
     let (site, passwords) = install(&operator);

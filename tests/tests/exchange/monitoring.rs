@@ -1,5 +1,5 @@
 //! Prometheus watches the exchange with the files of `packaging/monitoring` and the scrape job of
-//! `docs/monitoring.md`.
+//! `docs/operators/monitoring.md`.
 
 use std::fs::File;
 use std::process::{Child, Stdio};
@@ -78,8 +78,8 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     promtool(&["check", "metrics"], &metrics);
 
     // The job of the page. The nodes are on this machine, where they speak plain HTTP.
-    let page = manual::page("monitoring.md");
-    let job = &manual::blocks(&page, "Monitoring with Prometheus and Grafana", "yaml")[0];
+    let page = manual::page("operators/monitoring.md");
+    let job = &manual::blocks(&page, "Prometheus and Grafana", "yaml")[0];
     let targets: Vec<String> = (1..=3)
         .map(|node| cluster.api(node).base().to_owned())
         .collect();

@@ -189,7 +189,7 @@ fn alerts_and_dashboard_use_metrics_that_exist() {
     let files = [
         include_str!("../../../../packaging/monitoring/alerts.yml"),
         include_str!("../../../../packaging/monitoring/dashboard.json"),
-        include_str!("../../../../docs/monitoring.md"),
+        include_str!("../../../../docs/operators/monitoring.md"),
     ];
     for file in files {
         let used = named(file);

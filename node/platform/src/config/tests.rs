@@ -48,7 +48,7 @@ fn the_documented_file_is_read_with_paths_relative_to_it() {
 /// defaults.
 #[test]
 fn documented_node_file_has_the_default_values() {
-    let page = include_str!("../../../../docs/operating.md");
+    let page = include_str!("../../../../docs/reference/node-file.md");
     let (_, rest) = page.split_once("```toml\n[node]").expect("an example");
     let (example, _) = rest.split_once("```").expect("its end");
     let documented = parse(&format!("[node]{example}"), &[]).expect("valid");
@@ -62,7 +62,10 @@ fn documented_node_file_has_the_default_values() {
         let (section, key) = name.split_once('.').expect(name);
         let shown = example.get(section).and_then(toml::Value::as_table);
         let is_shown = shown.is_some_and(|keys| keys.contains_key(key));
-        assert!(is_shown, "docs/operating.md lacks `{key}` of [{section}]");
+        assert!(
+            is_shown,
+            "docs/reference/node-file.md lacks `{key}` of [{section}]"
+        );
     }
 }
 

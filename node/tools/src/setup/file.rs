@@ -11,7 +11,7 @@ use strowger_platform::networks;
 
 use super::SetupOptions;
 
-/// The file with the values that hold when a line is left out; `docs/operating.md` shows it.
+/// The file with the values that hold when a line is left out; `docs/reference/node-file.md` shows it.
 const TEMPLATE: &str = include_str!("node.toml");
 
 /// The first lines of a new file.
@@ -268,10 +268,10 @@ mod tests {
 
     #[test]
     fn documented_node_file_is_the_one_written() {
-        let page = include_str!("../../../../docs/operating.md");
+        let page = include_str!("../../../../docs/reference/node-file.md");
         assert!(
             page.contains(TEMPLATE),
-            "docs/operating.md shows another text than node/tools/src/setup/node.toml"
+            "docs/reference/node-file.md shows another text than node/tools/src/setup/node.toml"
         );
     }
 
