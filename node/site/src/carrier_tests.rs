@@ -148,7 +148,10 @@ fn codecs_and_the_way_of_keys_are_read() {
 
 #[test]
 fn the_example_in_the_documents_is_a_valid_site() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/trunks.md");
+    let page = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/operators/sip-trunks.md"
+    );
     let page = std::fs::read_to_string(page).expect("the page is there");
     let example = page.split("```toml").nth(1).expect("it begins with one");
     let example = example.split("```").next().unwrap_or_default();

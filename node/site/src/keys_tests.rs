@@ -69,8 +69,8 @@ fn examples_on_the_pages_fit_into_a_new_site() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
     let page = |name: &str| std::fs::read_to_string(format!("{docs}/{name}")).expect(name);
     for (name, heading) in [
-        ("mailboxes.md", "# Mailboxes"),
-        ("trunks.md", "### The number that people see"),
+        ("operators/voicemail.md", "# Voicemail"),
+        ("operators/outbound-routing.md", "## Caller ID"),
     ] {
         let text = page(name);
         let (_, rest) = text.split_once(heading).expect(heading);

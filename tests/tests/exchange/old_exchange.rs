@@ -1,5 +1,5 @@
 //! An old exchange (Asterisk) with twenty phones, and Strowger beside it. Their operator does what
-//! `docs/old-exchange.md` says: the files below are read from that page.
+//! `docs/operators/legacy-pbx.md` says: the files below are read from that page.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -71,7 +71,7 @@ struct Page(String);
 
 impl Page {
     fn read() -> Self {
-        let path = programs::repository().join("docs/old-exchange.md");
+        let path = programs::repository().join("docs/operators/legacy-pbx.md");
         let mut text = std::fs::read_to_string(path).expect("the page is there");
         for (there, here) in PLACES {
             text = text.replace(there, here);
