@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(own, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
         assert_eq!(signing_key("geheim"), Some(b"geheim".to_vec()));
         assert_eq!(signing_key("whsec_?"), None);
-        let page = include_str!("../../../docs/webhooks.md");
+        let page = include_str!("../../../docs/integrators/webhooks.md");
         let body = "{\"type\":\"call.ended\"}";
         let own = signature(b"geheim", "msg_1", "1614265330", body);
         assert!(page.contains(body) && page.contains(&own), "{own}");

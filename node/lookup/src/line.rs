@@ -303,7 +303,7 @@ mod tests {
 
     #[test]
     fn the_proof_is_the_one_of_the_documentation() {
-        let page = include_str!("../../../docs/enquiries.md");
+        let page = include_str!("../../../docs/integrators/line-protocol.md");
         assert!(page.contains("\"challenge\": \"9b1f\""));
         let proof = proof("geheim", "9b1f");
         assert!(page.contains(&format!("\"proof\": \"{proof}\"")), "{proof}");

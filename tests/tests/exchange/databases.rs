@@ -1,5 +1,5 @@
 //! Callers hear what PostgreSQL and MariaDB know. The small program beside the daemon asks them, and its files and the
-//! site are those of `docs/enquiries.md`, with other addresses.
+//! site are those of `docs/integrators/{lookups,sql-connector}.md`, with other addresses.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -23,7 +23,7 @@ const ORDERS_HZ: u32 = 1_500;
 
 const SECRET: &str = "geheim";
 /// The heading of the page under which the program and its file are described.
-const PROGRAM: &str = "PostgreSQL, MySQL, SQLite and CSV";
+const PROGRAM: &str = "Lookups";
 
 /// The databases `shop` and `crm` of the page.
 const IN_POSTGRES: &str = r"CREATE ROLE reader LOGIN;
@@ -100,13 +100,13 @@ fn write_site(folder: &Path, page: &str) {
     for file in ["orders.secret", "sql.secret"] {
         write(file, SECRET);
     }
-    let flow = &manual::blocks(page, "At once", "toml")[0];
+    let flow = &manual::blocks(&manual::page("integrators/lookups.md"), "Example", "toml")[0];
     let lines = flow.lines().map(|line| match line.starts_with("url = ") {
         true => "line = \"127.0.0.1:4780\"",
         false => line,
     });
     let flow = lines.collect::<Vec<_>>().join("\n");
-    let copy = &manual::blocks(page, "A table in PostgreSQL or MySQL", "toml")[0];
+    let copy = &manual::blocks(page, "CRM sync", "toml")[0];
     let file = folder.join("basic.toml");
     let site = std::fs::read_to_string(file).expect("it was copied there");
     write(
@@ -126,7 +126,7 @@ impl Program {
     fn new(databases: &Databases, page: &str) -> Self {
         let folder = databases.path("").display().to_string();
         let own = manual::blocks(page, PROGRAM, "ini").swap_remove(0);
-        let tables = manual::blocks(page, "A table in PostgreSQL or MySQL", "ini").swap_remove(0);
+        let tables = manual::blocks(page, "CRM sync", "ini").swap_remove(0);
         let config = format!("{own}\n{tables}").replace("/etc/strowger/", &folder);
         let host = format!("host=127.0.0.1 port={}", databases.postgres_port());
         let config = config.replace("host=db.example", &host);
@@ -228,7 +228,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     let Some(programs) = databases::install() else {
         return;
     };
-    let page = manual::page("enquiries.md");
+    let page = manual::page("integrators/sql-connector.md");
     let cluster = Cluster::start_with("basic.toml", |folder| write_site(folder, &page));
     let mut databases = Databases::new(programs, IN_MARIADB);
     databases.start();
