@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the manual page of a program of ours, from its own help.
+# Generates a man page from a Strowger binary's --help output.
 #
 #   packaging/manual.sh PROGRAM SECTION
 set -euo pipefail

@@ -76,9 +76,9 @@ Recommends: systemd, systemd-timesyncd | time-daemon
 Suggests: espeak-ng, bash-completion, python3, python3-psycopg, python3-pymysql
 Section: comm
 Priority: optional
-Description: telephone exchange and contact-centre switch
- Runs on three machines as one, and goes on when one of them dies: registered
- phones, queues, agents and live calls. One machine alone is a full exchange.
+Description: fault-tolerant PBX and contact-centre switch
+ In a three-node cluster, registrations, queues, agent states and active calls
+ survive the failure of any one node. A single node is also a complete PBX.
 END
 
 deb=$out/strowger_${version}_$architecture.deb

@@ -11,70 +11,70 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $value }} critical alarms"
-          description: "`strowger alarm list` says what is wrong and what to do."
+          description: "`strowger alarm list` shows the cause and remedy."
       - alert: StrowgerAlarm
         expr: max by (job) (strowger_alarms{severity="warning"}) > 0
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} warnings for an hour"
-          description: "`strowger alarm list` says what is wrong and what to do."
+          summary: "{{ $value }} warning alarms active for an hour"
+          description: "`strowger alarm list` shows the cause and remedy."
       - alert: StrowgerNodeDown
         expr: max by (job) (strowger_nodes{state="down"}) > 0
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "{{ $value }} nodes are down"
-          description: "Others have their calls. `strowger node list` names them; start them again."
+          description: "Calls fail over to the remaining nodes. Find the failed nodes with `strowger node list` and restart them."
       - alert: StrowgerNoSpareNode
         expr: max by (job) (sum without (state) (strowger_nodes)) == 2
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "the exchange has two nodes, and stops when either fails"
-          description: "Let a third machine join: `strowger node invite`."
+          summary: "The cluster has two nodes and loses quorum if either fails"
+          description: "Add a third node with `strowger node invite`."
       - alert: StrowgerNodeSilent
         expr: up{job="strowger"} == 0
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} gives no metrics"
-          description: "Its daemon has ended, its machine is off, or the token or certificate that Prometheus uses is wrong."
+          summary: "Cannot scrape {{ $labels.instance }}"
+          description: "The daemon or host is down, or Prometheus has the wrong token or CA certificate."
       - alert: StrowgerNoLeader
         expr: sum by (job) (strowger_leader) != 1
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} nodes lead instead of one"
-          description: "Without a majority of the nodes no new calls are taken. Start the nodes that are down."
+          summary: "The cluster has {{ $value }} leaders instead of one"
+          description: "New calls are rejected without quorum. Start the nodes that are down."
       - alert: StrowgerDiskFillsUp
         expr: predict_linear(strowger_disk_free_bytes[6h], 86400) < 0
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "the disk of {{ $labels.instance }} will be full within a day"
-          description: "A node with a full disk takes no calls."
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          description: "A node with a full disk rejects new calls."
       - alert: StrowgerClockOff
         expr: abs(strowger_clock_offset_seconds) > 0.25
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
-          description: "Set up time synchronisation on that machine."
+          summary: "Clock skew on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Set up time synchronisation on that host."
       - alert: StrowgerCommitsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, le) (rate(strowger_commit_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "one of a hundred commands takes longer than {{ $value | humanizeDuration }}"
-          description: "Phones wait that long for an answer. Look at the disks and at the network between the nodes."
+          summary: "p99 commit latency is {{ $value | humanizeDuration }}"
+          description: "Slow commits delay SIP responses. Check disk and inter-node network latency."
       - alert: StrowgerStateBroken
         expr: increase(strowger_invariant_breaches_total[10m]) > 0
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} has found its state broken"
-          description: "See docs/errors/SW0406.md."
+          summary: "State invariant violated on {{ $labels.instance }}"
+          description: "Run `strowger explain SW0406`."
 
       # Lines to carriers.
       - alert: StrowgerTrunkDown
@@ -82,8 +82,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "trunk {{ $labels.trunk }} does not answer"
-          description: "No calls go over it. `strowger trunk show {{ $labels.trunk }}` names its destinations."
+          summary: "Trunk {{ $labels.trunk }} is unreachable"
+          description: "The trunk cannot carry calls. `strowger trunk show {{ $labels.trunk }}` lists its destinations."
       - alert: StrowgerTrunkNearlyFull
         expr: >-
           max by (job, trunk) (strowger_trunk_channels_in_use)
@@ -91,8 +91,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "trunk {{ $labels.trunk }} has {{ $value | humanizePercentage }} of its channels in use"
-          description: "Further callers will hear that the line is busy."
+          summary: "Trunk {{ $labels.trunk }} has {{ $value | humanizePercentage }} of its channels in use"
+          description: "Once the trunk is full, further callers get a busy signal."
 
       # Sound.
       - alert: StrowgerSoundBad
@@ -103,8 +103,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of what comes from far ends ({{ $labels.kind }}) sounds bad"
-          description: "`strowger call list` has the score of each call. See docs/errors/SW0637.md."
+          summary: "{{ $value | humanizePercentage }} of received audio ({{ $labels.kind }}) has a MOS of 3.6 or less"
+          description: "`strowger call list` shows the MOS of each call. Run `strowger explain SW0637` for remedies."
 
       # Callers.
       - alert: StrowgerCallersNotServed
@@ -113,8 +113,8 @@ groups:
           and max by (job, tenant, queue) (increase(strowger_queue_answered_total[10m])) == 0
         labels: { severity: page }
         annotations:
-          summary: "nobody has answered queue {{ $labels.queue }} for ten minutes"
-          description: "{{ $value }} callers wait. `strowger agent list` says who is at work."
+          summary: "No calls answered in queue {{ $labels.queue }} for ten minutes"
+          description: "{{ $value }} callers are waiting. Check agent states with `strowger agent list`."
       - alert: StrowgerCallersGiveUp
         expr: >-
           max by (job, tenant, queue) (increase(strowger_queue_abandoned_total[30m]))
@@ -122,8 +122,8 @@ groups:
           and max by (job, tenant, queue) (increase(strowger_queue_offered_total[30m])) > 10
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the callers of {{ $labels.queue }} give up"
-          description: "`strowger cdr list --gave-up --queue {{ $labels.queue }}` lists them."
+          summary: "{{ $value | humanizePercentage }} abandonment rate in queue {{ $labels.queue }}"
+          description: "`strowger cdr list --gave-up --queue {{ $labels.queue }}` lists the abandoned calls."
 
       # Strangers.
       - alert: StrowgerPasswordsGuessed
@@ -131,5 +131,5 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "somebody guesses passwords at {{ $labels.instance }}"
-          description: "See docs/errors/SW0310.md. The log names the sources."
+          summary: "Possible SIP brute-force attack on {{ $labels.instance }}"
+          description: "The log lists the source addresses. Run `strowger explain SW0310` for remedies."

@@ -79,7 +79,7 @@ def serve(connection, stream, secret, path):
     finally:
         late.cancel()
     if not is_known:
-        return say(stream, {"error": "the secret is wrong"})
+        return say(stream, {"error": "authentication failed: wrong secret"})
     say(stream, {"ready": True})
     while True:
         asked = hear(stream)

@@ -426,7 +426,7 @@ async fn the_program_for_databases_answers_on_the_line() {
     let other = Line::new(&address, &"other".into(), &spec(), SECRET, &[]).expect("no TLS");
     assert!(ask(&other, "1", AMPLE).await.is_err());
     let told = ask(&line_to(&address, "guessed"), "1", AMPLE).await;
-    assert_eq!(told, Err("the secret is wrong".to_owned()));
+    assert_eq!(told, Err("authentication failed: wrong secret".to_owned()));
 }
 
 #[tokio::test]
@@ -443,5 +443,5 @@ async fn the_sample_for_an_old_host_answers_on_the_line() {
     answers(&line, "471101", "packed").await;
     assert_eq!(ask(&line, "47110", AMPLE).await, Ok(Answer::Unknown));
     let told = ask(&line_to(&address, "guessed"), "471100", AMPLE).await;
-    assert_eq!(told, Err("the secret is wrong".to_owned()));
+    assert_eq!(told, Err("authentication failed: wrong secret".to_owned()));
 }
