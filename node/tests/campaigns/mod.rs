@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};
 
-const PAGE: &str = include_str!("../../../docs/campaigns.md");
+const PAGE: &str = include_str!("../../../docs/supervisors/campaigns.md");
 /// The part of its rule that would make the test depend on the day.
 const SEASON: &str = " and month(today) in [9, 10]";
 const CAMPAIGN: &str = "/v1/campaigns/heat-pump-check";

@@ -7,7 +7,7 @@ use strowger_crm::segmentation;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
-const PAGE: &str = include_str!("../../../docs/owner.md");
+const PAGE: &str = include_str!("../../../docs/getting-started/crm.md");
 
 /// The lines for the site file, a text for each step.
 fn steps() -> Vec<&'static str> {

@@ -1,4 +1,4 @@
-//! Formulas for a made-up customer: the one of `docs/formulas.md`, with every example of that page.
+//! Formulas for a made-up customer: the one of `docs/reference/formulas.md`, with every example of that page.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -10,7 +10,7 @@ use super::*;
 use crate::encoding::{decode, encode};
 use crate::time::TimeMs;
 
-const PAGE: &str = include_str!("../../../../../docs/formulas.md");
+const PAGE: &str = include_str!("../../../../../docs/reference/formulas.md");
 /// The afternoon of 2026-09-21, the day of the page.
 const NOW: TimeMs = TimeMs(1_790_000_000_000);
 
