@@ -101,14 +101,14 @@ pub fn text(readings: &Readings<'_>) -> String {
             &mut out,
             &name,
             "counter",
-            "Callers of the queue and offers to its agents, by what became of them.",
+            "Queue calls and agent offers, by result.",
         );
         for figures in readings.figures {
             line(&mut out, &name, &queue_labels(figures), value(figures));
         }
     }
     let name = "strowger_queue_waiting";
-    head(&mut out, name, "gauge", "Callers waiting.");
+    head(&mut out, name, "gauge", "Calls waiting in the queue.");
     for figures in readings.figures {
         line(&mut out, name, &queue_labels(figures), figures.waiting);
     }
@@ -118,7 +118,7 @@ pub fn text(readings: &Readings<'_>) -> String {
         &mut out,
         name,
         "gauge",
-        "Channels of the trunk in use over the whole cluster.",
+        "Trunk channels in use across the cluster.",
     );
     for trunk in readings.trunks {
         line(&mut out, name, &[("trunk", &trunk.name)], trunk.in_use);
@@ -133,31 +133,31 @@ pub fn text(readings: &Readings<'_>) -> String {
         (
             "strowger_trunk_channels",
             "gauge",
-            "Channels of the trunk.",
+            "Configured trunk channels.",
             |trunk| trunk.channels,
         ),
         (
             "strowger_trunk_channels_peak",
             "gauge",
-            "Highest number of channels in use so far.",
+            "Peak trunk channels in use.",
             |trunk| trunk.peak,
         ),
         (
             "strowger_trunk_seized_total",
             "counter",
-            "Channels seized.",
+            "Trunk channel seizures.",
             |trunk| trunk.seized,
         ),
         (
             "strowger_trunk_refused_total",
             "counter",
-            "Calls that found no channel free, came too fast, or were refused by the carrier.",
+            "Calls blocked by the channel limit or rate limit, or rejected by the carrier.",
             |trunk| trunk.refused,
         ),
         (
             "strowger_trunk_doubtful_total",
             "counter",
-            "Channels given back without a final answer of the far end.",
+            "Channels released without a final response from the remote party.",
             |trunk| trunk.doubtful,
         ),
     ];
@@ -176,26 +176,26 @@ pub fn text(readings: &Readings<'_>) -> String {
         (
             "strowger_calls",
             "gauge",
-            "Live calls of the cluster.",
+            "Live calls in the cluster.",
             readings.calls,
         ),
         (
             "strowger_registrations",
             "gauge",
-            "Registered contacts.",
+            "SIP registrations.",
             readings.registrations,
         ),
         ("strowger_raft_term", "gauge", "Raft term.", cluster.term),
         (
             "strowger_raft_applied",
             "gauge",
-            "Index of the last applied entry.",
+            "Index of the last applied Raft log entry.",
             cluster.applied,
         ),
         (
             "strowger_raft_entries_total",
             "counter",
-            "Entries applied by this life.",
+            "Raft log entries applied since process start.",
             cluster.entries,
         ),
         (
@@ -207,97 +207,97 @@ pub fn text(readings: &Readings<'_>) -> String {
         (
             "strowger_raft_syncs_total",
             "counter",
-            "Synced writes of this life.",
+            "Synced writes since process start.",
             cluster.syncs,
         ),
         (
             "strowger_store_memory_bytes",
             "gauge",
-            "Write buffers and caches of the store here.",
+            "Memory used by the store's write buffers and caches on this node.",
             cluster.store_memory,
         ),
         (
             "strowger_ladder_memory_bytes",
             "gauge",
-            "SIP messages of the last calls that are kept here.",
+            "Memory used by SIP traces of recent calls on this node.",
             readings.ladder_bytes,
         ),
         (
             "strowger_memory_allocated_bytes",
             "gauge",
-            "Memory this process uses, the store's included.",
+            "Memory allocated by this process, including the store.",
             readings.memory.allocated,
         ),
         (
             "strowger_memory_resident_bytes",
             "gauge",
-            "Memory this process holds for that, the unused rests of pages included.",
+            "Resident memory backing this process's allocations, including fragmentation.",
             readings.memory.resident,
         ),
         (
             "strowger_rtp_ports_in_use",
             "gauge",
-            "RTP port pairs in use here.",
+            "RTP port pairs in use on this node.",
             readings.rtp_ports,
         ),
         (
             "strowger_rtp_transcoded_total",
             "counter",
-            "RTP packets decoded and encoded again here, between G.711, G.722 and Opus.",
+            "RTP packets transcoded between G.711, G.722 and Opus on this node.",
             readings.rtp_transcoded,
         ),
         (
             "strowger_rtp_in_kernel_total",
             "counter",
-            "RTP packets that the kernel has relayed here.",
+            "RTP packets relayed in the kernel on this node.",
             readings.rtp_in_kernel,
         ),
         (
             "strowger_call_actors",
             "gauge",
-            "Actors of calls here.",
+            "Call actors on this node.",
             readings.call_actors,
         ),
         (
             "strowger_tasks",
             "gauge",
-            "Tasks of the daemon here.",
+            "Async tasks on this node.",
             readings.tasks,
         ),
         (
             "strowger_sip_received_total",
             "counter",
-            "SIP messages received here.",
+            "SIP messages received by this node.",
             readings.sip_messages.0,
         ),
         (
             "strowger_sip_sent_total",
             "counter",
-            "SIP messages sent from here.",
+            "SIP messages sent by this node.",
             readings.sip_messages.1,
         ),
         (
             "strowger_logins_failed_total",
             "counter",
-            "Logins with a wrong password here.",
+            "Authentication failures due to a wrong password on this node.",
             readings.logins_failed,
         ),
         (
             "strowger_banned_sources",
             "gauge",
-            "Sources held back by all nodes after wrong passwords or a search for accounts.",
+            "Sources banned cluster-wide after failed authentication or account scanning.",
             readings.banned_sources,
         ),
         (
             "strowger_event_readers",
             "gauge",
-            "Event readers here.",
+            "Event stream connections on this node.",
             readings.event_readers,
         ),
         (
             "strowger_invariant_breaches_total",
             "counter",
-            "Checks of the state here that found an invariant broken.",
+            "State checks that found an invariant violation on this node.",
             readings.breaches,
         ),
     ];
@@ -310,7 +310,7 @@ pub fn text(readings: &Readings<'_>) -> String {
         &mut out,
         name,
         "counter",
-        "What was dropped here, by cause.",
+        "Messages and packets dropped by this node, by cause.",
     );
     for (protocol, cause, number) in readings.dropped {
         line(
@@ -325,20 +325,20 @@ pub fn text(readings: &Readings<'_>) -> String {
         &mut out,
         name,
         "counter",
-        "Calls refused here that leave no record, by cause.",
+        "Calls rejected by this node without a CDR, by cause.",
     );
     for (cause, number) in readings.refused {
         line(&mut out, name, &[("cause", cause)], *number);
     }
     let name = "strowger_phone_files_total";
-    let help = "Phones that asked here for their settings, by outcome.";
+    let help = "Phone provisioning requests to this node, by outcome.";
     head(&mut out, name, "counter", help);
     for (outcome, number) in readings.phone_files {
         line(&mut out, name, &[("outcome", outcome)], *number);
     }
     looked_up(&mut out, readings.look_ups);
     let name = "strowger_forbidden_total";
-    let help = "Requests refused here because their token does not permit them, by its name.";
+    let help = "Requests that this node rejected as forbidden, by token name.";
     head(&mut out, name, "counter", help);
     for (token, number) in readings.forbidden {
         line(&mut out, name, &[("token", token)], *number);
@@ -349,8 +349,8 @@ pub fn text(readings: &Readings<'_>) -> String {
 /// Questions of flows, and the time that their answers took.
 fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
     let name = "strowger_look_ups_total";
-    let help = "Questions of flows answered here, by look-up and outcome: kept answers were used again, \
-                spared callers did not wait for a host that is down.";
+    let help = "IVR lookups on this node, by lookup and outcome: kept is a cache hit, spared is skipped \
+     because the host is down.";
     head(out, name, "counter", help);
     for one in look_ups {
         for (outcome, number) in one.outcomes {
@@ -363,7 +363,7 @@ fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
         out,
         name,
         "counter",
-        "Time that hosts took for their answers to such questions.",
+        "Total response time of lookup hosts.",
     );
     for one in look_ups {
         line(out, name, &[("look_up", &one.name)], seconds(one.took_ms));
@@ -373,7 +373,7 @@ fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
 /// The metrics that should alert an operator.
 fn health(out: &mut String, readings: &Readings<'_>) {
     let name = "strowger_alarms";
-    head(out, name, "gauge", "Alarms in force, one for each cause.");
+    head(out, name, "gauge", "Active alarms, one per cause.");
     for severity in Severity::ALL.map(Severity::as_str) {
         let alarms = readings.alarms.iter();
         let number = alarms.filter(|alarm| alarm.severity == severity).count();
@@ -390,7 +390,7 @@ fn health(out: &mut String, readings: &Readings<'_>) {
         line(out, name, &[("task", task)], restarts);
     }
     let name = "strowger_nodes";
-    head(out, name, "gauge", "Nodes of the cluster by state.");
+    head(out, name, "gauge", "Cluster nodes by state.");
     for (state, number) in readings.nodes {
         line(out, name, &[("state", *state)], number);
     }
@@ -399,11 +399,11 @@ fn health(out: &mut String, readings: &Readings<'_>) {
         out,
         name,
         "gauge",
-        "1 at the node that leads, 0 at the others.",
+        "1 on the leader, 0 on other nodes.",
     );
     line(out, name, &[], u8::from(readings.leads));
     let name = "strowger_trunk_up";
-    let help = "1 while the trunk answers, 0 while it does not; absent before anybody has asked.";
+    let help = "1 if the trunk is reachable, 0 if not; absent until first checked.";
     head(out, name, "gauge", help);
     for trunk in readings.trunks {
         let up = match trunk.state.as_str() {
@@ -415,7 +415,7 @@ fn health(out: &mut String, readings: &Readings<'_>) {
     }
     if let Some(free) = readings.disk_free {
         let name = "strowger_disk_free_bytes";
-        let help = "Bytes that may still be written to the disk of this node's data.";
+        let help = "Available bytes on this node's data disk.";
         head(out, name, "gauge", help);
         line(out, name, &[], free);
     }
@@ -424,14 +424,14 @@ fn health(out: &mut String, readings: &Readings<'_>) {
 /// The clock of this node, and the time that its commands take to be committed.
 fn agreement(out: &mut String, cluster: &ClusterFigures) {
     let name = "strowger_clock_offset_seconds";
-    let help = "Estimated distance of this node's clock from the leader's.";
+    let help = "Estimated clock offset of this node from the leader.";
     head(out, name, "gauge", help);
     let offset = cluster.clock_offset_ms;
     let sign = if offset < 0 { "-" } else { "" };
     let value = format!("{sign}{}", seconds(offset.unsigned_abs()));
     line(out, name, &[], value);
     let name = "strowger_commit_seconds";
-    let help = "Time from a command of this node to its commit.";
+    let help = "Commit latency of commands from this node.";
     head(out, name, "histogram", help);
     let bucket = format!("{name}_bucket");
     let mut count = 0;
@@ -449,7 +449,7 @@ fn agreement(out: &mut String, cluster: &ClusterFigures) {
 /// How calls sound that pass this node.
 fn sound(out: &mut String, readings: &Readings<'_>) {
     let name = "strowger_sound_mos";
-    let help = "Mean opinion scores of sound from far ends, one for five seconds of a leg.";
+    let help = "MOS of received audio, sampled every five seconds per call leg.";
     head(out, name, "histogram", help);
     let bucket = format!("{name}_bucket");
     for (kind, scores) in readings.scores {
@@ -466,7 +466,7 @@ fn sound(out: &mut String, readings: &Readings<'_>) {
     }
     arrival(out, readings.scores);
     let name = "strowger_one_way_calls";
-    let help = "Calls here with sound in one direction only.";
+    let help = "Calls with one-way audio on this node.";
     head(out, name, "gauge", help);
     line(out, name, &[], readings.one_way_calls);
 }
@@ -477,12 +477,12 @@ fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
     let counts: [Count; 2] = [
         (
             "strowger_sound_packets_total",
-            "Packets of sound that far ends have sent to this node, lost ones included.",
+            "Inbound RTP packets expected by this node, including lost packets.",
             |one| one.packets,
         ),
         (
             "strowger_sound_packets_lost_total",
-            "Packets of sound from far ends that did not arrive at this node.",
+            "Inbound RTP packets lost before reaching this node.",
             |one| one.lost,
         ),
     ];
@@ -497,12 +497,12 @@ fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
     let sums: [Sum; 2] = [
         (
             "strowger_sound_jitter_seconds",
-            "Jitter of sound from far ends, one for five seconds of a leg.",
+            "Jitter of received audio, sampled every five seconds per call leg.",
             |one| (one.jitter_us, one.classes.iter().sum::<u64>()),
         ),
         (
             "strowger_sound_round_trip_seconds",
-            "Time to far ends and back, one for five seconds of a leg whose phone reports it.",
+            "Round-trip time, sampled every five seconds per call leg whose phone reports it.",
             |one| (one.round_trips_us, one.round_trips),
         ),
     ];
@@ -520,7 +520,7 @@ fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
 /// The waits of answered calls as a histogram, a bucket for each doubling.
 fn waits(out: &mut String, figures: &[api::Figures]) {
     let name = "strowger_queue_wait_seconds";
-    head(out, name, "histogram", "Waits of answered calls.");
+    head(out, name, "histogram", "Wait time of answered calls.");
     let bucket = format!("{name}_bucket");
     for one in figures {
         let [tenant, queue] = queue_labels(one);
@@ -562,12 +562,12 @@ fn queue_labels(figures: &api::Figures) -> [(&'static str, &str); 2] {
 fn cases(out: &mut String, sums: &[CaseSumRow]) {
     type Count = (&'static str, &'static str, fn(&CaseSumRow) -> u64);
     let counts: [Count; 2] = [
-        ("strowger_cases_open", "Open cases of the kind.", |sum| {
+        ("strowger_cases_open", "Open cases by type.", |sum| {
             sum.open
         }),
         (
             "strowger_cases_overdue",
-            "Open cases of the kind that should have been closed already.",
+            "Overdue cases by type.",
             |sum| sum.overdue,
         ),
     ];

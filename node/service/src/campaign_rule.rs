@@ -163,10 +163,10 @@ impl<'s> Look<'s> {
     ) -> Option<&'static str> {
         let (tenant, profile) = (&self.site.tenant, &customer.profile);
         let Some(number) = profile.numbers.first() else {
-            return Some("has no number");
+            return Some("no phone number");
         };
         if read_opt_out(rows, tenant, *number).is_some() {
-            return Some("does not want to be called");
+            return Some("on the do-not-call list");
         }
         let listed = task_keys::listed(tenant, &profile.id, self.name);
         let listed = rows.get(Table::TaskIndex, &listed);
@@ -174,7 +174,7 @@ impl<'s> Look<'s> {
         let at = listed.map(|at| TimeMs(u64::from_be_bytes(at)));
         let is_listed = at.is_some_and(|at| is_listed_since(self.spec, at, self.now));
         let is_left_out = is_listed && !(is_trial && self.has_open_task(rows, &profile.id));
-        is_left_out.then_some("was on the list before")
+        is_left_out.then_some("previously on the call list")
     }
 
     /// True if the customer is on the list, and is still to be called.

@@ -75,7 +75,7 @@ pub fn unexpected(reply: &Reply) -> Refused {
     Refused(Fault::new(
         code::START,
         what,
-        "look into the log of this node",
+        "check this node's log",
     ))
 }
 
@@ -87,11 +87,11 @@ pub async fn note(context: &NodeContext) -> Result<(), Refused> {
 }
 
 fn unknown() -> Refused {
-    let what = "the change was sent but its outcome is not known yet";
+    let what = "the change was submitted, but its result is not known yet";
     Refused(Fault::new(
         code::OUTCOME_UNKNOWN,
         what,
-        "look at the present state",
+        "check the current state",
     ))
 }
 
@@ -100,6 +100,6 @@ pub fn defect(error: &dyn std::fmt::Display) -> Fault {
     Fault::new(
         code::START,
         error.to_string(),
-        "look into the log of this node",
+        "check this node's log",
     )
 }

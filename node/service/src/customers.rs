@@ -32,7 +32,7 @@ pub fn page_limit(limit: Option<usize>) -> usize {
 pub fn desk(context: &NodeContext) -> Result<(TenantId, Arc<Site>), Refused> {
     let state = context.state.read();
     let row = state.sites.values().next();
-    let row = row.ok_or_else(|| Refused::not_found("site: none is in force yet"))?;
+    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     Ok((row.site.tenant.clone(), Arc::clone(&row.site)))
 }
 
@@ -44,7 +44,7 @@ pub async fn reading<T: Send + 'static>(
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || read(&*rows));
     reading.await.map_err(|error| {
-        let next = "look into the log of this node";
+        let next = "check this node's log";
         Refused(Fault::new(code::START, error.to_string(), next))
     })
 }
@@ -57,7 +57,7 @@ pub fn number_of(numbering: &Numbering, text: &str) -> Result<E164, String> {
     numbering::e164(numbering, text).ok_or_else(|| {
         let text: String = text.chars().take(40).collect();
         let example = numbering::example(numbering);
-        format!("\"{text}\" is no number; write it with country code, such as {example}")
+        format!("invalid phone number \"{text}\": include the country code, such as {example}")
     })
 }
 
@@ -79,7 +79,7 @@ pub fn client_named(
     let known = site.clients.keys().map(ClientName::as_str);
     let meant = nearest(name.as_str(), known).map(|meant| format!(", did you mean {meant}?"));
     let meant = meant.unwrap_or_default();
-    Err(format!("the site has no client company {name}{meant}"))
+    Err(format!("unknown client {name}{meant}"))
 }
 
 /// A text without blanks around it, unless it is empty.
@@ -194,7 +194,7 @@ pub async fn propose(
 ) -> Result<Reply, Refused> {
     let id = id.unwrap_or_default();
     if id.chars().count() > WORDS_MAX {
-        return Err(bad("the command's id has too many letters".to_owned()));
+        return Err(bad("the command id is too long".to_owned()));
     }
     let (tenant, _) = desk(context)?;
     let command = Command::Crm { id, tenant, change };
@@ -217,7 +217,7 @@ pub fn line_profile(site: &Site, row: api::CustomerLine) -> Result<Profile, Stri
 pub fn line_written(row: api::CustomerLine) -> Result<(CustomerId, Written), String> {
     let id = row.id.trim();
     if id.is_empty() {
-        return Err("the id is missing".to_owned());
+        return Err("missing id".to_owned());
     }
     let id = CustomerId::from(id);
     let written = Written {

@@ -28,7 +28,7 @@ impl From<Fault> for Refused {
 impl Refused {
     /// There is nothing of this name.
     pub fn not_found(what: impl std::fmt::Display) -> Self {
-        let next = "list what there is, or ask another node";
+        let next = "check the name or id against the list, or try another node";
         Self(Fault::new(code::NOT_FOUND, format!("no such {what}"), next))
     }
 
@@ -42,8 +42,8 @@ impl Refused {
         let next = match nearest(name, known.clone()) {
             Some(near) => format!("did you mean {near}?"),
             None => match range::some(known) {
-                Some(there) => format!("there are {there}"),
-                None => "there are none".to_owned(),
+                Some(there) => format!("available: {there}"),
+                None => "none exist".to_owned(),
             },
         };
         Self(Fault::new(
@@ -63,24 +63,24 @@ impl Refused {
         match refusal {
             Refusal::NotFound(what) => Self::not_found(what),
             Refusal::Stale => {
-                let what = "something else was changed at the same time";
+                let what = "conflict with a concurrent change";
                 Self(Fault::new(
                     code::REFUSED,
                     what,
-                    "look at the present state and try again",
+                    "check the current state and try again",
                 ))
             }
-            Refusal::Unauthorized => unauthorized("the token is not valid any more"),
+            Refusal::Unauthorized => unauthorized("the token has expired or was revoked"),
             Refusal::NobodyDue(_) => {
-                let next = "`strowger campaign list` shows who is left, and from when on";
+                let next = "`strowger campaign list` shows the remaining tasks and when they are due";
                 Self(Fault::new(code::NOBODY_DUE, refusal.to_string(), next))
             }
             Refusal::CallersWait(_) => {
-                let next = "end wrap-up to get the next caller; the task stays on the list";
+                let next = "end wrap-up to take the next inbound call; the task stays on the call list";
                 Self(Fault::new(code::CALLERS_WAIT, refusal.to_string(), next))
             }
             other => {
-                let next = "look at the present state";
+                let next = "check the current state";
                 Self(Fault::new(code::REFUSED, other.to_string(), next))
             }
         }
@@ -88,7 +88,7 @@ impl Refused {
 
     /// No majority can be reached.
     pub fn no_quorum() -> Self {
-        let what = "no majority of nodes can be reached, so nothing can be changed";
+        let what = "no quorum: changes are rejected";
         Self(Fault::new(
             code::NO_QUORUM,
             what,
@@ -160,8 +160,8 @@ pub async fn timed(request: Request, next: Next) -> Response {
     match tokio::time::timeout(limits::REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
         Err(_) => {
-            let what = "the request took too long; a change may have happened";
-            let fault = Fault::new(code::OUTCOME_UNKNOWN, what, "look at the present state");
+            let what = "the request timed out; the change may have been applied";
+            let fault = Fault::new(code::OUTCOME_UNKNOWN, what, "check the current state");
             Refused(fault).into_response()
         }
     }
@@ -174,7 +174,7 @@ pub async fn no_such_path(uri: Uri) -> Refused {
 
 /// The path exists, but not with this method.
 pub async fn no_such_method(method: Method, uri: Uri) -> Response {
-    let what = format!("{method} is not possible on {}", uri.path());
+    let what = format!("method {method} is not allowed on {}", uri.path());
     let refused = Refused::bad_request(what, "see /v1/openapi.json");
     let mut response = refused.into_response();
     *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;

@@ -104,7 +104,7 @@ pub fn normal(site: &Site, form: &FieldForm, text: &str) -> Result<String, Strin
         let wanted = match form {
             FieldForm::Phone => {
                 let example = numbering::example(&site.numbering);
-                format!("a telephone number such as {example}")
+                format!("a phone number such as {example}")
             }
             form => form.wanted(),
         };

@@ -40,7 +40,7 @@ impl NodeContext {
         if bearer.mask.is_open() {
             return Ok(());
         }
-        let why = "does not see whole numbers, so it cannot search by them";
+        let why = "has no access to unmasked numbers and cannot search by number";
         Err(self.forbid(&bearer, why))
     }
 
@@ -53,7 +53,7 @@ impl NodeContext {
         if !bearer.mask.hides_names() {
             return Ok(());
         }
-        let why = "does not see names, so it cannot search by them";
+        let why = "has no access to names and cannot search by name";
         Err(self.forbid(&bearer, why))
     }
 }
@@ -97,8 +97,8 @@ fn meant(state: &State, scope: &AccessScope, of: Of, word: &str) -> Result<Strin
 
 /// The refusal of a word that fits several things of a kind.
 fn several(kind: &str, word: &str, fitting: &[Known<'_>]) -> Refused {
-    let what = format!("more than one {kind} fits \"{word}\"");
-    let next = format!("name one of them: {}", choices(fitting));
+    let what = format!("more than one {kind} matches \"{word}\"");
+    let next = format!("specify one of: {}", choices(fitting));
     Refused::bad_request(what, &next)
 }
 
@@ -148,8 +148,8 @@ pub async fn customer(
         (Meant::One(id), _) => Ok(Some(CustomerId::from(id))),
         (_, [one]) => Ok(Some(CustomerId::from(one.id))),
         (_, []) => {
-            let next = "`strowger customer list --name` finds them by the beginning of a name";
-            let what = format!("no customer fits \"{word}\"");
+            let next = "search by name prefix with `strowger customer list --name`";
+            let what = format!("no customer matches \"{word}\"");
             Err(Refused(Fault::new(code::NOT_FOUND, what, next)))
         }
         (_, several_fit) => Err(several("customer", word, several_fit)),

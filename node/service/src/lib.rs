@@ -353,11 +353,11 @@ impl NodeContext {
         let figures = self.cluster.figures();
         let behind = figures.last_log.saturating_sub(figures.applied);
         let checks = [
-            (self.ending.load(Ordering::Relaxed), "ending"),
-            (self.cluster.fenced_off().is_some(), "is fenced off"),
-            (!self.reaches_majority(), "no contact to a majority"),
-            (behind > limits::READY_LAG_MAX, "behind the leader"),
-            (!self.gauges.serves_sip(), "SIP is not served yet"),
+            (self.ending.load(Ordering::Relaxed), "shutting down"),
+            (self.cluster.fenced_off().is_some(), "fenced off"),
+            (!self.reaches_majority(), "no quorum"),
+            (behind > limits::READY_LAG_MAX, "lagging behind the leader"),
+            (!self.gauges.serves_sip(), "SIP is not ready yet"),
         ];
         let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
         let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();

@@ -28,7 +28,7 @@ impl SignOfLife {
     pub fn missing(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
-        (age >= OLD).then(|| format!("signalling and calls have hung for {} s", age.as_secs()))
+        (age >= OLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
     }
 }
 

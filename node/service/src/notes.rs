@@ -103,8 +103,8 @@ pub fn cleaned(text: &str) -> Result<String, Refused> {
     let text: String = text.chars().filter(is_kept).collect();
     if text.len() > NOTE_BYTES {
         let bytes = text.len();
-        let what = format!("the note has {bytes} bytes, and {NOTE_BYTES} are kept");
-        return Err(Refused::bad_request(what, "write it shorter"));
+        let what = format!("the note is {bytes} bytes; the maximum is {NOTE_BYTES}");
+        return Err(Refused::bad_request(what, "shorten the note"));
     }
     Ok(text)
 }

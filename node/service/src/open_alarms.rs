@@ -29,7 +29,7 @@ use crate::view::alarms::{Finding, alarms, findings};
 use crate::{NodeContext, alarm_events};
 
 /// Used where the page of a code says more than fits into one line.
-const PAGE: &str = "see the page of this code";
+const PAGE: &str = "run `strowger explain` with this error code";
 
 /// All nodes notice a fault within this time. Shorter than [`limits::ALARM_GONE`], so that a recurrence is new.
 const NOTICED_WITHIN_MS: u64 = 5_000;
@@ -113,8 +113,8 @@ impl Newcomers {
             .filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
         let finding = |(node, since): (&NodeNumber, &TimeMs)| {
             let node = NodeId(*node);
-            let what = format!("{node} was admitted and has never started");
-            let next = "start the daemon on its machine; its log says why it does not start";
+            let what = format!("{node} joined the cluster but never started");
+            let next = "start the daemon on its host; check its log if it fails to start";
             Finding {
                 severity: Severity::Warning,
                 since: Some(*since),
@@ -202,8 +202,8 @@ impl NodeContext {
         for (node, offset_ms) in self.clocks.lock().iter() {
             let node = NodeId(*node);
             let off = clock_offset::off(*offset_ms);
-            let what = format!("the clock of {node} is {off} the other nodes'");
-            let next = "set it right, and set up time synchronisation on that machine";
+            let what = format!("the clock of {node} is {off} the other nodes");
+            let next = "correct the clock and enable NTP on that host";
             found.push(Finding::new(code::CLOCK_OFFSET, node, what, next));
         }
         let state = self.state.read();
@@ -211,17 +211,17 @@ impl NodeContext {
             if let Some(index) = node.diverged {
                 let id = node.id;
                 let what = format!(
-                    "the state of {id} differs from that of most nodes at log index {index}"
+                    "the state of {id} diverged from the majority at log index {index}"
                 );
-                let next = "keep a copy of its data folder for analysis, remove the node, remove that folder \
-                            and its node file, and join it anew";
+                let next = "save a copy of its data directory for analysis, remove the node, delete its data \
+                 directory and node file, then rejoin it";
                 found.push(Finding::new("SW0403", id, what, next));
             }
         }
         if state.compare.undecided {
             let index = state.compare.index;
             let what =
-                format!("the nodes' states differ at log index {index}, and none is most nodes'");
+                format!("node states diverged at log index {index}, and no state has a majority");
             found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
         }
         found.extend(findings(&state, now));
@@ -245,14 +245,14 @@ impl NodeContext {
             let what = text
                 .split_once(": ")
                 .map_or(text.as_str(), |(_, what)| what);
-            let what = format!("{own} takes no part: {what}");
+            let what = format!("{own} is fenced off: {what}");
             found.push(Finding::new(code, own, what, PAGE));
         }
         for node in self.cluster.forgetful() {
             let node = NodeId(node);
-            let what = format!("{node} came back with data older than what it acknowledged");
+            let what = format!("{node} restarted with stale data, missing writes it had acknowledged");
             let next =
-                "remove the node, remove its data folder and its node file, and join it anew";
+                "remove the node, delete its data directory and node file, then rejoin it";
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();
@@ -260,12 +260,12 @@ impl NodeContext {
         if reach.cut_off {
             let silent: Vec<String> = reach.silent().iter().map(ToString::to_string).collect();
             let mut what =
-                format!("{own} reaches no majority of the nodes: no new calls are taken");
+                format!("{own} has no quorum: new calls are rejected");
             if !silent.is_empty() {
-                what.push_str(&format!("; no answer from {}", silent.join(", ")));
+                what.push_str(&format!("; no response from {}", silent.join(", ")));
             }
-            let next = "start the nodes that are down, and check the network between them; if all \
-                        machines got new addresses, run `strowgerd move` on each";
+            let next = "start the nodes that are down and check the network between them; if all hosts \
+             changed IP address, run `strowgerd move` on each";
             found.push(Finding::new(code::NO_QUORUM, "", what, next));
         }
         found
@@ -311,7 +311,7 @@ pub async fn watch(context: Arc<NodeContext>) {
             tracing::warn!(code, what, next = one.next, "alarm");
         }
         for ((code, _), what) in over {
-            tracing::info!(code, what, "alarm is over");
+            tracing::info!(code, what, "alarm cleared");
         }
     }
 }
@@ -344,7 +344,7 @@ pub async fn watch_newcomers(context: Arc<NodeContext>) {
     }
 }
 
-/// Alarms in force, worst first, one for each cause.
+/// Lists active alarms, one per cause, most severe first.
 #[utoipa::path(get, path = "/v1/alarms", responses((status = 200, body = [api::Alarm])))]
 pub async fn list(
     State(context): State<Arc<NodeContext>>,

@@ -1,5 +1,5 @@
 //! Every operation of the interface with the roles that may use it: the only place where that is
-//! said. Requests are checked against it, and `docs/access.md` shows it.
+//! said. Requests are checked against it, and `docs/reference/permissions.md` shows it.
 //!
 //! An operation that is missing here can be used by administrators only.
 
@@ -35,7 +35,7 @@ impl Grant {
             Self::Yes => "yes",
             Self::All => "all",
             Self::Queues => "queues",
-            Self::House => "house",
+            Self::House => "internal",
             Self::Client => "client",
             Self::Own => "own",
         }
@@ -345,7 +345,7 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/access.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/permissions.md");
         let page = std::fs::read_to_string(path).expect("the page");
         let (before, shown) = page.split_once("| Operation |").expect("it has the table");
         let end = shown.find("\n\n").map_or(shown.len(), |end| end + 1);
@@ -356,7 +356,8 @@ mod tests {
         let shown = format!("| Operation |{}", &shown[..end]);
         assert!(
             shown == table(),
-            "docs/access.md is old: STROWGER_RECORD=1 cargo test -p strowger-service the_page_shows"
+            "docs/reference/permissions.md is out of date: \
+             STROWGER_RECORD=1 cargo test -p strowger-service the_page_shows"
         );
     }
 

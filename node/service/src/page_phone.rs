@@ -65,8 +65,8 @@ impl NodeContext {
     }
 }
 
-/// Makes the page of an agent a phone of the agent's extension: returns a login that holds for some
-/// minutes, and ends with the access token at the latest. The page asks again in time.
+/// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
+/// few minutes, or with the access token if sooner. The desktop renews them automatically.
 #[utoipa::path(post, path = "/v1/desk/phone",
     responses((status = 200, body = api::DeskPhone), (status = 400, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody)))]
@@ -75,9 +75,9 @@ pub async fn begin(
 ) -> Result<Json<api::DeskPhone>, Refused> {
     let bearer = Bearer::present()?;
     let (Author::Token(token), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
-        let next = "log in at the page with the token of an agent";
+        let next = "sign in to the agent desktop with an agent token";
         return Err(Refused::bad_request(
-            "only an agent has a phone there",
+            "the softphone requires an agent token",
             next,
         ));
     };
@@ -88,8 +88,8 @@ pub async fn begin(
         site.and_then(|site| Some((login.line(&state, &site)?, site.domain.clone())))
     };
     let Some((extension, domain)) = found else {
-        let what = "the agent has no extension at which a phone can register";
-        let next = "give the agent an extension without a `contact` in the site";
+        let what = "the agent has no extension that accepts registrations";
+        let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";
         return Err(Refused(Fault::new(code::REFUSED, what, next)));
     };
     let mut servers = context.web_servers();

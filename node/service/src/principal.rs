@@ -86,7 +86,7 @@ impl Bearer {
     /// If the request carries no token.
     pub fn present() -> Result<Self, Refused> {
         let present = PRESENT.try_with(|present| present.bearer.clone());
-        present.map_err(|_| unauthorized("the request carries no token"))
+        present.map_err(|_| unauthorized("missing access token"))
     }
 
     /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
@@ -141,7 +141,7 @@ pub fn about(thing: &str) {
 
 /// The refusal of a request without a valid token.
 pub fn unauthorized(what: &str) -> Refused {
-    let next = "name the token file with --token-file or STROWGER_TOKEN_FILE";
+    let next = "specify the token file with --token-file or STROWGER_TOKEN_FILE";
     Refused(Fault::new(code::UNAUTHORIZED, what, next))
 }
 
@@ -277,7 +277,7 @@ impl NodeContext {
             && text("agent").is_some()
             && !self.works_at(agent, extension)
         {
-            let why = format!("may not sign in at {extension}: dial *11 at that phone");
+            let why = format!("may not sign in at {extension}: dial *11 on that phone");
             return Err(self.forbid(&bearer, &why));
         }
         let subjects = SUBJECTS.iter().filter(|name| !is_place(name));
@@ -330,7 +330,7 @@ impl NodeContext {
         };
         match hidden {
             None => Ok(()),
-            Some((_, name)) => Err(self.forbid(bearer, &format!("does not see {name}"))),
+            Some((_, name)) => Err(self.forbid(bearer, &format!("has no access to {name}"))),
         }
     }
 
@@ -338,11 +338,11 @@ impl NodeContext {
     pub fn forbid(&self, bearer: &Bearer, why: &str) -> Refused {
         self.forbidden.count(&bearer.name);
         let what = format!(
-            "token {} of role {} {why}",
+            "token {} with role {} {why}",
             bearer.name,
             bearer.role.as_str()
         );
-        let next = "use a token that may; the page of this code says which";
+        let next = "use a token with the required role and scope; see docs/reference/permissions.md";
         Refused(Fault::new(code::FORBIDDEN, what, next))
     }
 }

@@ -51,8 +51,8 @@ impl NodeContext {
             _ => COMMAND_BYTES,
         };
         if bytes > most {
-            let what = format!("the command has {bytes} bytes, and {most} are allowed");
-            return Err(Refused::bad_request(what, "write its texts shorter"));
+            let what = format!("the command is {bytes} bytes; the maximum is {most}");
+            return Err(Refused::bad_request(what, "shorten its text fields"));
         }
         let bearer = Bearer::present()?;
         // Typing gives many, and few of them are committed.
@@ -86,8 +86,8 @@ impl NodeContext {
         if given.has_room(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now) {
             return Ok(());
         }
-        let what = format!("token {} gives too many commands", bearer.name);
-        let next = "wait a second; each token has an allowance";
+        let what = format!("token {} exceeded the command rate limit", bearer.name);
+        let next = "retry in a second; the rate limit is per token";
         Err(Refused(Fault::new(code::BUSY, what, next)))
     }
 }

@@ -97,7 +97,7 @@ async fn fill_in(
     let may_write = is_key || field == NAME && may_name(context, &customer, began).await?;
     if !may_write {
         let field: String = field.chars().take(40).collect();
-        let what = format!("{field} is no key field of customers");
+        let what = format!("{field} is not a customer key field");
         return Err(Refused::bad_request(what, "see `missing` in /v1/desk"));
     }
     let mut change = api::CustomerPatch {
@@ -130,8 +130,8 @@ async fn confirm(
     permit_talk(context, call).await?;
     let known = customer_of(context, call).await?;
     let (customer, _) = known.ok_or_else(|| {
-        let what = "it is not known which customer this call is with";
-        Refused::bad_request(what, "choose the customer, or write down the name")
+        let what = "no customer is linked to this call";
+        Refused::bad_request(what, "select a customer or enter a name")
     })?;
     note_confirmed(context, Some(id), customer, field).await
 }
@@ -169,8 +169,8 @@ async fn meet(
         row.and_then(|row| unknown_caller(state.site(&row.tenant)?, row))
     };
     let number = number.filter(|_| field == NAME).ok_or_else(|| {
-        let what = "it is not known which customer this call is with";
-        let next = "write the name while the call lasts, or choose the customer";
+        let what = "no customer is linked to this call";
+        let next = "enter the name during the call, or select a customer";
         Refused::bad_request(what, next)
     })?;
     let Some(name) = filled(Some(value)) else {
@@ -235,8 +235,8 @@ async fn call_back(
 ) -> Result<CallId, Refused> {
     let bearer = Bearer::present()?;
     let AccessScope::Agent(agent) = &bearer.scope else {
-        let what = "only an agent is called for this";
-        return Err(Refused::bad_request(what, "use the token of the agent"));
+        let what = "only an agent can place this call";
+        return Err(Refused::bad_request(what, "use the agent's token"));
     };
     about(case);
     let case = cases::read(context, case).await?;

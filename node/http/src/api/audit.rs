@@ -19,18 +19,18 @@ use super::backward::Backward;
 use super::records::{cursor, moment};
 use crate::limits;
 
-/// Which entries to list.
+/// Audit log filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Asked {
-    /// So many of the newest; 100 unless given, at most 1,000.
+    /// Number of most recent entries. Default 100, maximum 1,000.
     last: Option<usize>,
-    /// Of those before this cursor.
+    /// Only entries before this cursor.
     before: Option<String>,
-    /// Commands given then or later: RFC 3339, or a day of the tenant's time zone.
+    /// Start time, inclusive: RFC 3339, or a date in the tenant's time zone.
     from: Option<String>,
-    /// Commands given before this.
+    /// End time, exclusive.
     to: Option<String>,
-    /// Commands given with the token of this name or id.
+    /// Filter by token name or id.
     by: Option<String>,
 }
 
@@ -52,7 +52,7 @@ impl Wanted {
     }
 }
 
-/// Commands of people and programs, newest first.
+/// Lists audit log entries, newest first.
 #[utoipa::path(get, path = "/v1/audit", params(Asked),
     responses((status = 200, body = [api::AuditEntry]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
@@ -78,7 +78,7 @@ pub async fn list(
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || read(&*rows, &wanted, before.min(end)));
     let list = reading.await.map_err(|error| {
-        let next = "look into the log of this node";
+        let next = "check this node's log";
         Refused(Fault::new(code::START, error.to_string(), next))
     });
     list.map(Json)

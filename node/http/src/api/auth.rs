@@ -49,9 +49,9 @@ pub async fn admit(
     }
     let Some(bearer) = bearer else {
         let what = if is_without {
-            "the request carries no token"
+            "missing access token"
         } else {
-            "the token is not valid here, or not any more"
+            "invalid, expired or revoked token"
         };
         return unauthorized(what).into_response();
     };

@@ -20,8 +20,8 @@ pub struct Contents {
     recordings: bool,
 }
 
-/// Gives a backup of this node's rows and sound files, in frames; `strowgerd backup` reads
-/// and keeps it. Secrets in it stay sealed.
+/// Streams a framed backup of this node's database and audio files, for `strowgerd backup` to store. Secrets stay
+/// encrypted.
 #[utoipa::path(get, path = "/v1/backup", params(Contents),
     responses((status = 200, content_type = "application/octet-stream"),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -35,7 +35,7 @@ pub async fn take(
         // The token was revoked, and this node had not heard of it yet.
         Err(Refused(why)) if why.code == code::UNAUTHORIZED => return Err(Refused(why)),
         Err(Refused(why)) => {
-            tracing::warn!(%why, "a backup is taken that is not in the audit trail");
+            tracing::warn!(%why, "backup could not be recorded in the audit log");
         }
         Ok(()) => {}
     }

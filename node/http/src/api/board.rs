@@ -23,14 +23,14 @@ use strowger_service::view::board::{self, Watching};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The part of the board that is shown of one queue only.
+/// Dashboard parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The queue whose callers are shown; the one in most danger unless given.
+    /// The queue whose callers are listed. Defaults to the queue most at risk.
     queue: Option<String>,
 }
 
-/// The board that supervisors watch.
+/// Returns the supervisor dashboard.
 #[utoipa::path(get, path = "/v1/board", params(Wanted),
     responses((status = 200, body = api::Board)))]
 pub async fn show(
@@ -106,7 +106,7 @@ async fn make(
     Ok(board.into())
 }
 
-/// Callers who gave up in a queue and with whom nobody has talked since, the last one first.
+/// Lists callers who abandoned a queue and have not been reached since, newest first.
 #[utoipa::path(get, path = "/v1/unreached", responses((status = 200, body = [api::Unreached])))]
 pub async fn unreached(State(context): Shared) -> Result<Json<Vec<api::Unreached>>, Refused> {
     let scope = scope();

@@ -42,7 +42,7 @@ pub(super) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
     })
 }
 
-/// All campaigns, in the order of the site.
+/// Lists campaigns in site file order.
 #[utoipa::path(get, path = "/v1/campaigns", responses((status = 200, body = [api::Campaign])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Campaign>>, Refused> {
     let (_, site) = desk(&context)?;
@@ -75,7 +75,7 @@ async fn told(
     counting.await
 }
 
-/// A campaign.
+/// Returns a campaign.
 #[utoipa::path(get, path = "/v1/campaigns/{name}", params(("name" = String, Path)),
     responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -99,16 +99,16 @@ async fn shown(context: &NodeContext, name: &str) -> Result<Json<api::Campaign>,
         .ok_or_else(|| Refused::not_found(format!("campaign {name}")))
 }
 
-/// Which part of a trial.
+/// Pagination of a campaign preview.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Trial {
-    /// Where it goes on: `next` of the part before.
+    /// Cursor: `next` from the previous page.
     after: Option<String>,
-    /// How many people to name, at most 100.
+    /// Number of customers to return, at most 100.
     limit: Option<usize>,
 }
 
-/// Says whom the rule of a campaign is about, and why. No task is made.
+/// Previews which customers a campaign's rule matches, and why. Creates no tasks.
 #[utoipa::path(get, path = "/v1/campaigns/{name}/try", params(("name" = String, Path), Trial),
     responses((status = 200, body = api::CampaignTrial), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -137,8 +137,8 @@ pub async fn trial(
     });
     let portion = looking.await?.ok_or_else(|| {
         let next =
-            "add `when` to it in the site file, or import people with `strowger task import`";
-        Refused::bad_request("the campaign has no rule", next)
+            "add `when` to it in the site file, or import a call list with `strowger task import`";
+        Refused::bad_request("the campaign has no selection rule", next)
     })?;
     Ok(Json(tried(&portion, mask.hides_names())))
 }
@@ -149,8 +149,8 @@ fn customer_at(text: &str) -> Result<CustomerId, Refused> {
     let id = hex::decode(text).ok();
     let id = id.and_then(|id| String::from_utf8(id).ok());
     id.map(CustomerId::from).ok_or_else(|| {
-        let next = "take it from `next` of the part before";
-        Refused::bad_request("`after` is no place in a trial", next)
+        let next = "use `next` from the previous page";
+        Refused::bad_request("invalid `after` cursor", next)
     })
 }
 
@@ -174,7 +174,7 @@ fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
     }
 }
 
-/// Stops a campaign for a while. Calls that were begun go on.
+/// Pauses a campaign. Calls in progress continue.
 #[utoipa::path(post, path = "/v1/campaigns/{name}/pause", params(("name" = String, Path)),
     responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn pause(
@@ -184,7 +184,7 @@ pub async fn pause(
     turn(&context, &name, true).await
 }
 
-/// Lets a campaign go on that was paused.
+/// Resumes a paused campaign.
 #[utoipa::path(post, path = "/v1/campaigns/{name}/resume", params(("name" = String, Path)),
     responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn resume(
@@ -208,7 +208,7 @@ async fn turn(context: &NodeContext, name: &str, on: bool) -> Result<Json<api::C
     shown(context, name).await
 }
 
-/// Puts the people of a file on the list of a campaign.
+/// Imports rows into a campaign's call list.
 #[utoipa::path(post, path = "/v1/campaigns/{name}/import", params(("name" = String, Path)),
     request_body = api::TaskUpload,
     responses((status = 200, body = api::TasksTaken), (status = 400, body = api::ErrorBody),
@@ -221,8 +221,8 @@ pub async fn import(
     let (_, site) = desk(&context)?;
     let campaign = seen(&site, &name)?;
     if upload.rows.len() > limits::PAGE_MAX {
-        let next = "send at most 1,000 rows at once";
-        return Err(Refused::bad_request("these are too many rows", next));
+        let next = "send at most 1,000 rows per request";
+        return Err(Refused::bad_request("too many rows", next));
     }
     let own = campaign.clone();
     let read = reading(&context, move |rows| {
@@ -281,13 +281,13 @@ pub(super) fn wish_of(
     let told = |text: &str| text.chars().take(40).collect::<String>();
     let number = filled(line.number).map(|text| {
         let number = numbering::e164(&site.numbering, &text);
-        number.ok_or_else(|| format!("\"{}\" is no telephone number", told(&text)))
+        number.ok_or_else(|| format!("invalid phone number \"{}\"", told(&text)))
     });
     let number = number.transpose()?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let due = filled(line.due).map(|text| {
         let due: Option<TimeMs> = strowger_statistics::moment(&text, &zone);
-        due.ok_or_else(|| format!("\"{}\" is no time", told(&text)))
+        due.ok_or_else(|| format!("invalid time \"{}\"", told(&text)))
     });
     let customer = filled(line.customer).map(CustomerId::from);
     let known = || only_customer(rows, site, campaign, number?);

@@ -13,16 +13,16 @@ use strowger_dialplan::numbering;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, tenant};
 
-/// A number, and the system that is asked about it.
+/// External CRM lookup parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The number, as it is dialled in the tenant's country, or with country code.
+    /// Phone number in national or international format.
     number: String,
-    /// The system, by its name in the site; needed if the site has several.
+    /// Name of the external CRM. Required if several are configured.
     crm: Option<String>,
 }
 
-/// Asks a company's own system now, from this node, which customer has a number. Nothing is stored.
+/// Looks up a phone number in an external CRM from this node. Stores nothing.
 #[utoipa::path(get, path = "/v1/card", params(Wanted),
     responses((status = 200, body = api::CardTest), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -40,12 +40,12 @@ pub async fn test(
     let Some(number) = numbering::e164(&site.numbering, &wanted.number) else {
         let example = numbering::example(&site.numbering);
         let next =
-            format!("write it as it is dialled from here, or with country code, such as {example}");
-        return Err(Refused::bad_request("this is no telephone number", &next));
+            format!("use national or international format, such as {example}");
+        return Err(Refused::bad_request("invalid phone number", &next));
     };
     let Some(look_up) = &spec.card else {
-        let what = format!("{name} is not asked who calls");
-        let next = "name a look-up as `card` of its [[crm]]";
+        let what = format!("{name} has no caller lookup");
+        let next = "set `card` in its [[crm]] to the name of a lookup";
         return Err(Refused::bad_request(what, next));
     };
     let number = number.to_string();
@@ -53,7 +53,7 @@ pub async fn test(
         Some(look_ups) => look_ups.test(&tenant, look_up.as_str(), &number).await,
         None => None,
     };
-    let asked = asked.ok_or_else(|| Refused::not_found(format!("look-up {look_up}")))?;
+    let asked = asked.ok_or_else(|| Refused::not_found(format!("lookup {look_up}")))?;
     let mut test = api::CardTest {
         crm: name.to_string(),
         number,
@@ -81,11 +81,11 @@ fn meant<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s Crm
     only.or_else(|| site.crm_of(None, None)).ok_or_else(|| {
         let names: Vec<&str> = known.collect();
         if names.is_empty() {
-            let next = "add a [[crm]]: see docs/enquiries.md";
-            Refused::bad_request("the site names no system that keeps customers", next)
+            let next = "add a [[crm]]: see docs/integrators/external-crm.md";
+            Refused::bad_request("no external CRM is configured", next)
         } else {
-            let next = format!("name one: {}", names.join(", "));
-            Refused::bad_request("there are several systems that keep customers", &next)
+            let next = format!("specify one of: {}", names.join(", "));
+            Refused::bad_request("several external CRMs are configured", &next)
         }
     })
 }

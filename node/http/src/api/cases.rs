@@ -41,37 +41,37 @@ type Shared = State<Arc<NodeContext>>;
 /// Days that are counted unless a request says otherwise.
 const COUNTED_DAYS: u64 = 30;
 
-/// Which cases to list.
+/// Case filters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// If true, those for which the agent of the token works: the agent's own, and those of the team and queues.
+    /// Only cases assigned to the token's agent, or to that agent's team or queues.
     mine: Option<bool>,
-    /// Those of this owner: `agent:ID`, `team:NAME`, `queue:NAME`, an agent's name, or `nobody`.
+    /// Filter by owner: `agent:ID`, `team:NAME`, `queue:NAME`, an agent's name, or `nobody`.
     owner: Option<String>,
-    /// Those of this kind.
+    /// Filter by case type.
     kind: Option<String>,
-    /// `open`, `waiting`, `closed` or `all`; unless given, those that are not closed.
+    /// `open`, `waiting`, `closed` or `all`. Defaults to all but closed cases.
     state: Option<String>,
-    /// Those for which this customer waits: by id, number or name.
+    /// Filter by customer id, number or name.
     customer: Option<String>,
-    /// If true, those that should have been closed already.
+    /// Only overdue cases.
     overdue: Option<bool>,
-    /// Those for this client company.
+    /// Filter by client.
     client: Option<String>,
-    /// The place that the part before has named as `next`.
+    /// Cursor: `next` from the previous page.
     after: Option<String>,
-    /// Cases wanted, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
-/// Which cases to count.
+/// Case statistics parameters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Counted {
-    /// `kind` unless given, `product`, `owner` or `client`.
+    /// Group by `kind` (default), `product`, `owner` or `client`.
     by: Option<String>,
-    /// Beginning of the period: RFC 3339, or a day or time of the tenant's time zone. The last 30 days unless given.
+    /// Start time: RFC 3339, or a date or time in the tenant's time zone. Defaults to the last 30 days.
     from: Option<String>,
-    /// Its end; now unless given.
+    /// End time. Defaults to now.
     to: Option<String>,
 }
 
@@ -141,7 +141,7 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     }
     CaseOwner::read(text).ok_or_else(|| {
         let told: String = text.chars().take(40).collect();
-        format!("\"{told}\" is no owner; write agent:ID, team:NAME or queue:NAME")
+        format!("invalid owner \"{told}\": use agent:ID, team:NAME or queue:NAME")
     })
 }
 
@@ -164,7 +164,7 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
     {
         let kinds = site.case_kinds();
         let known = kinds.keys().map(|name| name.as_str());
-        return Err(Refused::unknown("kind of case", kind.as_str(), known));
+        return Err(Refused::unknown("case type", kind.as_str(), known));
     }
     match wanted.state.as_deref() {
         None => filter.is_over = Some(false),
@@ -173,7 +173,7 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
             filter.state = CaseState::named(word);
             filter.is_over = filter.state.map(|state| state == CaseState::Closed);
             if filter.state.is_none() {
-                let what = format!("\"{word}\" is no state of cases");
+                let what = format!("invalid case state \"{word}\"");
                 return Err(Refused::bad_request(
                     what,
                     "use open, waiting, closed or all",
@@ -187,8 +187,8 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
             Some(owners.collect())
         }
         (Some(true), ..) => {
-            let next = "name the owner, such as owner=agent:ID";
-            return Err(Refused::bad_request("only agents have own cases", next));
+            let next = "specify an owner, such as owner=agent:ID";
+            return Err(Refused::bad_request("`mine` requires an agent token", next));
         }
         (_, Some(NOBODY), _) => Some(vec![None]),
         (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
@@ -203,7 +203,7 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
     Ok(filter)
 }
 
-/// Cases: open ones by their dates, then closed ones, newest first.
+/// Lists open cases by due date, then closed cases, newest first.
 #[utoipa::path(get, path = "/v1/cases", params(Wanted),
     responses((status = 200, body = api::CasePage), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -217,7 +217,7 @@ pub async fn list(
     let after = filled(wanted.after).map(|after| {
         let place = hex::decode(&after).ok();
         let place = place.filter(|place| place.len() == PLACE_BYTES);
-        place.ok_or_else(|| bad(format!("\"{after}\" is no place in a list of cases")))
+        place.ok_or_else(|| bad(format!("invalid case list cursor \"{after}\"")))
     });
     let search = Search {
         lists: filter.lists(),
@@ -238,14 +238,14 @@ pub async fn list(
     page.await.map(Json)
 }
 
-/// The kinds of case that the site has.
+/// Lists the configured case types.
 #[utoipa::path(get, path = "/v1/cases/kinds", responses((status = 200, body = [api::CaseKind])))]
 pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::CaseKind>>, Refused> {
     let (_, site) = desk(&context)?;
     Ok(Json(view::case_kinds(&site)))
 }
 
-/// How many cases are open, and how many were opened and closed each day: by kind, product, owner or client company.
+/// Counts open cases, and cases opened and closed per day, by type, product, owner or client.
 #[utoipa::path(get, path = "/v1/cases/count", params(Counted),
     responses((status = 200, body = api::CaseCounts), (status = 400, body = api::ErrorBody)))]
 pub async fn count(
@@ -259,7 +259,7 @@ pub async fn count(
     // A client company does not know the agents of others.
     let by = by.filter(|by| *by != CountBy::Owner || !bearer.scope.is_clients());
     let by = by.ok_or_else(|| {
-        let what = format!("cases are not counted by \"{word}\"");
+        let what = format!("cannot group cases by \"{word}\"");
         let all = CountBy::ALL.map(CountBy::as_str).join(", ");
         Refused::bad_request(what, &format!("use one of {all}"))
     })?;
@@ -275,8 +275,8 @@ pub async fn count(
     });
     let rows = rows.await?.ok_or_else(|| {
         let most = limits::CASES_COUNTED;
-        let what = format!("there are more than {most} cases in this period");
-        Refused::bad_request(what, "choose a shorter one")
+        let what = format!("more than {most} cases in this period");
+        Refused::bad_request(what, "choose a shorter period")
     })?;
     Ok(Json(api::CaseCounts {
         by: by.as_str().to_owned(),
@@ -320,7 +320,7 @@ async fn shown(context: &NodeContext, case: Case) -> Result<Json<api::Case>, Ref
     shown.await.map(Json)
 }
 
-/// A case with its notes.
+/// Returns a case with its notes.
 #[utoipa::path(get, path = "/v1/cases/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Case), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -331,7 +331,7 @@ pub async fn show(
     shown(&context, case).await
 }
 
-/// The history of a case, newest first, as long as it is kept.
+/// Returns a case's retained history, newest first.
 #[utoipa::path(get, path = "/v1/cases/{id}/history", params(("id" = String, Path), Past),
     responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
 pub async fn history(
@@ -384,7 +384,7 @@ impl Desk {
         };
         strowger_statistics::moment(&whole, &self.zone).ok_or_else(|| {
             let told: String = text.chars().take(40).collect();
-            format!("\"{told}\" is no time; write 2026-11-22 09:00, 2026-11-22 or 3 days")
+            format!("invalid time \"{told}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
     }
 
@@ -408,7 +408,7 @@ impl Desk {
                     [] => "none".to_owned(),
                     known => known.join(", "),
                 };
-                return Err(format!("a {kind} has no field {name}; it has {known}"));
+                return Err(format!("case type {kind} has no field {name}; available: {known}"));
             }
             let text = text.unwrap_or_default();
             let old = old.map_or("", String::as_str);
@@ -425,18 +425,18 @@ impl Desk {
     /// A new case as somebody wishes it.
     fn open(&self, rows: &dyn RowsRead, wish: api::CaseWish) -> Result<NewCase, String> {
         let site = &self.site;
-        let kind = filled(wish.kind).ok_or("the kind is missing, such as complaint")?;
+        let kind = filled(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
         let kind = KindName::from(kind);
         if site.case_kind(&kind).is_none() {
             let known = site.case_kinds().into_keys();
             let known: Vec<&str> = known.map(KindName::as_str).collect();
             let known = known.join(", ");
             return Err(format!(
-                "there is no kind of case {kind}; there are {known}"
+                "unknown case type {kind}; available: {known}"
             ));
         }
         if wish.state.is_some() || wish.step.is_some() {
-            return Err("a new case is open, at its first step".to_owned());
+            return Err("cannot set the state or step of a new case: it opens at its first step".to_owned());
         }
         let none = BTreeMap::new();
         let mut fields = self.fields(&kind, &none, wish.fields)?;
@@ -446,7 +446,7 @@ impl Desk {
         let number = filled(wish.number).map(|text| {
             numbering::e164(&site.numbering, &text).ok_or_else(|| {
                 let example = numbering::example(&site.numbering);
-                format!("the number is none; write it with country code, such as {example}")
+                format!("invalid phone number: include the country code, such as {example}")
             })
         });
         let owner = filled(wish.owner).map(|text| owner_named(site, &text));
@@ -489,11 +489,11 @@ impl Desk {
         let (site, content) = (&self.site, &before.content);
         let (of_new, id) = ([&wish.kind, &wish.client, &wish.number], before.id);
         if of_new.into_iter().any(Option::is_some) {
-            return Err("kind, client company and number of a case stay as they are".to_owned());
+            return Err("a case's type, client and number cannot be changed".to_owned());
         }
         let state = wish.state.map(|word| {
             let state = CaseState::named(word.trim());
-            state.ok_or("the state is none; use open, waiting or closed")
+            state.ok_or("invalid case state: use open, waiting or closed")
         });
         let step = wish.step.map(|title| match title.trim() {
             "" => StepTo::Next,
@@ -555,7 +555,7 @@ async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refus
         return Ok(());
     }
     let customer: String = customer.chars().take(40).collect();
-    Err(context.forbid(&bearer, &format!("does not see the customer {customer}")))
+    Err(context.forbid(&bearer, &format!("has no access to customer {customer}")))
 }
 
 /// The change that a wish means. `before` is the case that it changes, if it opens none.
@@ -618,7 +618,7 @@ pub async fn create(
     write(&context, command, change, notes).await
 }
 
-/// Changes a case: its owner, step, date or state; or adds a note.
+/// Updates a case's owner, step, due date or state, or adds a note.
 #[utoipa::path(patch, path = "/v1/cases/{id}", params(("id" = String, Path)),
     request_body = api::CaseWish,
     responses((status = 200, body = api::Case), (status = 400, body = api::ErrorBody),
@@ -635,7 +635,7 @@ pub async fn patch(
     write(&context, command, change, notes).await
 }
 
-/// Removes a case with its history.
+/// Deletes a case and its history.
 #[utoipa::path(delete, path = "/v1/cases/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(

@@ -28,7 +28,7 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Carries out a command.
+/// Executes a command.
 #[utoipa::path(post, path = "/v1/commands", request_body = api::Command,
     responses((status = 200, body = api::CommandOutcome), (status = 404, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -39,8 +39,8 @@ pub async fn command(
     let api::Command { id, action } = command;
     if id.is_empty() || id.chars().count() > WORDS_MAX {
         return Err(Refused::bad_request(
-            "the id has no or too many letters",
-            "use 1 to 128",
+            "the command id is empty or too long",
+            "use 1 to 128 characters",
         ));
     }
     context.permit_command(&action)?;
@@ -122,7 +122,7 @@ fn permit_answer(context: &NodeContext, action: &api::Action) -> Result<(), Refu
     if row.is_none_or(|row| scope().asks_in(&state, row)) {
         return Ok(());
     }
-    let what = format!("another party asks in {call}");
+    let what = format!("another party started the consult in {call}");
     Err(Refused::by_state(&Refusal::Conflict(what)))
 }
 
@@ -145,7 +145,7 @@ async fn passed_on(context: &NodeContext, mut action: api::Action) -> Result<api
         return Ok(action);
     };
     if !(1..=limits::USER_BYTES_MAX).contains(&to.len()) {
-        let next = "write such as 1003 or 701";
+        let next = "use a number such as 1003 or 701";
         return Err(Refused::bad_request(
             "the number is missing or too long",
             next,
@@ -193,7 +193,7 @@ fn callback_named(id: &str) -> Result<CallId, Refused> {
         .map_err(|_| Refused::not_found(format!("callback {id}")))
 }
 
-/// Takes a callback back; an attempt under way is cancelled.
+/// Cancels a callback, including any attempt in progress.
 #[utoipa::path(delete, path = "/v1/callbacks/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -281,7 +281,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         | api::Action::FaqOpened { .. }
         | api::Action::CaseCall { .. } => {
             return Err(Refused::bad_request(
-                "this command is not given here",
+                "this command is not supported here",
                 "see /v1/openapi.json",
             ));
         }
@@ -312,8 +312,8 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             ..
         } => {
             return Err(Refused::bad_request(
-                "hours are opened or closed for some time",
-                "add for_s, seconds",
+                "a business hours override needs a duration",
+                "set for_s, in seconds",
             ));
         }
         api::Action::HoursOverride { hours, open, for_s } => Action::Override {
@@ -378,7 +378,7 @@ async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Refused> {
         .is_some_and(|row| row.up);
     if up {
         let what = format!("{node} is up");
-        let next = "drain it, stop its daemon and remove it then";
+        let next = "drain it and stop its daemon before removing it";
         return Err(Refused(Fault::new(code::REFUSED, what, next)));
     }
     match context.cluster.remove(node.0).await {
@@ -386,22 +386,22 @@ async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Refused> {
         Ok(()) | Err(MemberError::Unknown(_)) => Ok(()),
         Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
         Err(error) => {
-            let next = "look at the members with `strowger node list`";
+            let next = "check the cluster members with `strowger node list`";
             Err(Refused(Fault::of(code::REFUSED, &error, next)))
         }
     }
 }
 
-/// How long an invitation holds.
+/// Join token parameters.
 #[derive(Debug, Deserialize, utoipa::ToSchema)]
 pub struct Invite {
-    /// Seconds.
+    /// Lifetime in seconds.
     ttl_s: u64,
-    /// Number for the newcomer; the next free one when absent.
+    /// Id of the new node. Defaults to the next unused id.
     node: Option<u64>,
 }
 
-/// Makes a one-time join token.
+/// Creates a one-time join token.
 #[utoipa::path(post, path = "/v1/nodes/invite", request_body = Invite,
     responses((status = 200, body = api::Invitation), (status = 409, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -425,7 +425,7 @@ pub async fn invite(
         }
         Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
         Err(error) => {
-            let next = "look at the members with `strowger node list`";
+            let next = "check the cluster members with `strowger node list`";
             Err(Refused(Fault::of(code::REFUSED, &error, next)))
         }
     }

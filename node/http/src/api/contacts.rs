@@ -46,10 +46,10 @@ pub(super) async fn list(
     let (tenant, site) = desk(context)?;
     let bearer = Bearer::present()?;
     if !bearer.scope.is_everything() {
-        let what = "this token sees the contacts of single customers only";
-        return Err(Refused::bad_request(what, "ask for /v1/customers/ID"));
+        let what = "this token can only list contacts per customer";
+        return Err(Refused::bad_request(what, "use /v1/customers/ID"));
     }
-    let unknown = || Refused::bad_request("after is no id of a contact", "take it from the list");
+    let unknown = || Refused::bad_request("`after` is not a contact id", "use an id from the previous page");
     let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
     let after = after.transpose()?;
     let page = reading(context, move |rows| {
@@ -144,7 +144,7 @@ pub(super) async fn import(
                 contact.id = listed.map_or(contact.id, |listed| listed.id);
                 // Both rows would be compared with the same stored contact, and both would stay.
                 if !seen.insert((contact.customer.clone(), contact.id)) {
-                    return Err("the id is there twice".to_owned());
+                    return Err("duplicate id".to_owned());
                 }
                 compared(rows, contact)
             });
@@ -163,19 +163,19 @@ fn contact(
     line: api::RecordLine,
 ) -> Result<Interaction, String> {
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
-    let id = id.ok_or("the id is missing")?;
-    let customer = filled(line.customer).ok_or("the customer is missing")?;
+    let id = id.ok_or("missing id")?;
+    let customer = filled(line.customer).ok_or("missing customer")?;
     let customer = owner(rows, site, &customer)?;
     let mut cells = Cells(line.fields);
-    let date = cells.take("date").ok_or("the date is missing")?;
+    let date = cells.take("date").ok_or("missing date")?;
     let at = moment(site, &date);
     let at = at.ok_or_else(|| wrong("date", &date, "a time such as 2026-11-22 09:00"))?;
     if at > now {
-        return Err(wrong("date", &date, "over yet"));
+        return Err(wrong("date", &date, "in the past"));
     }
     let seconds = cells.take("seconds").map(|text| {
         let seconds = text.parse::<u32>();
-        seconds.map_err(|_| wrong("seconds", &text, "a whole number such as 90"))
+        seconds.map_err(|_| wrong("seconds", &text, "an integer such as 90"))
     });
     let directions = [Direction::In, Direction::Out];
     let contact = Interaction {
@@ -200,7 +200,7 @@ fn contact(
         campaign: None,
     };
     match cells.0.keys().next() {
-        Some(name) => Err(format!("a contact has no field {}", cut(name))),
+        Some(name) => Err(format!("unknown contact field {}", cut(name))),
         None => Ok(contact),
     }
 }

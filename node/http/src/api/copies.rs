@@ -15,7 +15,7 @@ use strowger_service::{NodeContext, tenant};
 
 use crate::limits;
 
-/// All tables that are copied.
+/// Lists CRM syncs.
 #[utoipa::path(get, path = "/v1/copies", responses((status = 200, body = [api::CustomerCopy])))]
 pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::CustomerCopy>> {
     let site = {
@@ -28,7 +28,7 @@ pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Cust
     Json(jobs.iter().map(|job| shown(job, now)).collect())
 }
 
-/// Has a table copied now, as a whole.
+/// Starts a full CRM sync.
 #[utoipa::path(post, path = "/v1/copies/{name}/run", params(("name" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn run(

@@ -37,25 +37,25 @@ use super::{contacts, merging};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which records to list.
+/// Record filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The customer to whom they belong. Then the newest come first.
+    /// Only this customer's records, newest first.
     customer: Option<String>,
-    /// Id of the last record already seen.
+    /// Cursor: id of the last record on the previous page.
     after: Option<String>,
-    /// Records wanted, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
-/// The time for which somebody asks.
+/// Point-in-time query parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Past {
-    /// Only the version that held then: RFC 3339, or a day or time of the tenant's time zone.
+    /// Only the version current at this time: RFC 3339, or a date or time in the tenant's time zone.
     at: Option<String>,
 }
 
-/// The kinds of record with their fields; first the fields of customers.
+/// Lists record types and their fields, starting with the customer fields.
 #[utoipa::path(get, path = "/v1/kinds", responses((status = 200, body = [api::Kind])))]
 pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refused> {
     let (_, site) = desk(&context)?;
@@ -74,7 +74,7 @@ fn known(context: &NodeContext, kind: &str) -> Result<(TenantId, Arc<Site>, Kind
     if site.kind(&name).is_none() {
         let kinds = site.kinds();
         let known = kinds.keys().map(|name| name.as_str());
-        return Err(Refused::unknown("kind of record", kind, known));
+        return Err(Refused::unknown("record type", kind, known));
     }
     Ok((tenant, site, name))
 }
@@ -89,9 +89,9 @@ fn missing(kind: &KindName, id: impl std::fmt::Display) -> Refused {
     Refused::not_found(format!("{kind} {id}"))
 }
 
-/// Records of a kind, by id or of a customer.
+/// Lists records of one type, by id or by customer.
 ///
-/// The kind `contact` lists the contacts of all customers, with the fields of their import.
+/// The type `contact` lists all customers' contacts, with the fields used for import.
 #[utoipa::path(get, path = "/v1/records/{kind}", params(("kind" = String, Path), Wanted),
     responses((status = 200, body = [api::Record]), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -108,7 +108,7 @@ pub async fn list(
     let bearer = Bearer::present()?;
     let customer = filled(wanted.customer).map(CustomerId::from);
     if customer.is_none() && !bearer.scope.is_everything() {
-        let what = "this token sees the records of single customers only";
+        let what = "this token can only list records per customer";
         return Err(Refused::bad_request(what, "add customer=ID"));
     }
     permit(&context, customer.as_ref())?;
@@ -139,7 +139,7 @@ async fn read(
     reading(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
 }
 
-/// A record.
+/// Returns a record.
 #[utoipa::path(get, path = "/v1/records/{kind}/{id}",
     params(("kind" = String, Path), ("id" = String, Path)),
     responses((status = 200, body = api::Record), (status = 404, body = api::ErrorBody)))]
@@ -171,7 +171,7 @@ fn content(
     written: Written,
     before: Option<&Content>,
 ) -> Result<Content, String> {
-    let spec = site.kind(kind).ok_or("the kind has left the site")?;
+    let spec = site.kind(kind).ok_or("the record type is no longer configured")?;
     let none = BTreeMap::new();
     let old = before.map_or(&none, |before| &before.fields);
     for (name, text) in &written.fields {
@@ -200,7 +200,7 @@ fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
         .map(|field| field.name.as_str())
         .collect();
     let name: String = name.chars().take(40).collect();
-    format!("a {kind} has no field {name}; it has {}", known.join(", "))
+    format!("record type {kind} has no field {name}; available: {}", known.join(", "))
 }
 
 /// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
@@ -217,9 +217,9 @@ pub(super) fn owner(rows: &dyn RowsRead, site: &Site, text: &str) -> Result<Cust
     let told: String = text.chars().take(40).collect();
     match found.unwrap_or_default().as_slice() {
         [only] => Ok(only.profile.id.clone()),
-        [] => Err(format!("there is no customer {told}")),
+        [] => Err(format!("unknown customer {told}")),
         _ => Err(format!(
-            "several customers have the number {told}: name one by the id"
+            "several customers have the number {told}: specify a customer id"
         )),
     }
 }
@@ -270,7 +270,7 @@ fn restored(mask: &Mask, old: &Content, fields: &mut BTreeMap<String, String>) {
     }
 }
 
-/// Makes a record with an id of the exchange's own.
+/// Creates a record with a generated id.
 #[utoipa::path(post, path = "/v1/records/{kind}", params(("kind" = String, Path)),
     request_body = api::RecordWish,
     responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
@@ -291,7 +291,7 @@ pub async fn create(
     store(&context, (site, kind), given, written, None).await
 }
 
-/// Makes or replaces a record.
+/// Creates or replaces a record.
 #[utoipa::path(put, path = "/v1/records/{kind}/{id}",
     params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordWish,
     responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
@@ -318,7 +318,7 @@ pub async fn put(
     store(&context, (site, kind), given, written, old).await
 }
 
-/// Changes some of a record.
+/// Partially updates a record.
 #[utoipa::path(patch, path = "/v1/records/{kind}/{id}",
     params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordPatch,
     responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
@@ -354,7 +354,7 @@ pub async fn patch(
     store(&context, (site, kind), given, written, Some(old)).await
 }
 
-/// Removes a record with its history.
+/// Deletes a record and its history.
 #[utoipa::path(delete, path = "/v1/records/{kind}/{id}",
     params(("kind" = String, Path), ("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
@@ -371,10 +371,10 @@ pub async fn remove(
     Ok(Json(serde_json::json!({ "kind": kind, "id": id })))
 }
 
-/// Takes in the next rows of a file of records.
+/// Imports a batch of records.
 ///
-/// With the kind `contact` they are past contacts of customers, with the fields `date`, `direction`, `channel`,
-/// `disposition`, `seconds`, `agent`, `outcome` and `note`.
+/// The type `contact` imports contact history, with the fields `date`, `direction`, `channel`, `disposition`,
+/// `seconds`, `agent`, `outcome` and `note`.
 #[utoipa::path(post, path = "/v1/records/{kind}/import", params(("kind" = String, Path)),
     request_body = api::RecordUpload,
     responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
@@ -452,7 +452,7 @@ fn line_content(
 ) -> Result<Content, String> {
     let id = row.id.trim();
     if id.is_empty() {
-        return Err("the id is missing".to_owned());
+        return Err("missing id".to_owned());
     }
     let mut written = Written {
         id: RecordId::from(id),
@@ -468,8 +468,7 @@ fn line_content(
     content(rows, site, kind, written, None)
 }
 
-/// The history of a customer, newest first, as long as it is kept. Behind it are the versions of those who were merged
-/// into the customer, unless one time is asked for.
+/// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
 #[utoipa::path(get, path = "/v1/customers/{id}/history", params(("id" = String, Path), Past),
     responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
 pub async fn customer_history(
@@ -485,7 +484,7 @@ pub async fn customer_history(
     merging::with_former(&context, own, (shown, is_one)).await
 }
 
-/// The history of a record, newest first, as long as it is kept.
+/// Returns a record's retained history, newest first.
 #[utoipa::path(get, path = "/v1/records/{kind}/{id}/history",
     params(("kind" = String, Path), ("id" = String, Path), Past),
     responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
@@ -517,10 +516,10 @@ pub(super) async fn history(
     if let Some(at) = at {
         let Some(held) = as_of(&all, at) else {
             let why = match oldest.number {
-                1 => format!("{what} was not there yet"),
-                _ => format!("the history of {what} is not kept so long"),
+                1 => format!("{what} did not exist at that time"),
+                _ => format!("the history of {what} is not retained that far back"),
             };
-            let next = format!("the oldest version is of {}", oldest.from);
+            let next = format!("the oldest version dates from {}", oldest.from);
             return Err(Refused(Fault::new(code::NOT_FOUND, why, next)));
         };
         shown.retain(|one| one.version == held.number);

@@ -34,30 +34,30 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which customers to list.
+/// Customer filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// A number, as dialled in the tenant's country or with country code.
+    /// Phone number in national or international format.
     number: Option<String>,
-    /// The beginning of the name, or of one of its words; of Chinese names any part.
+    /// Prefix of the name or of any word in it; any substring for Chinese names.
     name: Option<String>,
-    /// Also the customer whose id is `name` or `number`, and names with their words in another order or with umlauts
-    /// written otherwise. Such a list has no further pages.
+    /// Fuzzy search: also matches `name` or `number` against customer ids, and ignores word order and umlaut
+    /// spelling. Results are not paginated.
     loose: Option<bool>,
-    /// A segment of the site.
+    /// Filter by segment.
     segment: Option<String>,
-    /// Id of the last customer already seen.
+    /// Cursor: id of the last customer on the previous page.
     after: Option<String>,
-    /// Customers wanted, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
-/// Which part of a list.
+/// Pagination parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Page {
-    /// Cursor or line of the last one already seen.
+    /// Cursor or line number of the last item on the previous page.
     after: Option<String>,
-    /// How many, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
@@ -67,7 +67,7 @@ impl Page {
     }
 }
 
-/// Customers, by id, number, name or segment.
+/// Lists customers by id, number, name or segment.
 #[utoipa::path(get, path = "/v1/customers", params(Wanted),
     responses((status = 200, body = [api::Customer])))]
 pub async fn list(
@@ -139,7 +139,8 @@ fn by_id(
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
-/// A customer with the latest contacts, newest first. The id may be that of somebody who was merged into the customer.
+/// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
+/// one.
 #[utoipa::path(get, path = "/v1/customers/{id}", params(("id" = String, Path), Page),
     responses((status = 200, body = api::CustomerCard), (status = 404, body = api::ErrorBody)))]
 pub async fn card(
@@ -156,7 +157,7 @@ pub async fn card(
             hex::decode(cursor)
                 .ok()
                 .filter(|place| place.len() == 16)
-                .ok_or_else(|| bad(format!("\"{cursor}\" is no cursor of a timeline")))?,
+                .ok_or_else(|| bad(format!("invalid timeline cursor \"{cursor}\"")))?,
         ),
     };
     let mask = Bearer::present()?.mask;
@@ -232,8 +233,8 @@ async fn write(
     let Reply::Customer { id, version } = reply else {
         return Err(Refused(Fault::new(
             code::OUTCOME_UNKNOWN,
-            "the exchange answered something else",
-            "look at the present state",
+            "unexpected reply from the cluster",
+            "check the current state",
         )));
     };
     let who = id.clone();
@@ -260,7 +261,7 @@ fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written)
     (body.command, body.version, written)
 }
 
-/// Makes a customer with an id of the exchange's own.
+/// Creates a customer with a generated id.
 #[utoipa::path(post, path = "/v1/customers", request_body = api::CustomerProfile,
     responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody)))]
 pub async fn create(
@@ -273,7 +274,7 @@ pub async fn create(
     write(&context, command, profile, Some(0)).await
 }
 
-/// Makes or replaces a customer.
+/// Creates or replaces a customer.
 #[utoipa::path(put, path = "/v1/customers/{id}", params(("id" = String, Path)),
     request_body = api::CustomerProfile,
     responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
@@ -299,7 +300,7 @@ pub async fn put(
     write(&context, command, profile, version).await
 }
 
-/// Changes some of what is written about a customer.
+/// Partially updates a customer.
 #[utoipa::path(patch, path = "/v1/customers/{id}", params(("id" = String, Path)),
     request_body = api::CustomerPatch,
     responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
@@ -349,7 +350,7 @@ pub async fn patch(
     write(&context, body.command, profile, expected).await
 }
 
-/// Removes a customer with the timeline, the records and the history; records of calls stay.
+/// Deletes a customer with their timeline, records and history. CDRs are retained.
 #[utoipa::path(delete, path = "/v1/customers/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
@@ -365,7 +366,7 @@ pub async fn remove(
     }
 }
 
-/// Takes in the next rows of a file.
+/// Imports a batch of customers.
 #[utoipa::path(post, path = "/v1/customers/import", request_body = api::CustomerUpload,
     responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -432,8 +433,8 @@ fn says_nothing(
     row: &Profile,
 ) -> Result<bool, String> {
     if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
-        let what = "a new customer needs a name or a number. Columns with these are called name, first name, last \
-                    name, phone, mobile; Vorname, Nachname, Telefon, Handy; 姓名, 电话, 手机";
+        let what = "a new customer needs a name or a number. Recognised columns: name, first name, last \
+         name, phone, mobile; Vorname, Nachname, Telefon, Handy; 姓名, 电话, 手机";
         return Err(what.to_owned());
     }
     let (whole, hashes) = file.customer(known, row.clone());
@@ -441,7 +442,7 @@ fn says_nothing(
     Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
 }
 
-/// Imports, running and ended.
+/// Lists running and finished imports.
 #[utoipa::path(get, path = "/v1/imports", responses((status = 200, body = [api::CustomerImport])))]
 pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
     let (tenant, _) = desk(&context)?;
@@ -454,7 +455,7 @@ pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImp
     Ok(Json(found.await?))
 }
 
-/// How far an import has come.
+/// Returns an import's progress.
 #[utoipa::path(get, path = "/v1/imports/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::CustomerImport), (status = 404, body = api::ErrorBody)))]
 pub async fn progress(
@@ -472,7 +473,7 @@ pub async fn progress(
         .ok_or_else(|| Refused::not_found(format!("import {id}")))
 }
 
-/// Lines an import refused, in the order of the file.
+/// Lists an import's rejected rows in file order.
 #[utoipa::path(get, path = "/v1/imports/{id}/rejects", params(("id" = String, Path), Page),
     responses((status = 200, body = [api::CustomerReject])))]
 pub async fn rejects(
@@ -487,7 +488,7 @@ pub async fn rejects(
         Some(line) => {
             let line = line
                 .parse()
-                .map_err(|_| bad(format!("\"{line}\" is no line")))?;
+                .map_err(|_| bad(format!("invalid line number \"{line}\"")))?;
             Some(keys::reject(&tenant, &id, line))
         }
     };

@@ -18,7 +18,7 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Messages that a webhook or CRM has rejected, oldest first.
+/// Lists dead letters (messages rejected by a webhook or CRM), oldest first.
 #[utoipa::path(get, path = "/v1/dead-letters", responses((status = 200, body = [api::DeadLetter])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
     Json(
@@ -45,7 +45,8 @@ pub async fn resend(
         .find(|row| !context.state.read().can_resend(row))
     {
         let why = format!(
-            "the receiver of {} was removed, or serves another client; restore it in the site, or discard the message",
+            "the receiver of {} was removed or belongs to another client; restore it in the site \
+             file, or discard the message",
             id(row)
         );
         return Err(Refused::by_state(&Refusal::Conflict(why)));

@@ -72,10 +72,10 @@ fn called_again(
     let last = last.filter(|last| !is_hidden || is_agent && bearer.mask.text(last) == to.as_str());
     last.map(str::to_owned).ok_or_else(|| {
         let next = match is_hidden {
-            true => "only the end of the number is shown: put the caller among the callbacks",
-            false => "dial the number",
+            true => "the number is masked: schedule a callback instead",
+            false => "dial the full number",
         };
-        Refused::bad_request(format!("{to} leads to nobody"), next)
+        Refused::bad_request(format!("cannot resolve {to} to a number"), next)
     })
 }
 
@@ -89,15 +89,15 @@ pub async fn dial(
     let bearer = Bearer::present()?;
     if auto_answer && !may_open(context, &bearer, &extension) {
         let what = format!(
-            "token {} may not let other people's phones answer",
+            "token {} may not auto-answer another user's phone",
             bearer.name
         );
-        let next = "leave auto_answer out, or use the token of the agent";
+        let next = "omit auto_answer, or use the agent's token";
         return Err(Refused(Fault::new(code::FORBIDDEN, what, next)));
     }
     if to.len() > limits::USER_BYTES_MAX {
         let what = "the number is too long";
-        return Err(Refused::bad_request(what, "write it as it is dialled"));
+        return Err(Refused::bad_request(what, "enter the number as dialled"));
     }
     let to = called_again(context, (&bearer, &tenant, &extension), to)?;
     let to = forwarding::as_written(context, vec![to]).await;

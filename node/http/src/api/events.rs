@@ -82,15 +82,15 @@ pub async fn connect(
     let bearer = Bearer::present()?;
     let text = from.from.as_deref();
     let start = start(text).ok_or_else(|| {
-        let what = format!("\"{}\" is no cursor", text.unwrap_or(""));
-        Refused::bad_request(what, "use from=now, from=0 or the cursor of an event")
+        let what = format!("invalid cursor \"{}\"", text.unwrap_or(""));
+        Refused::bad_request(what, "use from=now, from=0 or an event's cursor")
     })?;
     let place = Place::take(&context, &bearer).ok_or_else(|| {
-        let what = "too many event readers are connected";
+        let what = "too many event stream connections";
         Refused(Fault::new(
             code::BUSY,
             what,
-            "close some, or ask another node",
+            "close unused connections, or try another node",
         ))
     })?;
     let upgrade = upgrade
@@ -158,8 +158,8 @@ async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, beare
         End::Left => return,
         End::Close(code, reason) => (code, reason),
         End::Resync => {
-            let what = "the events after this cursor are no longer kept";
-            let next = "read the lists anew and continue with from=now";
+            let what = "events after this cursor are no longer retained";
+            let next = "reload the current state and resume with from=now";
             let body = Fault::new(code::RESYNC, what, next).body();
             if let Ok(text) = serde_json::to_string(&body) {
                 let _ = put(&mut socket, Message::text(text)).await;
@@ -178,7 +178,7 @@ async fn put(socket: &mut WebSocket, message: Message) -> Result<(), End> {
     match timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(message)).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(_)) => Err(End::Left),
-        Err(_) => Err(End::Close(CLOSE_SLOW, "too slow")),
+        Err(_) => Err(End::Close(CLOSE_SLOW, "slow consumer")),
     }
 }
 
@@ -209,7 +209,7 @@ async fn stream(
         }
         let left = loop {
             let Some(left) = context.valid_for(author) else {
-                return End::Close(CLOSE_REVOKED, "the token is not valid any more");
+                return End::Close(CLOSE_REVOKED, "token expired or revoked");
             };
             match batch(context, socket, &mut after, (&mut watch, &mask)).await {
                 Ok(true) => {}
@@ -219,9 +219,9 @@ async fn stream(
         };
         tokio::select! {
             changed = applied.changed() => if changed.is_err() {
-                return End::Close(CLOSE_ENDING, "the node ends");
+                return End::Close(CLOSE_ENDING, "node shutting down");
             },
-            () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "the node ends"),
+            () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "node shutting down"),
             () = tokio::time::sleep(left) => {}
             _ = ping.tick() => {
                 context.desktop_seen(watch.scope());
@@ -248,7 +248,7 @@ async fn begin(context: &NodeContext, start: Start) -> Result<Vec<u8>, End> {
             if reached != Ok(true) {
                 return Err(match is_unknown(context, index).await {
                     true => End::Resync,
-                    false => End::Close(CLOSE_BEHIND, "this node is behind, ask another"),
+                    false => End::Close(CLOSE_BEHIND, "node is lagging, try another node"),
                 });
             }
             let key = event_key(index, n).to_vec();

@@ -41,25 +41,25 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<I
     }
     let known = reading(context, look()).await?;
     known.ok_or_else(|| {
-        let what = "no node that can be reached has the usual questions";
-        let next = "start the nodes that are down, or apply the site again";
+        let what = "the FAQ is not available on any reachable node";
+        let next = "start the nodes that are down, or reapply the site file";
         Refused(Fault::new(code::BLOB_MAJORITY, what, next))
     })
 }
 
-/// Which answers.
+/// FAQ search parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Search {
-    /// Words of the question; the first ones of the site unless given.
+    /// Search terms. If omitted, entries are listed in configured order.
     q: Option<String>,
-    /// Answers wanted; 10 unless given. At most 50 to a question, and 1,000 without one.
+    /// Number of results. Default 10; maximum 50 with `q`, 1,000 without.
     limit: Option<usize>,
-    /// Without a question: how many of the site to leave out before the first.
+    /// Number of entries to skip. Only without `q`.
     skip: Option<usize>,
 }
 
-/// Answers to usual questions, best first. The company has written them: a number there is one that callers are to be
-/// told, and would be lost if the list were exported without it and read again.
+/// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
+/// survive export and re-import.
 #[utoipa::path(get, path = "/v1/faq", params(Search),
     responses((status = 200, body = [api::Faq])))]
 pub async fn faq(
@@ -113,7 +113,7 @@ pub(super) async fn opened(
     let mut known = index.entries().iter();
     if !known.any(|entry| entry.question == question) {
         // A text of any length would otherwise go through the log, and be kept.
-        return Err(bad("the site has no such question".to_owned()));
+        return Err(bad("no such FAQ entry".to_owned()));
     }
     let counted = propose(context, Some(id), CrmChange::FaqOpened(question));
     counted.await.map(drop)

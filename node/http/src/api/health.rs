@@ -19,7 +19,7 @@ use crate::metrics::{Readings, text};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The process answers, and signalling and calls go on beside this interface.
+/// Liveness probe: the process responds, and signalling and call processing are running.
 #[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
 pub async fn live(State(context): Shared) -> impl IntoResponse {
     let crashing = strowger_supervisor::tasks()
@@ -36,8 +36,8 @@ pub async fn live(State(context): Shared) -> impl IntoResponse {
     )
 }
 
-/// The paths of the files that operators' commands need to reach the cluster. Answered on this
-/// machine only. The system decides who may read the files.
+/// Returns the paths of the files that the CLI needs to connect. Local requests only; file permissions control who
+/// can read the files.
 #[utoipa::path(get, path = "/health/files",
     responses((status = 200), (status = 404, body = strowger_api::ErrorBody)))]
 pub async fn files(
@@ -62,9 +62,8 @@ fn notes(context: &NodeContext) -> Vec<String> {
     notes.collect()
 }
 
-/// This node takes calls: it has applied nearly everything, reaches a majority and
-/// serves SIP on the addresses it holds. On this machine it also answers with `notes`, which name phones; they do
-/// not make it unready.
+/// Readiness probe: the node has caught up with the log, has quorum and serves SIP on the addresses it holds. Local
+/// requests also get `notes`, which identify phones and do not affect readiness.
 #[utoipa::path(get, path = "/health/ready", responses((status = 200), (status = 503)))]
 pub async fn ready(
     State(context): Shared,
@@ -84,7 +83,7 @@ pub async fn ready(
     (status, axum::Json(answer))
 }
 
-/// Figures for Prometheus.
+/// Returns Prometheus metrics.
 #[utoipa::path(get, path = "/metrics", responses((status = 200, content_type = "text/plain")))]
 pub async fn metrics(State(context): Shared) -> impl IntoResponse {
     let cluster = context.cluster.figures();

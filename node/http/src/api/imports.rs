@@ -27,10 +27,9 @@ pub struct Wish {
     dry_run: bool,
 }
 
-/// Adds extensions with known passwords to the site in force, or changes their passwords.
+/// Imports extensions with existing passwords into the active site configuration, or updates their passwords.
 ///
-/// Takes the object as JSON, or the CSV itself as `text/csv` with `file`, `replace` and
-/// `dry_run` in the query.
+/// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
 #[utoipa::path(post, path = "/v1/extensions/import", request_body = api::ExtensionImport,
     responses((status = 200, body = api::ExtensionsImported), (status = 404, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody),
@@ -42,11 +41,11 @@ pub async fn import(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::ExtensionsImported>, Refused> {
     let body = body.map_err(|error| {
-        Refused::bad_request(error.body_text(), "import fewer extensions at once")
+        Refused::bad_request(error.body_text(), "import fewer extensions per request")
     })?;
     let wanted = wanted(&headers, wish, &body)?;
     let row = context.state.read().sites.values().next().cloned();
-    let row = row.ok_or_else(|| Refused::not_found("site; apply one first"))?;
+    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let (site, replace, dry_run) = (Arc::clone(&row.site), wanted.replace, wanted.dry_run);
     let reading = tokio::task::spawn_blocking(move || {
         merged(&site, &wanted.file, wanted.text.as_bytes(), replace)
@@ -116,7 +115,7 @@ pub(super) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&
     }
     if !kind.eq_ignore_ascii_case("application/json") {
         let next = "send it with Content-Type: application/json or text/csv";
-        return Err(Refused::bad_request("neither JSON nor CSV", next));
+        return Err(Refused::bad_request("unsupported content type", next));
     }
     Ok(None)
 }

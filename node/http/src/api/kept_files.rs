@@ -54,9 +54,9 @@ impl Lacking {
         let mut files = self.files.iter();
         let other = files.find(|file| !file.of.has_same_place(&self.present, new));
         let Some(file) = other else { return Ok(()) };
-        let what = format!("the file \"{}\" is missing", file.path);
+        let what = format!("file \"{}\" is missing", file.path);
         let next =
-            "put it there: the secret that the exchange has is for another address or account";
+            "provide the file: the stored secret belongs to a different address or account";
         Err(Fault::new(code::SITE_ATTACHMENT, what, next))
     }
 }
@@ -87,12 +87,12 @@ pub(super) async fn content(
     path: &str,
 ) -> Result<String, Refused> {
     let id = site.files.get(path).copied();
-    let id = id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" of the site")))?;
+    let id = id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" in the site configuration")))?;
     // Another node may have it.
     context.blobs.repair_one(&context.cluster, id).await;
     let bytes = context.blobs.store().get(id).await;
     let bytes = bytes.ok_or_else(|| {
-        let what = format!("no node that can be reached has the file \"{path}\"");
+        let what = format!("file \"{path}\" is not available on any reachable node");
         let next = "start the nodes that are down";
         Refused(Fault::new(code::BLOB_MAJORITY, what, next))
     })?;

@@ -53,7 +53,8 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
     })
 }
 
-/// All that was said and decided in a call, also after its end: for as long as the nodes have its messages.
+/// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
+/// messages.
 #[utoipa::path(get, path = "/v1/calls/{id}/ladder", params(("id" = String, Path)),
     responses((status = 200, body = api::Ladder), (status = 404, body = api::ErrorBody)))]
 pub async fn ladder(
@@ -119,7 +120,7 @@ async fn carried(
         match answer {
             Ok((node, Some(SipMessages(messages)))) => found.push((node, messages)),
             Ok((node, None)) => silent.push(NodeId(node)),
-            Err(why) => tracing::warn!(%why, "a node could not be asked for messages"),
+            Err(why) => tracing::warn!(%why, "failed to fetch SIP trace from a node"),
         }
     }
     silent.sort();
@@ -210,7 +211,7 @@ fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
         let one = view::explanation(&row);
         let (winners, free) = (one.winners.join(", "), one.candidates_in_all);
         let rule = &one.strategy;
-        let what = format!("{winners} of {free} who could take it, by the rule {rule}");
+        let what = format!("{winners} selected from {free} eligible, strategy {rule}");
         decided(row.at, "choice", what)
     });
     choices.collect()
@@ -223,11 +224,11 @@ fn lost_sound(known: &Known) -> Vec<Timed> {
         let mut legs = known.legs.iter();
         let leg = legs.find(|leg| leg.id.to_string() == one.leg);
         let at = leg.and_then(|leg| leg.ended_at).unwrap_or(known.until);
-        let what = format!("no sound came from {} for {seconds} s", one.party);
+        let what = format!("no audio from {} for {seconds} s", one.party);
         Some(decided(at, "sound", what))
     });
     let deaf = known.sound.no_sound_to.iter().map(|party| {
-        let what = format!("{party} heard nothing, as its phone says");
+        let what = format!("no audio to {party}, as reported by the phone");
         decided(known.until, "sound", what)
     });
     silent.chain(deaf).collect()

@@ -33,18 +33,18 @@ use crate::limits;
 /// A text with at most so many days means in how many days, and not a year.
 const DAYS_MOST: u64 = 999;
 
-/// Which products.
+/// Product search parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The call in which one is looked for. It may be over.
+    /// The call that the lead belongs to, live or ended.
     call: String,
-    /// Words that stand in the id or in the fields of the product; the first ones unless given.
+    /// Search terms, matched against product ids and fields. If omitted, the first products are listed.
     q: Option<String>,
-    /// Products wanted, at most 20.
+    /// Number of results, at most 20.
     limit: Option<usize>,
 }
 
-/// Products to choose for a lead.
+/// Searches products for a lead.
 #[utoipa::path(get, path = "/v1/desk/products", params(Wanted),
     responses((status = 200, body = [api::DeskProduct]), (status = 403, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -198,15 +198,15 @@ pub(super) async fn call(
 ) -> Result<Option<CallId>, Refused> {
     about(&lead);
     let agent = own_agent().ok_or_else(|| {
-        let what = "only an agent is called for this";
-        Refused::bad_request(what, "use the token of the agent")
+        let what = "only an agent can place this call";
+        Refused::bad_request(what, "use the agent's token")
     })?;
     let station = {
         let state = context.state.read();
         let row = state.agents.get(&(tenant.clone(), agent.clone()));
         row.and_then(|row| row.extension.clone())
     };
-    let station = station.ok_or_else(|| bad("the agent works at no extension".to_owned()))?;
+    let station = station.ok_or_else(|| bad("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
     // An agent's token begins no calls at the phone of somebody else.
     let place = [("extension", station.as_str())].into_iter();

@@ -51,7 +51,7 @@ mod room;
 #[non_exhaustive]
 pub enum ListenError {
     /// The address cannot be bound.
-    #[error("SW0107: the interface cannot listen at {address}: {source}")]
+    #[error("SW0107: the REST API cannot listen on {address}: {source}")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -59,10 +59,10 @@ pub enum ListenError {
         source: io::Error,
     },
     /// TLS cannot be set up.
-    #[error("SW0109: the interface cannot serve TLS: {0}")]
+    #[error("SW0109: TLS setup failed for the REST API: {0}")]
     Tls(#[from] rustls::Error),
     /// The address needs TLS.
-    #[error("SW0109: there is no certificate for {0}")]
+    #[error("SW0109: no certificate for {0}")]
     NoCertificate(SocketAddr),
 }
 
@@ -169,7 +169,7 @@ async fn accept(listener: &TcpListener, host: &Host, open: &TaskTracker) {
             Ok(accepted) => accepted,
             Err(error) => {
                 // Probably there are no file descriptors left: give other parts time to close some.
-                tracing::warn!(%error, "a connection could not be accepted");
+                tracing::warn!(%error, "failed to accept API connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -177,7 +177,7 @@ async fn accept(listener: &TcpListener, host: &Host, open: &TaskTracker) {
         let Some(place) = places.take(&stream, peer) else {
             if noted.is_none_or(|at| at.elapsed() >= limits::FULL_NOTE_INTERVAL) {
                 noted = Some(Instant::now());
-                tracing::warn!(%peer, "the interface is full: a connection was closed");
+                tracing::warn!(%peer, "API connection limit reached, connection closed");
             }
             continue;
         };
@@ -192,7 +192,7 @@ async fn accept(listener: &TcpListener, host: &Host, open: &TaskTracker) {
                 });
             }
             // Without keep-alive, a vanished client could occupy the place for ever.
-            Err(error) => tracing::debug!(%peer, %error, "a connection could not be set up"),
+            Err(error) => tracing::debug!(%peer, %error, "API connection setup failed"),
         }
     }
 }
@@ -402,7 +402,7 @@ impl Host {
             }
         };
         if let Err(error) = ended {
-            tracing::debug!(peer = %peer.0, %error, "a connection broke off");
+            tracing::debug!(peer = %peer.0, %error, "API connection aborted");
         }
     }
 

@@ -15,7 +15,7 @@ pub(super) fn mode(word: Option<&str>) -> Result<Listens, Refused> {
     let word = word.unwrap_or(Listens::Hears.as_str());
     Listens::from_word(word).ok_or_else(|| {
         let words = Listens::ALL.map(Listens::as_str).join(", ");
-        let what = format!("\"{word}\" is no way to listen");
+        let what = format!("invalid monitoring mode \"{word}\"");
         Refused::bad_request(what, &format!("use one of {words}"))
     })
 }

@@ -16,16 +16,16 @@ use strowger_site::walk::Asked;
 
 use crate::limits;
 
-/// A key, and where it is looked up.
+/// Lookup test parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The place, by its name in the site.
+    /// Name of the lookup.
     name: String,
-    /// The key, such as an order number.
+    /// Lookup key, such as an order number.
     key: String,
 }
 
-/// Looks a key up now, from this node.
+/// Runs a lookup (data dip) from this node.
 #[utoipa::path(get, path = "/v1/look-up", params(Wanted),
     responses((status = 200, body = api::LookUpTest), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -34,8 +34,8 @@ pub async fn test(
     Query(wanted): Query<Wanted>,
 ) -> Result<Json<api::LookUpTest>, Refused> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
-        let next = "write such as name=orders&key=471100";
-        return Err(Refused::bad_request("the key is missing or too long", next));
+        let next = "for example, name=orders&key=471100";
+        return Err(Refused::bad_request("the lookup key is missing or too long", next));
     }
     let tenant = tenant(&context.state.read());
     let tested = match (tenant, context.gauges.look_ups()) {
@@ -47,7 +47,7 @@ pub async fn test(
         let site = strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant));
         let known = site.into_iter().flat_map(|site| site.look_ups.keys());
         let known: Vec<&str> = known.map(LookUpName::as_str).collect();
-        Refused::unknown("look-up", &wanted.name, known.into_iter())
+        Refused::unknown("lookup", &wanted.name, known.into_iter())
     })?;
     Ok(Json(tested))
 }

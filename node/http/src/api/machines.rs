@@ -78,7 +78,7 @@ pub(super) async fn addresses_fit(
         None => Ok(()),
         Some((address, mac)) => {
             let why = Bar::Answers(mac);
-            let what = format!("{address}: {why}; a service address is one that no machine has");
+            let what = format!("{address}: {why}; a service address must be an unused IP address");
             Err(refused(address, what))
         }
     }
@@ -115,7 +115,7 @@ pub async fn with_room(
 
 /// The error for a change that needs room on the disks.
 fn no_room() -> Fault {
-    let what = "the disks of the nodes are nearly full, so nothing new is taken";
-    let next = "make room on them; `strowger doctor` says on which";
+    let what = "the nodes' disks are nearly full, so new data is rejected";
+    let next = "free disk space; `strowger doctor` lists the affected nodes";
     Fault::new(code::DISK_FULL, what, next)
 }

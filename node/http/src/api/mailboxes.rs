@@ -44,7 +44,7 @@ fn may_hear(centre: &Centre, bearer: &Bearer, owner: &MailboxOwner) -> bool {
     }
 }
 
-/// All mailboxes that the bearer may hear.
+/// Lists the voicemail boxes that the token can access.
 #[utoipa::path(get, path = "/v1/mailboxes",
     responses((status = 200, body = [api::Mailbox])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Mailbox>>, Refused> {
@@ -79,7 +79,7 @@ pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Mailbox>>, Ref
     Ok(Json(shown.collect()))
 }
 
-/// The messages of a mailbox, oldest first.
+/// Lists the messages in a voicemail box, oldest first.
 #[utoipa::path(get, path = "/v1/mailboxes/{name}", params(("name" = String, Path)),
     responses((status = 200, body = [api::Message]), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -144,7 +144,7 @@ fn find(context: &NodeContext, id: &str) -> Result<MessageRow, Refused> {
         spec.is_some_and(|spec| may_hear(&centre, &bearer, &spec.owner))
     });
     row.cloned()
-        .ok_or_else(|| Refused::not_found(format!("message {id}")))
+        .ok_or_else(|| Refused::not_found(format!("voicemail {id}")))
 }
 
 async fn change(
@@ -161,7 +161,7 @@ async fn change(
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
 }
 
-/// The sound of a message, as a WAV file. The message counts as heard.
+/// Downloads a voicemail as WAV and marks it as heard.
 #[utoipa::path(get, path = "/v1/messages/{id}/sound", params(("id" = String, Path)),
     responses((status = 200, content_type = "audio/wav"), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -178,7 +178,7 @@ pub async fn sound(
     Ok(sound)
 }
 
-/// Rings a phone and plays a message there. The keys 4 and 6 go ten seconds back and on.
+/// Calls a phone and plays a voicemail. DTMF 4 rewinds and 6 skips ahead by ten seconds.
 #[utoipa::path(post, path = "/v1/messages/{id}/play", params(("id" = String, Path)),
     request_body = PlayAt,
     responses((status = 200), (status = 404, body = api::ErrorBody),
@@ -199,7 +199,7 @@ pub async fn play(
     recordings::play_at(&context, row.tenant, row.id, wish.at).await
 }
 
-/// Puts a message into another mailbox.
+/// Forwards a voicemail to another voicemail box.
 #[utoipa::path(post, path = "/v1/messages/{id}/forward", params(("id" = String, Path)),
     request_body = api::ForwardMessage,
     responses((status = 200), (status = 404, body = api::ErrorBody),
@@ -214,7 +214,7 @@ pub async fn forward(
     change(&context, row, MessageChange::PassOn(to)).await
 }
 
-/// Deletes a message, or the greeting that the owner of a mailbox has spoken.
+/// Deletes a voicemail or a recorded personal greeting.
 #[utoipa::path(delete, path = "/v1/messages/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]

@@ -38,7 +38,7 @@ pub(super) async fn missing(context: &NodeContext, id: &str) -> Refused {
     match merged {
         Ok(Some(row)) => {
             let what = format!(
-                "customer {id} was merged into {}: change that one",
+                "customer {id} was merged into {}: edit that customer instead",
                 row.into
             );
             Refused::by_state(&Refusal::Conflict(what))
@@ -77,8 +77,8 @@ pub(super) async fn with_former(
     Ok(Json(shown))
 }
 
-/// Makes one customer of two: numbers, contacts, records, cases, calls for campaigns and history go over to the other
-/// one. What that one's card says counts, and the card that goes adds what is missing there.
+/// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
+/// target's field values take precedence; the source fills empty fields.
 #[utoipa::path(post, path = "/v1/customers/{id}/merge", params(("id" = String, Path)),
     request_body = api::MergeWish,
     responses((status = 200, body = api::CustomerMerge), (status = 400, body = api::ErrorBody),
@@ -89,7 +89,7 @@ pub async fn merge(
     Body(wish): Body<api::MergeWish>,
 ) -> Result<Json<api::CustomerMerge>, Refused> {
     let into = filled(Some(wish.into)).ok_or_else(|| {
-        let what = "it is not said into whom the customer is to be merged".to_owned();
+        let what = "missing merge target".to_owned();
         bad(what)
     })?;
     about(&format!("{from} {into}"));
@@ -101,7 +101,7 @@ pub async fn merge(
             found.ok_or_else(|| Refused::not_found(format!("customer {id}")))
         };
         if let Some(merged) = read_merged(rows, &site.tenant, &from.as_str().into()) {
-            let what = format!("customer {from} was merged into {} already", merged.into);
+            let what = format!("customer {from} was already merged into {}", merged.into);
             return Err(Refused::by_state(&Refusal::Conflict(what)));
         }
         preview(rows, &site, &read(&from)?, &read(&into)?)

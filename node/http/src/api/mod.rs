@@ -93,7 +93,7 @@ pub async fn serve(
             Ok(near) => {
                 tokio::spawn(near.serve(router(Arc::clone(context)), context.stop.clone()));
             }
-            Err(why) => tracing::info!(%why, "the interface is not served on loopback"),
+            Err(why) => tracing::info!(%why, "REST API not listening on loopback"),
         }
     }
     context.spawn("clock-offsets", watch_clocks);
@@ -170,7 +170,7 @@ async fn watch_state(context: Arc<NodeContext>) {
         }
         let mut broken = context.broken.lock();
         for what in found.iter().filter(|what| !broken.contains(what)) {
-            tracing::error!(code = code::INVARIANT, what, "an invariant is broken");
+            tracing::error!(code = code::INVARIANT, what, "invariant violated");
         }
         *broken = found;
     }

@@ -158,8 +158,8 @@ fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
     nodes.into_iter().map(|(_, address)| address).collect()
 }
 
-/// The addresses of all nodes, those that are up first: where a client can go on when its node dies. All
-/// nodes serve this interface at the same port.
+/// Lists node addresses for API client failover, nodes that are up first. All nodes serve the REST API on the same
+/// port.
 #[utoipa::path(get, path = "/v1/nodes/addresses", responses((status = 200, body = [String])))]
 pub async fn addresses(State(context): Shared) -> Json<Vec<String>> {
     let nodes = node_addresses(&context);

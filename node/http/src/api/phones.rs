@@ -31,7 +31,7 @@ pub struct Wish {
     dry_run: bool,
 }
 
-/// Phones that set themselves up.
+/// Lists provisioned phones.
 #[utoipa::path(get, path = "/v1/phones", responses((status = 200, body = [api::Phone])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
     let ports = context.phone_files.ports();
@@ -41,7 +41,7 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
     Json(phones.map(|row| shown(row, site(row), ports)).collect())
 }
 
-/// One of them.
+/// Returns a provisioned phone.
 #[utoipa::path(get, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
     responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -51,7 +51,7 @@ pub async fn show(
     present(&context, mac_of(&mac)?)
 }
 
-/// Adds a phone. It fetches its settings, and its password with them, from any node.
+/// Adds a phone for provisioning. It can fetch its configuration and password from any node.
 #[utoipa::path(post, path = "/v1/phones", request_body = api::PhoneWish,
     responses((status = 200, body = api::Phone), (status = 400, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -69,10 +69,9 @@ pub async fn add(
     present(&context, mac)
 }
 
-/// Adds the phones of a table, or changes those that are there: all of them, or none.
+/// Adds or updates provisioned phones in one atomic import.
 ///
-/// Takes the object as JSON, or the CSV itself as `text/csv` with `file` and `dry_run` in the
-/// query.
+/// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
 #[utoipa::path(post, path = "/v1/phones/import", request_body = api::PhoneImport,
     responses((status = 200, body = api::PhonesImported), (status = 409, body = api::ErrorBody),
         (status = 422, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -83,7 +82,7 @@ pub async fn import(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::PhonesImported>, Refused> {
     let body = body
-        .map_err(|error| Refused::bad_request(error.body_text(), "import fewer phones at once"))?;
+        .map_err(|error| Refused::bad_request(error.body_text(), "import fewer phones per request"))?;
     let wanted = match as_csv(&headers, &body)? {
         Some(text) => api::PhoneImport {
             file: wish.file.unwrap_or_default(),
@@ -126,7 +125,7 @@ pub async fn import(
     }))
 }
 
-/// Lets a phone fetch a password once more, for example after it was reset.
+/// Allows a phone to fetch a password again, for example after a factory reset.
 #[utoipa::path(post, path = "/v1/phones/{mac}/renew", params(("mac" = String, Path)),
     responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -145,7 +144,7 @@ pub async fn renew(
     present(&context, phone)
 }
 
-/// Removes a phone. Its login ends, so that it cannot register any more.
+/// Removes a phone and revokes its SIP credentials, so it can no longer register.
 #[utoipa::path(delete, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -168,7 +167,7 @@ fn mac_of(text: &str) -> Result<Mac, Refused> {
 fn site(context: &NodeContext) -> Result<Arc<Site>, Refused> {
     let state = context.state.read();
     let row = state.sites.values().next();
-    let row = row.ok_or_else(|| Refused::not_found("site; apply one first"))?;
+    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     Ok(Arc::clone(&row.site))
 }
 

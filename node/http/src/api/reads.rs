@@ -45,7 +45,7 @@ fn one<T>(mut list: Vec<T>, kind: &str, name: &str, key: impl Fn(&T) -> &str) ->
     }
 }
 
-/// The cluster at a glance.
+/// Returns the cluster status.
 #[utoipa::path(get, path = "/v1/cluster", responses((status = 200, body = api::Cluster)))]
 pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     let id = context.cluster.cluster_id().to_string();
@@ -67,7 +67,7 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     Json(cluster)
 }
 
-/// The overview that supervisors watch.
+/// Returns the supervisor overview.
 #[utoipa::path(get, path = "/v1/overview", responses((status = 200, body = api::Overview)))]
 pub async fn overview(State(context): Shared) -> One<api::Overview> {
     let scope = scope();
@@ -77,13 +77,13 @@ pub async fn overview(State(context): Shared) -> One<api::Overview> {
     Ok(Json(overview))
 }
 
-/// Nodes, each asked about itself.
+/// Lists nodes, querying each for its status.
 #[utoipa::path(get, path = "/v1/nodes", responses((status = 200, body = [api::Node])))]
 pub async fn nodes(State(context): Shared) -> Json<Vec<api::Node>> {
     Json(all_nodes(&context).await)
 }
 
-/// One node.
+/// Returns a node.
 #[utoipa::path(get, path = "/v1/nodes/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Node), (status = 404, body = api::ErrorBody)))]
 pub async fn node(State(context): Shared, Path(id): Path<String>) -> One<api::Node> {
@@ -126,7 +126,7 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
     view::nodes(&context.state.read(), &reach, &answers, last_log)
 }
 
-/// Extensions.
+/// Lists extensions.
 #[utoipa::path(get, path = "/v1/extensions", responses((status = 200, body = [api::ExtensionInfo])))]
 pub async fn extensions(State(context): Shared) -> Json<Vec<api::ExtensionInfo>> {
     Json(all_extensions(&context).await)
@@ -142,7 +142,7 @@ async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
     list
 }
 
-/// One extension.
+/// Returns an extension.
 #[utoipa::path(get, path = "/v1/extensions/{number}", params(("number" = String, Path)),
     responses((status = 200, body = api::ExtensionInfo), (status = 404, body = api::ErrorBody)))]
 pub async fn extension(
@@ -153,20 +153,20 @@ pub async fn extension(
     one(list, "extension", &number, |one| &one.extension)
 }
 
-/// Registered contacts.
+/// Lists SIP registrations.
 #[utoipa::path(get, path = "/v1/registrations", responses((status = 200, body = [api::Registration])))]
 pub async fn registrations(State(context): Shared) -> Json<Vec<api::Registration>> {
     Json(view::registrations(&context.state.read()))
 }
 
-/// Which agents to list.
+/// Agent filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct SomeAgents {
-    /// Those who serve this queue, by its name or the beginning of it.
+    /// Filter by queue name or name prefix.
     queue: Option<String>,
 }
 
-/// Agents.
+/// Lists agents.
 #[utoipa::path(get, path = "/v1/agents", params(SomeAgents),
     responses((status = 200, body = [api::Agent]), (status = 404, body = api::ErrorBody)))]
 pub async fn agents(
@@ -212,7 +212,7 @@ fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
     list
 }
 
-/// One agent.
+/// Returns an agent.
 #[utoipa::path(get, path = "/v1/agents/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Agent), (status = 404, body = api::ErrorBody)))]
 pub async fn agent(State(context): Shared, Path(id): Path<String>) -> One<api::Agent> {
@@ -221,7 +221,7 @@ pub async fn agent(State(context): Shared, Path(id): Path<String>) -> One<api::A
     Ok(Json(agent))
 }
 
-/// Queues.
+/// Lists queues.
 #[utoipa::path(get, path = "/v1/queues", responses((status = 200, body = [api::Queue])))]
 pub async fn queues(State(context): Shared) -> Json<Vec<api::Queue>> {
     Json(queues_seen(&context))
@@ -236,21 +236,21 @@ fn queues_seen(context: &NodeContext) -> Vec<api::Queue> {
     list
 }
 
-/// One queue.
+/// Returns a queue.
 #[utoipa::path(get, path = "/v1/queues/{name}", params(("name" = String, Path)),
     responses((status = 200, body = api::Queue), (status = 404, body = api::ErrorBody)))]
 pub async fn queue(State(context): Shared, Path(name): Path<String>) -> One<api::Queue> {
     one(queues_seen(&context), "queue", &name, |queue| &queue.name)
 }
 
-/// Opening hours.
+/// Lists business hours schedules.
 #[utoipa::path(get, path = "/v1/hours", responses((status = 200, body = [api::Hours])))]
 pub async fn all_hours(State(context): Shared) -> Json<Vec<api::Hours>> {
     let now = context.now();
     Json(view::hours(&context.state.read(), now))
 }
 
-/// One of the opening hours.
+/// Returns a business hours schedule.
 #[utoipa::path(get, path = "/v1/hours/{name}", params(("name" = String, Path)),
     responses((status = 200, body = api::Hours), (status = 404, body = api::ErrorBody)))]
 pub async fn hours(State(context): Shared, Path(name): Path<String>) -> One<api::Hours> {
@@ -259,7 +259,7 @@ pub async fn hours(State(context): Shared, Path(name): Path<String>) -> One<api:
     one(list, "hours", &name, |hours| &hours.name)
 }
 
-/// Opening hours on a day, past or to come, as the site in force has them.
+/// Returns the business hours for a past or future date, according to the active site configuration.
 #[utoipa::path(get, path = "/v1/hours/{name}/days/{date}",
     params(("name" = String, Path), ("date" = String, Path)),
     responses((status = 200, body = api::HoursDay), (status = 400, body = api::ErrorBody),
@@ -269,8 +269,8 @@ pub async fn hours_day(
     Path((name, date)): Path<(String, String)>,
 ) -> One<api::HoursDay> {
     let day = date.parse::<jiff::civil::Date>().map_err(|_| {
-        let what = format!("\"{date}\" is no date");
-        Refused::bad_request(what, "write such as 2027-01-01")
+        let what = format!("invalid date \"{date}\"");
+        Refused::bad_request(what, "use a date such as 2027-01-01")
     })?;
     let site = {
         let state = context.state.read();
@@ -287,18 +287,18 @@ pub async fn hours_day(
     Ok(Json(view::hours_day(&name, spec, day)))
 }
 
-/// Which live calls to list.
+/// Live call filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct SomeCalls {
-    /// Those in this queue, by its name or the beginning of it.
+    /// Filter by queue name or name prefix.
     queue: Option<String>,
-    /// Those of this agent, by id, name or the beginning of one.
+    /// Filter by agent id or name, or a prefix of either.
     agent: Option<String>,
-    /// Those answered for this client company.
+    /// Filter by client.
     client: Option<String>,
 }
 
-/// Live calls, oldest first.
+/// Lists live calls, oldest first.
 #[utoipa::path(get, path = "/v1/calls", params(SomeCalls),
     responses((status = 200, body = [api::Call]), (status = 404, body = api::ErrorBody)))]
 pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One<Vec<api::Call>> {
@@ -326,7 +326,7 @@ pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One
     Ok(Json(list))
 }
 
-/// One live call.
+/// Returns a live call.
 #[utoipa::path(get, path = "/v1/calls/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Call), (status = 404, body = api::ErrorBody)))]
 pub async fn call(State(context): Shared, Path(id): Path<String>) -> One<api::Call> {
@@ -343,7 +343,7 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
     let row = row.filter(|_| scope().sees(&state, Thing::Call(id)));
     let row = row.ok_or_else(|| {
         let next =
-            "`strowger call list` shows live calls, `strowger cdr list` those that have ended";
+            "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
         Refused(Fault::new(
             code::NOT_FOUND,
             format!("no such live call {id}"),
@@ -355,7 +355,7 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
     Ok(call)
 }
 
-/// Why a call was offered to which agent, oldest assignment first; also after its end.
+/// Explains the ACD routing decisions for a live or ended call, oldest first.
 #[utoipa::path(get, path = "/v1/calls/{id}/why", params(("id" = String, Path)),
     responses((status = 200, body = [api::Explanation]), (status = 404, body = api::ErrorBody)))]
 pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api::Explanation>> {
@@ -402,7 +402,7 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
     Ok(Json(found))
 }
 
-/// Callbacks that stand.
+/// Lists pending callbacks.
 #[utoipa::path(get, path = "/v1/callbacks", responses((status = 200, body = [api::Callback])))]
 pub async fn callbacks(State(context): Shared) -> One<Vec<api::Callback>> {
     let mut list = {
@@ -420,7 +420,7 @@ pub async fn callbacks(State(context): Shared) -> One<Vec<api::Callback>> {
     Ok(Json(list))
 }
 
-/// Trunks.
+/// Lists trunks.
 #[utoipa::path(get, path = "/v1/trunks", responses((status = 200, body = [api::Trunk])))]
 pub async fn trunks(State(context): Shared) -> Json<Vec<api::Trunk>> {
     Json(all_trunks(&context))
@@ -435,7 +435,7 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     list
 }
 
-/// One trunk.
+/// Returns a trunk.
 #[utoipa::path(get, path = "/v1/trunks/{name}", params(("name" = String, Path)),
     responses((status = 200, body = api::Trunk), (status = 404, body = api::ErrorBody)))]
 pub async fn trunk(State(context): Shared, Path(name): Path<String>) -> One<api::Trunk> {
@@ -443,14 +443,14 @@ pub async fn trunk(State(context): Shared, Path(name): Path<String>) -> One<api:
     one(list, "trunk", &name, |trunk| &trunk.name)
 }
 
-/// A call whose way is asked for.
+/// Route test parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Imagined {
-    /// The caller: an extension, or a number outside.
+    /// The caller: an extension or an external number.
     from: String,
     /// The dialled number.
     to: String,
-    /// When it begins: RFC 3339, or a day or time of the tenant's time zone; now unless given.
+    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
     at: Option<String>,
 }
 
@@ -465,7 +465,7 @@ fn site_in_force(context: &NodeContext) -> Result<(Arc<Site>, TimeZone), Refused
             strowger_statistics::zone_of(&state, &tenant),
         ))
     });
-    found.ok_or_else(|| Refused::not_found("site; apply one first"))
+    found.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
 }
 
 /// The time that a request names; now unless it names one.
@@ -478,12 +478,12 @@ fn time_asked(
         return Ok(context.now());
     };
     strowger_statistics::moment(text, zone).ok_or_else(|| {
-        let next = "write 2026-11-22T09:00 or 2026-11-22T09:00:00Z";
-        Refused::bad_request(format!("\"{text}\" is no time"), next)
+        let next = "use a time such as 2026-11-22T09:00 or 2026-11-22T09:00:00Z";
+        Refused::bad_request(format!("invalid time \"{text}\""), next)
     })
 }
 
-/// The way that a call would take. Nobody is called.
+/// Tests how a call would be routed, without placing it.
 #[utoipa::path(get, path = "/v1/route", params(Imagined),
     responses((status = 200, body = api::RouteTest), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -491,7 +491,7 @@ pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<
     let (site, zone) = site_in_force(&context)?;
     let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
     if !is_number(&call.from) || !is_number(&call.to) {
-        let next = "write such as from=1001&to=4008";
+        let next = "for example, from=1001&to=4008";
         return Err(Refused::bad_request(
             "a number is missing or too long",
             next,
@@ -522,23 +522,23 @@ pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<
     Ok(Json(way))
 }
 
-/// A caller in a menu or flow who is only thought of.
+/// IVR test parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Walk {
-    /// The menu or flow: `main`, or `menu:main` where a flow has the same name.
+    /// The IVR menu or flow: `main`, or `menu:main` if a flow has the same name.
     name: String,
-    /// Keys that the caller presses, with a comma for each pause; nothing more behind them.
+    /// All DTMF digits that the caller enters, with a comma for each pause.
     keys: Option<String>,
-    /// When: RFC 3339, or a day or time of the tenant's time zone; now unless given.
+    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
     at: Option<String>,
-    /// The caller's number, as flows look it up; unknown unless given.
+    /// Caller ID for the flow's lookups. Unknown by default.
     from: Option<String>,
-    /// True for a caller who says nothing where a flow records.
+    /// Simulates a caller who stays silent at recording steps.
     #[serde(default)]
     silent: bool,
 }
 
-/// The way of a caller through a menu or flow. Nobody is called. What the flow looks up is looked up.
+/// Simulates a call through an IVR menu or flow. No call is placed, but lookups are executed.
 #[utoipa::path(get, path = "/v1/flow", params(Walk),
     responses((status = 200, body = api::FlowTest), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -548,12 +548,12 @@ pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::
     let script = strowger_site::walk::named(&site, &walk.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
-        Refused::unknown("menu or flow", &walk.name, known)
+        Refused::unknown("IVR menu or flow", &walk.name, known)
     })?;
     let keys = walk.keys.unwrap_or_default();
     if !strowger_site::walk::are_keys(&keys) {
-        let what = format!("\"{keys}\" are not all keys of a telephone");
-        return Err(Refused::bad_request(what, "write such as keys=1,2"));
+        let what = format!("invalid DTMF digits \"{keys}\"");
+        return Err(Refused::bad_request(what, "for example, keys=1,2"));
     }
     let own = Arc::clone(&site);
     let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at));

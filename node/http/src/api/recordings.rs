@@ -38,16 +38,16 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which recordings to list.
+/// Recording filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Asked {
-    /// So many of the newest; 100 unless given, at most 1,000.
+    /// Number of most recent recordings. Default 100, maximum 1,000.
     last: Option<usize>,
-    /// Of those before this cursor.
+    /// Only recordings before this cursor.
     before: Option<String>,
-    /// Those in which a talk of this queue is heard, by its name or the beginning of it.
+    /// Filter by queue name or name prefix.
     queue: Option<String>,
-    /// Those in which this agent talks, by id, name or the beginning of one.
+    /// Filter by agent id or name, or a prefix of either.
     agent: Option<String>,
 }
 
@@ -62,7 +62,7 @@ impl Asked {
     }
 }
 
-/// Recordings, newest first.
+/// Lists recordings, newest first.
 #[utoipa::path(get, path = "/v1/recordings", params(Asked),
     responses((status = 200, body = [api::Recording]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
@@ -136,7 +136,7 @@ fn find(context: &NodeContext, id: &str) -> Result<RecordingRow, Refused> {
     Ok(row)
 }
 
-/// One recording, with its length, its gaps, and the number of its copies.
+/// Returns a recording with its duration, gaps and replica count.
 #[utoipa::path(get, path = "/v1/recordings/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Recording), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -165,26 +165,27 @@ pub async fn show(
     }))
 }
 
-/// The forms of the file.
+/// Audio file format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Format {
-    /// WAV, in which a player can go to any place at once.
+    /// WAV, seekable.
     #[default]
     Wav,
-    /// Opus in Ogg, with a fifth of the bytes.
+    /// Ogg Opus, a fifth of the size.
     Opus,
 }
 
-/// The file that is wanted.
+/// Download parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// WAV unless given.
+    /// Defaults to WAV.
     #[serde(default)]
     format: Format,
 }
 
-/// The sound of a recording, as a file with two channels: the customer, and all others. Gaps have marks.
+/// Downloads a recording as stereo audio: the customer on one channel, all other parties on the other. Gaps are
+/// marked.
 #[utoipa::path(get, path = "/v1/recordings/{id}/sound", params(("id" = String, Path), Wanted),
     responses((status = 200, content_type = "audio/wav"), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -254,8 +255,8 @@ fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
 
 /// The refusal for a recording or message whose sound cannot be heard.
 fn silent(id: RecordingId) -> Refused {
-    let what = format!("no machine that answers has the sound of {id}");
-    let next = "start machines that are off; `strowger doctor` says whether sound is lost for good";
+    let what = format!("the audio of {id} is not available on any reachable node");
+    let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
     Refused(Fault::new(code::NOT_FOUND, what, next))
 }
 
@@ -264,7 +265,7 @@ fn unavailable(id: RecordingId, why: &std::io::Error) -> Refused {
     Refused(Fault::new(
         code::ARCHIVE,
         what,
-        "check the store, and [archive] in the node file",
+        "check the archive storage and [archive] in the node file",
     ))
 }
 
@@ -327,7 +328,7 @@ async fn hear(
     ))
 }
 
-/// Makes a link with which a browser plays a recording for an hour, without a token.
+/// Creates a browser playback link that is valid for one hour and needs no token.
 #[utoipa::path(post, path = "/v1/recordings/{id}/link", params(("id" = String, Path)),
     responses((status = 200, body = api::RecordingLink), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
@@ -352,7 +353,7 @@ pub async fn open(
     Path(pass): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let unknown = || Refused::not_found("link, or not any more");
+    let unknown = || Refused::not_found("link; it may have expired");
     let link = Link::read(&context.vault, &pass, context.now()).ok_or_else(unknown)?;
     let bearer = context.bearer_of(link.author).ok_or_else(unknown)?;
     let recording = link.recording.to_string();
@@ -367,14 +368,14 @@ pub async fn open(
     within(bearer, deed, answering).await
 }
 
-/// The phone at which a recording is to be played.
+/// The phone to play a recording on.
 #[derive(Debug, Deserialize, utoipa::ToSchema)]
 pub struct PlayAt {
-    /// Its extension.
+    /// Extension number.
     pub(super) at: String,
 }
 
-/// Rings a phone and plays a recording there. The keys 4 and 6 go ten seconds back and on.
+/// Calls a phone and plays a recording. DTMF 4 rewinds and 6 skips ahead by ten seconds.
 #[utoipa::path(post, path = "/v1/recordings/{id}/play", params(("id" = String, Path)),
     request_body = PlayAt,
     responses((status = 200), (status = 404, body = api::ErrorBody),
@@ -431,7 +432,7 @@ async fn change(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Leaves a mark and a sentence on a recording. Its agents can read them.
+/// Sets a recording's score and comment, which are visible to the recorded agents.
 #[utoipa::path(put, path = "/v1/recordings/{id}/review", params(("id" = String, Path)),
     request_body = api::ReviewWish,
     responses((status = 200), (status = 404, body = api::ErrorBody),
@@ -445,7 +446,7 @@ pub async fn review(
     change(&context, &id, RecordingChange::Review { mark, text }).await
 }
 
-/// Keeps a recording until further notice, however old it gets; or lets it go.
+/// Places or releases a legal hold, which exempts a recording from the retention period.
 #[utoipa::path(put, path = "/v1/recordings/{id}/hold", params(("id" = String, Path)),
     request_body = api::HoldWish,
     responses((status = 200), (status = 404, body = api::ErrorBody),
@@ -458,7 +459,7 @@ pub async fn hold(
     change(&context, &id, RecordingChange::Hold(wish.on)).await
 }
 
-/// Removes a recording. Its sound is deleted within ten minutes.
+/// Deletes a recording. Its audio is purged within ten minutes.
 #[utoipa::path(delete, path = "/v1/recordings/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]

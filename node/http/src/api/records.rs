@@ -41,47 +41,47 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which records to list.
+/// CDR filters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Asked {
-    /// Cursor of the last record already seen: those after it, oldest first.
+    /// Only CDRs after this cursor, oldest first.
     after: Option<String>,
-    /// Records wanted, 100 unless given.
+    /// Page size. Default 100.
     limit: Option<usize>,
-    /// So many of the newest, newest first.
+    /// Number of most recent CDRs, newest first.
     last: Option<usize>,
-    /// With `last`: of those before this cursor.
+    /// With `last`: only CDRs before this cursor.
     before: Option<String>,
-    /// Calls that began then or later: RFC 3339, or a day such as `2026-11-22` or a time such as
-    /// `2026-11-22 09:00` in the tenant's time zone.
+    /// Calls started at or after this time: RFC 3339, or a date (`2026-11-22`) or time (`2026-11-22 09:00`) in the
+    /// tenant's time zone.
     from: Option<String>,
-    /// Calls that began before this. One that lasted for more than a day is not found by it.
+    /// Calls started before this time. Does not match calls longer than a day.
     to: Option<String>,
-    /// Calls from, to or over a phone at this number.
+    /// Calls from, to or via this number.
     number: Option<String>,
-    /// Calls of this queue, by its name or the beginning of it.
+    /// Filter by queue name or name prefix.
     queue: Option<String>,
-    /// Calls this agent answered or was offered, by id, name or the beginning of one.
+    /// Calls answered by or offered to this agent: id or name, or a prefix of either.
     agent: Option<String>,
-    /// The same for the present members of this team.
+    /// Calls answered by or offered to this team's current members.
     team: Option<String>,
-    /// Calls with this customer, by id, number or name.
+    /// Filter by customer id, number or name.
     customer: Option<String>,
-    /// If true, calls whose callers gave up before an answer.
+    /// Only abandoned calls.
     gave_up: Option<bool>,
-    /// Calls that came or went over this trunk.
+    /// Inbound and outbound calls on this trunk.
     trunk: Option<String>,
-    /// Calls answered for this client company.
+    /// Filter by client.
     client: Option<String>,
-    /// Calls that this figure counts, such as `abandoned` or `answered_late`. Queue, agent and times are
-    /// then those of the figure: `from` and `to` mean when it happened.
+    /// Drill-down: calls counted in this statistic, such as `abandoned` or `answered_late`. The queue, agent,
+    /// `from` and `to` filters then apply to the counted event.
     counted: Option<String>,
-    /// Calls with this outcome, or with one below it. With `counted=outcomes` they are those that figures count
-    /// for it.
+    /// Calls with this outcome or one of its sub-outcomes. With `counted=outcomes`, the calls counted for it in
+    /// statistics.
     outcome: Option<String>,
-    /// Calls of `client` that ended in this month, such as `2026-11`: those of its monthly statement.
+    /// Calls on the statement of `client` for this month, such as `2026-11`, by end time.
     month: Option<String>,
-    /// With `month`: of these, the calls that this figure of the statement counts, such as `contacts`.
+    /// With `month`: only calls counted in this statement item, such as `contacts`.
     statement: Option<String>,
 }
 
@@ -94,7 +94,7 @@ struct Wanted {
     timezone: String,
 }
 
-/// Call detail records: oldest first, or the newest with `last`.
+/// Lists call detail records (CDRs), oldest first, or the most recent with `last`.
 #[utoipa::path(get, path = "/v1/cdrs", params(Asked),
     responses((status = 200, body = [api::Cdr]), (status = 400, body = api::ErrorBody)))]
 pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<Response, Refused> {
@@ -147,7 +147,7 @@ fn shown(scope: &AccessScope, key: &[u8], row: &CdrRow) -> api::Cdr {
     scope.withheld_in_record(row).redact(view::cdr(key, row))
 }
 
-/// A page of the same list, with the place where the next one begins.
+/// Returns a page of CDRs with the cursor for the next page.
 #[utoipa::path(get, path = "/v1/cdrs/page", params(Asked),
     responses((status = 200, body = api::CdrPage), (status = 400, body = api::ErrorBody)))]
 pub async fn page(
@@ -173,7 +173,7 @@ pub async fn page(
     Ok(Json(page))
 }
 
-/// One record, by the id of its call or its own.
+/// Returns a CDR by call id or CDR id.
 #[utoipa::path(get, path = "/v1/cdrs/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Cdr), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -201,13 +201,13 @@ fn missing(context: &NodeContext, id: &str, call: Option<CallId>) -> Refused {
     let is_live = call.is_some_and(|call| state.calls.contains_key(&call));
     let (what, next) = if is_live && scope().sees(&state, Thing::Call(id)) {
         (
-            format!("{id} has no record yet, because the call goes on"),
-            "`strowger call show` shows a live call",
+            format!("{id} has no CDR yet: the call is in progress"),
+            "use `strowger call show` for a live call",
         )
     } else {
         (
-            format!("no such call record {id}"),
-            "give the id that `strowger cdr list` shows under CALL",
+            format!("no such CDR {id}"),
+            "use an id from the CALL column of `strowger cdr list`",
         )
     };
     Refused(Fault::new(code::NOT_FOUND, what, next))
@@ -218,7 +218,7 @@ async fn excerpt(context: &NodeContext, asked: &Asked) -> Result<Option<Arc<Exce
     let figure = asked.statement.as_deref().map(|name| {
         StatementFigure::named(name).ok_or_else(|| {
             let all = StatementFigure::ALL.map(StatementFigure::as_str).join(", ");
-            let what = format!("no figure of statements is called \"{name}\"");
+            let what = format!("unknown statement item \"{name}\"");
             Refused::bad_request(what, &format!("use one of {all}"))
         })
     });
@@ -227,8 +227,8 @@ async fn excerpt(context: &NodeContext, asked: &Asked) -> Result<Option<Arc<Exce
         (Some(month), Some(client)) => (month, ClientName::from(client.as_str())),
         (None, _) if figure.is_none() => return Ok(None),
         _ => {
-            let what = "calls of a statement are those of a month and a client company";
-            return Err(Refused::bad_request(what, "give month and client"));
+            let what = "listing a statement's calls requires a month and a client";
+            return Err(Refused::bad_request(what, "specify month and client"));
         }
     };
     let now = context.now();
@@ -258,7 +258,7 @@ async fn wanted(context: &NodeContext, asked: &Asked) -> Result<Wanted, Refused>
     let counted = asked.counted.as_deref().map(|name| {
         Countable::named(name).ok_or_else(|| {
             let all = Countable::ALL.map(Countable::as_str).join(", ");
-            let what = format!("no figure \"{name}\" leads to calls");
+            let what = format!("cannot list calls for statistic \"{name}\"");
             Refused::bad_request(what, &format!("use one of {all}"))
         })
     });
@@ -308,8 +308,8 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
 pub(super) fn moment(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, Refused> {
     let read = |text: &str| {
         strowger_statistics::moment(text, zone).ok_or_else(|| {
-            let next = "write 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
-            Refused::bad_request(format!("\"{text}\" is no time"), next)
+            let next = "use a time such as 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
+            Refused::bad_request(format!("invalid time \"{text}\""), next)
         })
     };
     text.map(read).transpose()
@@ -322,7 +322,7 @@ pub(super) fn cursor(text: Option<&str>) -> Result<Option<u64>, Refused> {
     };
     let key = hex::decode(text).ok().and_then(|key| key.try_into().ok());
     let key = key.map(u64::from_be_bytes).ok_or_else(|| {
-        Refused::bad_request(format!("\"{text}\" is no cursor"), "take it from a record")
+        Refused::bad_request(format!("invalid cursor \"{text}\""), "use a CDR's cursor")
     });
     key.map(Some)
 }

@@ -26,17 +26,17 @@ use strowger_statistics::{By, Of, Wanted};
 type Shared = State<Arc<NodeContext>>;
 type List = Result<Json<Vec<api::Figures>>, Refused>;
 
-/// The subjects of live figures.
+/// Live statistics parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Live {
-    /// Queues unless given.
+    /// Defaults to queues.
     #[serde(default)]
     of: Of,
-    /// Only this one: a queue or agent by id, name or the beginning of one.
+    /// Filter by queue or agent: id or name, or a prefix of either.
     name: Option<String>,
 }
 
-/// Figures since the cluster was made.
+/// Returns cumulative statistics since the cluster was created.
 #[utoipa::path(get, path = "/v1/figures", params(Live),
     responses((status = 200, body = [api::Figures]), (status = 404, body = api::ErrorBody)))]
 pub async fn figures(State(context): Shared, Query(live): Query<Live>) -> List {
@@ -47,27 +47,27 @@ pub async fn figures(State(context): Shared, Query(live): Query<Live>) -> List {
     if let Some(name) = &name {
         if !list.iter().any(|one| one.name == *name) {
             let known = list.iter().map(|one| one.name.as_str());
-            return Err(Refused::unknown("figures of", name, known));
+            return Err(Refused::unknown("statistics for", name, known));
         }
         list.retain(|one| one.name == *name);
     }
     Ok(Json(list))
 }
 
-/// Which intervals.
+/// Interval statistics parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Intervals {
-    /// Queues unless given.
+    /// Defaults to queues.
     #[serde(default)]
     of: Of,
-    /// Only this one: a queue or agent by id, name or the beginning of one.
+    /// Filter by queue or agent: id or name, or a prefix of either.
     name: Option<String>,
-    /// Quarters of an hour unless given.
+    /// Interval length. Defaults to 15 minutes.
     #[serde(default)]
     by: By,
-    /// From the interval in which this lies: RFC 3339, a day of the tenant's time zone, or `today`.
+    /// Start at the interval containing this time: RFC 3339, a date in the tenant's time zone, or `today`.
     from: Option<String>,
-    /// Up to, not including, this.
+    /// End time, exclusive.
     to: Option<String>,
 }
 
@@ -83,8 +83,8 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
         None => Ok(default),
         Some("today") => Ok(strowger_statistics::day_of(now, &zone)),
         Some(text) => strowger_statistics::moment(text, &zone).ok_or_else(|| {
-            let next = "write today, 2026-11-22 or 2026-11-22T09:00:00Z";
-            Refused::bad_request(format!("\"{text}\" is no time"), next)
+            let next = "use a time such as today, 2026-11-22 or 2026-11-22T09:00:00Z";
+            Refused::bad_request(format!("invalid time \"{text}\""), next)
         }),
     };
     let to = moment(asked.to.as_ref(), now.plus(1))?;
@@ -101,8 +101,7 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
     Ok((wanted, zone))
 }
 
-/// Figures of intervals in which something was counted, by name and time. With `by=whole` everything has
-/// one line.
+/// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.
 #[utoipa::path(get, path = "/v1/figures/intervals", params(Intervals),
     responses((status = 200, body = [api::Figures]), (status = 400, body = api::ErrorBody)))]
 pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -> List {
@@ -118,7 +117,7 @@ pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -
         )
     };
     if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
-        return Err(Refused::not_found(format!("figures of {name}")));
+        return Err(Refused::not_found(format!("statistics for {name}")));
     }
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || {
@@ -126,23 +125,23 @@ pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -
     })
     .await;
     let list = reading.map_err(|error| strowger_service::commit::defect(&error))?;
-    let next = "narrow the range, or name one queue or agent";
+    let next = "narrow the range, or specify one queue or agent";
     let mut list = list.map_err(|error| Refused::bad_request(error.to_string(), next))?;
     let state = context.state.read();
     list.retain(|one| scope.sees_figures(&state, of, &one.name));
     Ok(Json(list))
 }
 
-/// The form of a file.
+/// Export parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Form {
-    /// `xlsx` for Excel, which is usual, or `csv`.
+    /// `xlsx` (Excel, default) or `csv`.
     format: Option<String>,
 }
 
-/// The same figures in a file.
+/// Exports interval statistics as a file.
 #[utoipa::path(get, path = "/v1/figures/file", params(Intervals, Form),
-    responses((status = 200, description = "The file"), (status = 400, body = api::ErrorBody)))]
+    responses((status = 200, description = "The exported file"), (status = 400, body = api::ErrorBody)))]
 pub async fn file(
     State(context): Shared,
     Query(asked): Query<Intervals>,
@@ -155,7 +154,7 @@ pub async fn file(
     let mut formats = ReportFormat::ALL.into_iter();
     let format = formats.find(|one| one.as_str() == word);
     let format = format.ok_or_else(|| {
-        let what = format!("\"{word}\" is no format of files");
+        let what = format!("invalid file format \"{word}\"");
         Refused::bad_request(what, "use xlsx or csv")
     })?;
     let (wanted, zone) = wanted(&context, asked)?;
@@ -176,7 +175,7 @@ pub(super) async fn sent(
     kind: &'static str,
 ) -> Result<Response, Refused> {
     let missing = |why: String| {
-        let next = "narrow the range, or look into the log of this node";
+        let next = "narrow the range, or check this node's log";
         Refused(Fault::new(code::REPORT_UNWRITTEN, why, next))
     };
     let made = made.map_err(missing)?;
@@ -185,8 +184,7 @@ pub(super) async fn sent(
     Ok(([(header::CONTENT_TYPE, kind)], bytes).into_response())
 }
 
-/// The reports that the exchange writes by itself, each with the end of the last period that it covers and
-/// the node that has written it.
+/// Lists scheduled reports, each with the end of its last period and the node that generated it.
 #[utoipa::path(get, path = "/v1/reports", responses((status = 200, body = [api::Report])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Report>> {
     let state = context.state.read();

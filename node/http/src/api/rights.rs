@@ -36,12 +36,12 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The person who asks.
+/// The data subject.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Whom {
-    /// Id of the customer.
+    /// Customer id.
     customer: Option<String>,
-    /// The number of somebody who is no customer.
+    /// Phone number of a person without a customer record.
     number: Option<String>,
 }
 
@@ -63,10 +63,10 @@ async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
         (None, Some(text)) => {
             about(&text);
             let number = numbering::e164(&site.numbering, &text);
-            let number = number.ok_or_else(|| bad(format!("\"{text}\" is no number")))?;
+            let number = number.ok_or_else(|| bad(format!("invalid phone number \"{text}\"")))?;
             if directory::is_own(&site, number) {
                 // Nearly every call is with somebody who has dialled it.
-                return Err(bad(format!("{number} is a number of this exchange")));
+                return Err(bad(format!("{number} is one of the PBX's own numbers")));
             }
             let of = tenant.clone();
             let owner = reading(context, move |rows| {
@@ -74,13 +74,13 @@ async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
                 owners.first().map(|owner| owner.profile.id.clone())
             });
             if let Some(id) = owner.await? {
-                let what = format!("{number} belongs to the customer {id}");
-                return Err(Refused::bad_request(what, "name the customer instead"));
+                let what = format!("{number} belongs to customer {id}");
+                return Err(Refused::bad_request(what, "specify the customer instead"));
             }
             Person::at(number)
         }
         _ => {
-            let what = "name a customer, or the number of somebody who is none".to_owned();
+            let what = "specify either a customer or a non-customer's phone number".to_owned();
             return Err(bad(what));
         }
     };
@@ -92,8 +92,8 @@ async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
     })
 }
 
-/// Everything about a person, as a ZIP file: a page to read, the same for programs, and the sound of recordings and
-/// messages.
+/// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
+/// recordings and voicemail.
 #[utoipa::path(get, path = "/v1/person/data", params(Whom),
     responses((status = 200, content_type = "application/zip"), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -101,13 +101,13 @@ pub async fn data(State(context): Shared, Query(whom): Query<Whom>) -> Result<Re
     let bearer = Bearer::present()?;
     if !bearer.mask.is_open() {
         // The file would lack what it is for.
-        return Err(context.forbid(&bearer, "does not see whole numbers"));
+        return Err(context.forbid(&bearer, "has no access to unmasked numbers"));
     }
     let subject = find(&context, whom).await?;
     let place = Arc::clone(&context.person_files).try_acquire_owned();
     let place = place.map_err(|_| {
-        let what = "this node is already writing such files for others";
-        Fault::new(code::BUSY, what, "wait for their end, or ask another node")
+        let what = "too many personal data exports are running on this node";
+        Fault::new(code::BUSY, what, "wait for them to finish, or try another node")
     })?;
     note(&context).await?;
     let pieces = strowger_gdpr::export::begin(context, subject, place);
@@ -135,9 +135,9 @@ fn open(centre: &Centre, subject: &Subject) -> Vec<String> {
         let is_theirs = row.tenant == *own && person.is(row.customer.as_ref(), &row.from);
         is_theirs && row.is_message() && row.heard_at.is_none()
     });
-    let calls = calls.map(|call| format!("{} goes on", call.id));
-    let callbacks = callbacks.map(|row| format!("{} is to be called back", row.queue));
-    let unheard = unheard.map(|row| format!("nobody has heard the message in {}", row.mailbox));
+    let calls = calls.map(|call| format!("{} is in progress", call.id));
+    let callbacks = callbacks.map(|row| format!("{} has a pending callback", row.queue));
+    let unheard = unheard.map(|row| format!("unheard voicemail in {}", row.mailbox));
     calls.chain(callbacks).chain(unheard).collect()
 }
 
@@ -167,7 +167,7 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
     let mut found = Vec::new();
     let is_named = retold(&encode(site), |_, text| person.without(text)).is_some();
     if is_named {
-        let what = "the site names the number: take it out of the file, and apply that";
+        let what = "the site file contains the number: remove it and apply the file";
         found.push(what.to_owned());
     }
     if person.customer.is_none() {
@@ -175,17 +175,17 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
     }
     for name in site.copies.keys() {
         let what =
-            format!("the copy {name} brings the customer back, unless its source forgets first");
+            format!("CRM sync {name} will re-import the customer unless you first delete them at the source");
         found.push(what);
     }
     for name in site.crms.keys() {
-        found.push(format!("your system {name} keeps what it knows itself"));
+        found.push(format!("external CRM {name} retains its own data"));
     }
     found
 }
 
-/// Erases a person: at once from rows, indexes, events, the audit trail, recordings and messages, and within a day from
-/// the disks of all nodes. Records of calls stay, without the person.
+/// Erases a person (GDPR): immediately from the database, indexes, events, audit log, recordings and voicemail, and
+/// within a day from all nodes' disks. CDRs are anonymised.
 #[utoipa::path(post, path = "/v1/erasures", request_body = api::ErasureWish,
     responses((status = 200, body = api::Erasure), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
@@ -207,10 +207,10 @@ pub async fn erase(
     open.extend(cases.await?);
     if !wish.sure && !open.is_empty() {
         let what = format!(
-            "something is still to be done for this person: {}",
+            "this person has open items: {}",
             open.join("; ")
         );
-        let next = "do that first, or repeat the request with \"sure\" (--yes)";
+        let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
         return Err(Refused(Fault::new(code::ERASURE_OPEN, what, next)));
     }
     let id = begin(&context, &subject).await?;
@@ -280,7 +280,7 @@ fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     newest
 }
 
-/// Erasures, newest first: those that a node has not confirmed yet, and the last hundred others.
+/// Lists erasures, newest first: all that await a node's confirmation, and the last 100 others.
 #[utoipa::path(get, path = "/v1/erasures", responses((status = 200, body = [api::Erasure])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Erasure>>, Refused> {
     let (tenant, _) = desk(&context)?;

@@ -22,12 +22,12 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The text that is to be heard.
+/// TTS parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Asked {
-    /// The text.
+    /// The text to synthesise.
     text: String,
-    /// The voice; that of the site unless given.
+    /// TTS voice. Defaults to the voice in the site configuration.
     voice: Option<String>,
 }
 
@@ -46,7 +46,7 @@ fn utterance(
     let letters = text.chars().count();
     if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
         let next = format!(
-            "write a sentence, of at most {} letters",
+            "enter a text of at most {} characters",
             limits::TEXT_LETTERS_MAX
         );
         return Err(Refused::bad_request("the text is empty or too long", &next));
@@ -55,13 +55,13 @@ fn utterance(
         .split_once('{')
         .and_then(|(_, rest)| rest.split_once('}'));
     if let Some((name, _)) = value {
-        let what = format!("{{{name}}} has a value only in a flow, while somebody calls");
-        let next = "write the words that callers would hear in its place, such as twelve dollars";
+        let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
+        let next = "replace it with a sample value, such as twelve dollars";
         return Err(Refused::bad_request(what, next));
     }
     if voice.as_deref().is_some_and(|voice| !is_voice(voice)) {
-        let what = "this is not the name of a voice";
-        return Err(Refused::bad_request(what, "write a name such as en-gb"));
+        let what = "invalid TTS voice name";
+        return Err(Refused::bad_request(what, "use a name such as en-gb"));
     }
     let of_site = || {
         let state = context.state.read();
@@ -72,7 +72,7 @@ fn utterance(
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-/// Speaks a text, and answers with the sound: a WAV file.
+/// Synthesises a text with TTS and returns a WAV file.
 #[utoipa::path(get, path = "/v1/say", params(Asked),
     responses((status = 200, content_type = "audio/wav"), (status = 400, body = api::ErrorBody),
         (status = 422, body = api::ErrorBody)))]
@@ -84,7 +84,7 @@ pub async fn hear(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
 }
 
-/// Rings a phone and speaks a text there.
+/// Calls a phone and plays a text with TTS.
 #[utoipa::path(post, path = "/v1/say", request_body = api::SayWish,
     responses((status = 200), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
@@ -94,7 +94,7 @@ pub async fn play(
     Body(wish): Body<api::SayWish>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let tenant = tenant(&context.state.read());
-    let tenant = tenant.ok_or_else(|| Refused::not_found("site; apply one first"))?;
+    let tenant = tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let utterance = utterance(&context, &wish.text, wish.voice)?;
     // The node that calls the phone may be another one, and gets the sound as well.
     let voices = context.gauges.voices();

@@ -53,7 +53,7 @@ const SHOWN_OF_TASKS: &[&str] = &[
 /// Formulas that are tried now.
 static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
 
-/// The segments and values of the site, with the numbers of their customers.
+/// Lists the configured segments and computed values with their customer counts.
 #[utoipa::path(get, path = "/v1/segments", responses((status = 200, body = api::CustomerSegments)))]
 pub async fn list(
     State(context): Shared,
@@ -81,14 +81,14 @@ pub async fn list(
     Ok((Extension(Impersonal), Json(listing.await?)))
 }
 
-/// Which customers are counted.
+/// Customer count filters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Counted {
-    /// Only the customers of this client company.
+    /// Filter by client.
     client: Option<String>,
 }
 
-/// The steps from a name to a sale, in numbers.
+/// Returns the sales funnel counts.
 #[utoipa::path(get, path = "/v1/steps", params(Counted),
     responses((status = 200, body = api::CustomerSteps), (status = 400, body = api::ErrorBody)))]
 pub async fn steps(
@@ -107,18 +107,18 @@ pub async fn steps(
     Ok((Extension(Impersonal), Json(counting.await?)))
 }
 
-/// The formula or segment that is tried, and from where on.
+/// Segment preview parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Tried {
-    /// A formula, as `when` of a segment has it.
+    /// A formula, as in a segment's `when`.
     when: Option<String>,
-    /// A segment of the site, in the place of a formula.
+    /// A configured segment, instead of a formula.
     name: Option<String>,
-    /// Only the customers of this client company.
+    /// Filter by client.
     client: Option<String>,
-    /// The cursor of the answer before.
+    /// Cursor from the previous response.
     after: Option<String>,
-    /// Customers to be shown with the reason; 20 unless given, at most 100.
+    /// Number of matching customers to return with reasons. Default 20, maximum 100.
     show: Option<usize>,
 }
 
@@ -130,7 +130,7 @@ enum Test {
 
 impl Test {
     fn of(site: &Site, wanted: &Tried) -> Result<Self, Refused> {
-        let next = "see docs/formulas.md, or `strowger segment list` for the names of values";
+        let next = "see docs/reference/formulas.md, or `strowger segment list` for value names";
         match (&wanted.when, &wanted.name) {
             (Some(text), None) => {
                 let formula = Formula::parse(text);
@@ -149,7 +149,7 @@ impl Test {
                 Ok(Self::Segment(spec.clone()))
             }
             (Some(_), Some(_)) | (None, None) => {
-                let what = "either a formula or the name of a segment is tried";
+                let what = "either a formula or a segment name is required, but not both";
                 Err(Refused::bad_request(
                     what,
                     "add when=FORMULA or name=SEGMENT",
@@ -189,7 +189,7 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     hidden.map(|(_, name)| name.to_owned())
 }
 
-/// Tries a formula: looks for some seconds for customers whom it picks. Nothing is saved.
+/// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
 #[utoipa::path(get, path = "/v1/segments/try", params(Tried),
     responses((status = 200, body = api::SegmentTry), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -202,7 +202,7 @@ pub async fn try_out(
     if let Test::Formula(formula) = &test
         && let Some(hidden) = hidden_in(formula, &site, &bearer.mask)
     {
-        let why = format!("does not see the {hidden} of customers, so it cannot search by it");
+        let why = format!("has no access to the customer field {hidden} and cannot search by it");
         return Err(context.forbid(&bearer, &why));
     }
     let client = client_named(&site, wanted.client.clone(), None);
@@ -313,7 +313,7 @@ impl Search {
             && spec.top_percent.is_some()
             && let Some(own) = facts.customer.standing.values.get(&spec.by)
         {
-            reasons.push(format!("{} {}: among the best", spec.by, own.shown()));
+            reasons.push(format!("{} {}: within top_percent", spec.by, own.shown()));
         }
         let profile = &facts.customer.profile;
         let mut picked = api::Picked {

@@ -17,7 +17,7 @@ use super::machines::{Named, addresses_fit};
 use super::say::site_voice;
 use super::sites::{attachments, in_force, only_tenant, unsent};
 
-/// Reads a site file as if it were to be applied, and describes it.
+/// Validates and summarises a site file without applying it.
 #[utoipa::path(post, path = "/v1/site/check", request_body = api::SiteUpload,
     responses((status = 200, body = api::SiteReport)))]
 pub async fn check(
@@ -54,7 +54,7 @@ pub async fn check(
             report.warnings.extend(shared);
             report.warnings.extend_from_slice(&read.ineffective);
             report.warnings.extend(unsent(&context, &read.site));
-            let left = unfinished.map(|fault| format!("{}, which takes a while", fault.what));
+            let left = unfinished.map(|fault| format!("{}; this can take a while", fault.what));
             report.warnings.extend(left);
             report
         }
@@ -68,7 +68,7 @@ pub async fn check(
 fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     let public = site.public.as_ref()?;
     Some(api::SiteTopic {
-        title: format!("Forwards that the router at {} needs", public.address),
+        title: format!("Port forwarding required on the router at {}", public.address),
         lines: context.gauges.forwards(site),
     })
 }

@@ -36,7 +36,7 @@ use crate::limits;
 type Shared = State<Arc<NodeContext>>;
 type Answer<T> = Result<Json<T>, Refused>;
 
-/// Validates a site, shows the difference and puts it in force unless it is a dry run.
+/// Validates a site file, returns the diff and, unless this is a dry run, applies it.
 #[utoipa::path(post, path = "/v1/site", request_body = api::SiteUpload,
     responses((status = 200, body = api::SiteChange), (status = 422, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -69,7 +69,7 @@ pub async fn upload(
     }
     for bytes in read.blobs.values() {
         let put = context.blobs.store().put(bytes).await;
-        put.map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free some space"))?;
+        put.map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
     }
     apply(&context, plan, read.site, read.text, secrets, generated).await
 }
@@ -120,7 +120,7 @@ pub(super) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, V
     let mut attachments = BTreeMap::new();
     for (path, text) in &upload.attachments {
         let bytes = base64.decode(text).map_err(|error| {
-            let what = format!("\"{path}\" is not base64: {error}");
+            let what = format!("\"{path}\" is not valid base64: {error}");
             Fault::new(
                 code::BAD_REQUEST,
                 what,
@@ -136,11 +136,11 @@ pub(super) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, V
 pub(super) fn only_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), Refused> {
     match tenant(&context.state.read()) {
         Some(known) if known != *wanted => {
-            let what = format!("this exchange serves tenant {known}, not {wanted}");
+            let what = format!("this cluster serves tenant {known}, not {wanted}");
             Err(Refused(Fault::new(
                 code::REFUSED,
                 what,
-                "use the tenant name in force",
+                "use the current tenant name",
             )))
         }
         _ => Ok(()),
@@ -221,13 +221,13 @@ impl Plan {
             .filter(|row| row.is_message())
             .count();
         let fate = if state.has_level(2) {
-            "they are kept until `mailbox_days` ends, and `strowger site rollback` restores them"
+            "they are retained for `mailbox_days`, and `strowger site rollback` restores them"
         } else {
             "they are deleted, because not all nodes are upgraded"
         };
         if count > 0 {
             self.warnings.push(format!(
-                "removed mailboxes hold {count} voicemail message(s): {fate}"
+                "removed voicemail boxes contain {count} message(s): {fate}"
             ));
         }
     }
@@ -343,7 +343,7 @@ pub(super) async fn apply(
     secrets.extend(replaced);
     let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
     if !context.blobs.spread(&context.cluster, &blobs).await {
-        let what = "no majority of nodes could be given the sound files of this site";
+        let what = "cannot replicate the site's audio files to a quorum of nodes";
         return Err(Refused(Fault::new(
             code::BLOB_MAJORITY,
             what,
@@ -359,7 +359,7 @@ pub(super) async fn apply(
     };
     let has_level_2 = context.state.read().has_level(2);
     if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
-        let what = format!("{key} needs feature level 2, which is not in force yet");
+        let what = format!("{key} requires feature level 2, which is not active yet");
         return Err(Refused(Fault::new(
             code::REFUSED,
             what,
@@ -377,20 +377,20 @@ pub(super) async fn apply(
     }
 }
 
-/// Which part of the site is wanted.
+/// Site configuration query parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Part {
-    /// A file that the site names, by the path written there. Unless given, the text is shown.
+    /// Path of a referenced file, as written in the site file. Defaults to the site file itself.
     file: Option<String>,
 }
 
-/// The site in force, with its text, or with one of the files that it names.
+/// Returns the active site configuration, with the site file or a file that it references.
 #[utoipa::path(get, path = "/v1/site", params(Part),
     responses((status = 200, body = api::SiteVersion), (status = 404, body = api::ErrorBody),
         (status = 503, body = api::ErrorBody)))]
 pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer<api::SiteVersion> {
     let row = context.state.read().sites.values().next().cloned();
-    let row = row.ok_or_else(|| Refused::not_found("site; apply one first"))?;
+    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let mut shown = version(&row, row.version, part.file.is_none());
     if let Some(path) = part.file {
         shown.content = Some(kept_files::content(&context, &row.site, &path).await?);
@@ -398,7 +398,7 @@ pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer
     Ok(Json(shown))
 }
 
-/// Versions of the site, newest first.
+/// Lists site configuration versions, newest first.
 #[utoipa::path(get, path = "/v1/site/history", responses((status = 200, body = [api::SiteVersion])))]
 pub async fn history(State(context): Shared) -> Answer<Vec<api::SiteVersion>> {
     let current = context.state.read().sites.values().next().cloned();
@@ -445,14 +445,14 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     }
 }
 
-/// Which version to return to.
+/// Rollback target.
 #[derive(Debug, Deserialize, utoipa::ToSchema)]
 pub struct Rollback {
-    /// A version of the history; unless given, the one before that in force.
+    /// Version to restore. Defaults to the previous version.
     version: Option<u64>,
 }
 
-/// Puts an earlier version in force again, as a new version.
+/// Rolls back the site configuration by applying an earlier version as a new one.
 #[utoipa::path(post, path = "/v1/site/rollback", request_body = Rollback,
     responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody)))]
 pub async fn rollback(
@@ -460,7 +460,7 @@ pub async fn rollback(
     Body(wish): Body<Rollback>,
 ) -> Answer<api::SiteChange> {
     let tenant = tenant(&context.state.read());
-    let tenant = tenant.ok_or_else(|| Refused::not_found("site; apply one first"))?;
+    let tenant = tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let (base, imported) = in_force(&context);
     let version = wish.version.unwrap_or(base.saturating_sub(1));
     let row = context

@@ -22,15 +22,15 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Limits of calls outside that are written in the site or in use.
+/// Lists outbound call limits that are configured or in use.
 #[utoipa::path(get, path = "/v1/limits", responses((status = 200, body = [api::Limit])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Limit>> {
     let now = context.now();
     Json(view::limits::limits(&context.state.read(), now))
 }
 
-/// The limits of one extension (`extension:1001`, or the number alone), client company (`client:acme`) or trunk
-/// (`trunk:carrier`), with the calls that they have refused or ended last.
+/// Returns the limits of an extension (`extension:1001` or `1001`), client (`client:acme`) or trunk
+/// (`trunk:carrier`), with the calls they recently rejected or disconnected.
 #[utoipa::path(get, path = "/v1/limits/{of}", params(("of" = String, Path)),
     responses((status = 200, body = api::LimitReport), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -45,7 +45,7 @@ pub async fn show(
     report.map(Json).ok_or_else(missing)
 }
 
-/// Sources that are held back after wrong passwords or a search for accounts.
+/// Lists IP addresses banned after failed authentication or account scanning.
 #[utoipa::path(get, path = "/v1/bans", responses((status = 200, body = [api::Ban])))]
 pub async fn bans(State(context): Shared) -> Json<Vec<api::Ban>> {
     Json(view::limits::bans(&context.state.read()))
@@ -55,12 +55,12 @@ pub async fn bans(State(context): Shared) -> Json<Vec<api::Ban>> {
 fn network_of(source: &str) -> Result<IpNet, Refused> {
     let address = source.parse::<IpAddr>().map(IpNet::from);
     address.or_else(|_| source.parse()).map_err(|_| {
-        let what = format!("\"{source}\" is neither an IP address nor a network");
-        Refused::bad_request(what, "write such as 198.51.100.7 or 198.51.100.0/24")
+        let what = format!("invalid IP address or network \"{source}\"");
+        Refused::bad_request(what, "use a value such as 198.51.100.7 or 198.51.100.0/24")
     })
 }
 
-/// Takes nothing from an address or network for a while. Phones that are registered from there go on.
+/// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
 #[utoipa::path(post, path = "/v1/bans", request_body = api::NewBan,
     responses((status = 200, body = api::Banned), (status = 400, body = api::ErrorBody),
         (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -74,12 +74,12 @@ pub async fn ban(
     let for_s = wish.for_s.unwrap_or(DAY_MS / 1_000);
     let lasts_ms = for_s.saturating_mul(1_000);
     if !(1_000..=BAN_BY_HAND_MS).contains(&lasts_ms) {
-        let what = format!("a ban cannot last {for_s} seconds");
-        return Err(Refused::bad_request(what, "use one second to 365 days"));
+        let what = format!("invalid ban duration: {for_s} seconds");
+        return Err(Refused::bad_request(what, "use 1 second to 365 days"));
     }
     let reason = wish.reason.unwrap_or_default();
     if reason.len() > BAN_REASON_BYTES {
-        let next = format!("use {BAN_REASON_BYTES} bytes at most");
+        let next = format!("use at most {BAN_REASON_BYTES} bytes");
         return Err(Refused::bad_request("the reason is too long", &next));
     }
     let own = peer.0.ip().to_canonical();
@@ -105,7 +105,7 @@ pub async fn ban(
     }))
 }
 
-/// Lets a source in again. If it goes on as before, it is held back again.
+/// Lifts a ban. The source is banned again if the abuse continues.
 #[utoipa::path(delete, path = "/v1/bans/{source}", params(("source" = String, Path)),
     responses((status = 200), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]

@@ -21,10 +21,10 @@ use strowger_statistics::Of;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The language of an answer.
+/// Response language.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Said {
-    /// `en` or `zh`. Unless given, a file has the language of the site's country, and everything else is English.
+    /// `en` or `zh`. Files default to the language of the configured country, other responses to English.
     language: Option<String>,
 }
 
@@ -34,7 +34,7 @@ impl Said {
             return Ok(usual);
         };
         Language::parse(word).ok_or_else(|| {
-            let what = format!("\"{word}\" is no language of statements");
+            let what = format!("unsupported statement language \"{word}\"");
             Refused::bad_request(what, "use en or zh")
         })
     }
@@ -42,8 +42,8 @@ impl Said {
 
 /// The refusal of a text that names no month.
 pub(super) fn no_month(text: &str) -> Refused {
-    let next = "write such as 2026-11, or now";
-    Refused::bad_request(format!("\"{text}\" is no month"), next)
+    let next = "use a month such as 2026-11, or now";
+    Refused::bad_request(format!("invalid month \"{text}\""), next)
 }
 
 /// True for those who lead the whole house. Others are not to know what its agents earn: client companies, and
@@ -72,7 +72,7 @@ async fn made(context: &Arc<NodeContext>, client: &str, month: &str) -> Result<M
     made.map_err(|error| strowger_service::commit::defect(&error).into())
 }
 
-/// The statement of a client company for a month such as `2026-11`, or for the present one (`now`).
+/// Returns a client's billing statement for a month such as `2026-11`, or the current month (`now`).
 #[utoipa::path(get, path = "/v1/clients/{client}/statements/{month}",
     params(("client" = String, Path), ("month" = String, Path), Said),
     responses((status = 200, body = api::Statement), (status = 400, body = api::ErrorBody),
@@ -90,19 +90,19 @@ pub async fn show(
     Ok((Extension(Impersonal), Json(made.shown(reader))))
 }
 
-/// The form of a file.
+/// Export parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct File {
-    /// `html` for a page to print, which is usual, or `xlsx` for a sheet for Excel.
+    /// `html` (printable, default) or `xlsx` (Excel).
     format: Option<String>,
-    /// If true, it also tells what the calls cost the house: then it is not for the client company.
+    /// Includes internal costs. Such a file is not meant for the client.
     costs: Option<bool>,
 }
 
-/// The same in a file.
+/// Exports a billing statement as a file.
 #[utoipa::path(get, path = "/v1/clients/{client}/statements/{month}/file",
     params(("client" = String, Path), ("month" = String, Path), Said, File),
-    responses((status = 200, description = "The file"), (status = 400, body = api::ErrorBody),
+    responses((status = 200, description = "The exported file"), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
 pub async fn file(
     State(context): Shared,
@@ -118,7 +118,7 @@ pub async fn file(
     let word = file.format.as_deref().unwrap_or(Form::Page.as_str());
     let mut forms = Form::ALL.into_iter();
     let form = forms.find(|form| form.as_str() == word).ok_or_else(|| {
-        let what = format!("\"{word}\" is no format of statements");
+        let what = format!("invalid statement format \"{word}\"");
         Refused::bad_request(what, "use html or xlsx")
     })?;
     let made = made(&context, &client, &month).await?;

@@ -38,24 +38,24 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which tasks to list.
+/// Task filters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// Tasks of this campaign.
+    /// Filter by campaign.
     campaign: Option<String>,
-    /// Tasks in this state: `due`, `dialling`, `again`, `done` or `never`.
+    /// Filter by state: `due`, `dialling`, `again`, `done` or `never`.
     state: Option<String>,
-    /// Tasks of this customer, by id.
+    /// Filter by customer id.
     customer: Option<String>,
-    /// Tasks with this number, as dialled in the tenant's country or with country code.
+    /// Filter by phone number, in national or international format.
     number: Option<String>,
-    /// Where the list goes on: `next` of the part before.
+    /// Cursor: `next` from the previous page.
     after: Option<String>,
-    /// Tasks wanted, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
-/// Tasks, the newest first.
+/// Lists campaign tasks, newest first.
 #[utoipa::path(get, path = "/v1/tasks", params(Wanted),
     responses((status = 200, body = api::TaskPage), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -69,7 +69,7 @@ pub async fn list(
     let campaign = campaign.transpose()?;
     let number = filled(wanted.number).map(|text| {
         let number = numbering::e164(&site.numbering, &text);
-        number.ok_or_else(|| bad("this is no telephone number".to_owned()))
+        number.ok_or_else(|| bad("invalid phone number".to_owned()))
     });
     if number.is_some() {
         context.permit_numbers()?;
@@ -87,7 +87,7 @@ pub async fn list(
         (None, None, Some(campaign)) => keys::of_campaign(&tenant, campaign),
         (None, None, None) => {
             let next = "add campaign=NAME, customer=ID or number=NUMBER";
-            return Err(Refused::bad_request("no tasks are named", next));
+            return Err(Refused::bad_request("a task filter is required", next));
         }
     };
     let state = filled(wanted.state);
@@ -97,7 +97,7 @@ pub async fn list(
     {
         let next = format!("use one of {}", TaskState::WORDS.join(", "));
         return Err(Refused::bad_request(
-            format!("no task is \"{word}\""),
+            format!("invalid task state \"{word}\""),
             &next,
         ));
     }
@@ -171,7 +171,7 @@ async fn found(context: &NodeContext, id: &str) -> Result<(TenantId, Task), Refu
     Ok((tenant, found))
 }
 
-/// A task with all calls that were made for it, and their recordings.
+/// Returns a task with its call attempts and their recordings.
 #[utoipa::path(get, path = "/v1/tasks/{id}", params(("id" = String, Path)),
     responses((status = 200, body = api::Task), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
@@ -192,7 +192,7 @@ pub async fn show(
     completing.await.map(Json)
 }
 
-/// Makes a task, unless an open one is there for the same customer in the campaign.
+/// Creates a task, unless the customer already has an open one in the campaign.
 #[utoipa::path(post, path = "/v1/tasks", request_body = api::TaskWish,
     responses((status = 200, body = api::Task), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
@@ -221,7 +221,7 @@ pub async fn create(
     Ok(Json(view::tasks::task(&found)))
 }
 
-/// Changes when somebody is called for an open task. If the call was promised for a case, the case has the new time too.
+/// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
 #[utoipa::path(patch, path = "/v1/tasks/{id}", params(("id" = String, Path)),
     request_body = api::TaskEdit,
     responses((status = 200), (status = 400, body = api::ErrorBody),
@@ -234,8 +234,8 @@ pub async fn edit(
     let (_, task) = found(&context, &id).await?;
     let (_, site) = desk(&context)?;
     if !task.state.is_open() {
-        let next = "put the customer on the list again";
-        return Err(Refused::bad_request(format!("{id} has ended"), next));
+        let next = "add the customer to the call list again";
+        return Err(Refused::bad_request(format!("{id} is already closed"), next));
     }
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = match wish.due.trim() {
@@ -259,14 +259,14 @@ pub async fn edit(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Why a task ends.
+/// Task cancellation parameters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Reason {
-    /// The reason.
+    /// Cancellation reason.
     why: Option<String>,
 }
 
-/// Ends a task without a further call. What was done for it stays.
+/// Cancels a task. Its history is retained.
 #[utoipa::path(delete, path = "/v1/tasks/{id}", params(("id" = String, Path), Reason),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
@@ -283,18 +283,18 @@ pub async fn remove(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Which opt-outs to list.
+/// Do-not-call (DNC) list filters.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 pub struct Numbers {
     /// Only this number.
     number: Option<String>,
-    /// The last number already seen.
+    /// Cursor: the last number on the previous page.
     after: Option<String>,
-    /// Numbers wanted, at most 1,000.
+    /// Page size, at most 1,000.
     limit: Option<usize>,
 }
 
-/// Numbers that nobody may dial for campaigns.
+/// Returns the do-not-call (DNC) list for campaigns.
 #[utoipa::path(get, path = "/v1/optouts", params(Numbers),
     responses((status = 200, body = [api::OptOut]), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_outs(
@@ -331,11 +331,11 @@ fn number_named(context: &NodeContext, text: &str) -> Result<E164, Refused> {
     let (_, site) = desk(context)?;
     numbering::e164(&site.numbering, text).ok_or_else(|| {
         let text: String = text.chars().take(40).collect();
-        bad(format!("\"{text}\" is no telephone number"))
+        bad(format!("invalid phone number \"{text}\""))
     })
 }
 
-/// Notes numbers that nobody is to dial for campaigns any more. If one of them is no number, none is noted.
+/// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
 #[utoipa::path(post, path = "/v1/optouts", request_body = api::OptOutWish,
     responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_out(
@@ -343,8 +343,8 @@ pub async fn opt_out(
     Body(wish): Body<api::OptOutWish>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     if wish.numbers.len() > limits::PAGE_MAX {
-        let next = "send at most 1,000 numbers at once";
-        return Err(Refused::bad_request("these are too many numbers", next));
+        let next = "send at most 1,000 numbers per request";
+        return Err(Refused::bad_request("too many numbers", next));
     }
     let why = filled(wish.why).unwrap_or_default();
     let numbers = wish.numbers.iter();
@@ -362,7 +362,7 @@ pub async fn opt_out(
     Ok(Json(serde_json::json!({ "numbers": numbers.len() })))
 }
 
-/// Lets a number be dialled for campaigns again.
+/// Removes a number from the do-not-call (DNC) list.
 #[utoipa::path(delete, path = "/v1/optouts/{number}", params(("number" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn opt_in(
@@ -444,7 +444,7 @@ async fn again(
 ) -> Result<TaskChange, Refused> {
     let (at, agent) = agreed(context, at, anybody)?;
     let task = behind(context, call).await?.task;
-    let task = task.ok_or_else(|| Refused::not_found(format!("campaign of {call}")))?;
+    let task = task.ok_or_else(|| Refused::not_found(format!("campaign for {call}")))?;
     Ok(TaskChange::Again {
         task: task.id,
         at,
@@ -469,15 +469,15 @@ pub(super) async fn next_call(
         (Some(name), _) => seen(&site, &name)?,
         (None, Some(task)) => task.campaign.clone(),
         (None, None) => {
-            let next = "name the campaign for which the customer is called";
-            let what = format!("{call} was no call for a campaign");
+            let next = "specify the campaign for the follow-up call";
+            let what = format!("{call} was not a campaign call");
             return Err(Refused::bad_request(what, next));
         }
     };
     let number = task.map(|task| task.number).or(number);
     if number.is_none() && customer.is_none() {
         return Err(bad(format!(
-            "it is not known who is to be called after {call}"
+            "no customer or number is known for a follow-up to {call}"
         )));
     }
     Ok(NewTask {
@@ -538,7 +538,7 @@ async fn party_of(context: &NodeContext, call: CallId) -> Result<E164, Refused> 
     let Outside { task, number, .. } = behind(context, call).await?;
     let number = task.map(|task| task.number).or(number);
     number.ok_or_else(|| {
-        let next = "name the number with `strowger optout add`";
-        Refused::bad_request(format!("the number in {call} is not known"), next)
+        let next = "add the number with `strowger dnc add`";
+        Refused::bad_request(format!("the remote number of {call} is unknown"), next)
     })
 }

@@ -24,7 +24,7 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Creates an access token. The answer is the only place that ever shows it.
+/// Creates an access token. The secret is returned only once, in this response.
 #[utoipa::path(post, path = "/v1/tokens", request_body = api::TokenWish,
     responses((status = 200, body = api::NewToken), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
@@ -72,8 +72,8 @@ fn lifetime(days: Option<u64>) -> Result<Option<u64>, Refused> {
     let most = TOKEN_MS_MAX / DAY_MS;
     match days {
         Some(days) if days == 0 || days > most => {
-            let what = format!("a token cannot be valid for {days} days");
-            let next = format!("use 1 to {most}, or leave the days out");
+            let what = format!("invalid token lifetime: {days} days");
+            let next = format!("use 1 to {most} days, or omit it for no expiry");
             Err(Refused::bad_request(what, &next))
         }
         days => Ok(days.map(|days| days * DAY_MS)),
@@ -82,7 +82,7 @@ fn lifetime(days: Option<u64>) -> Result<Option<u64>, Refused> {
 
 fn spec(wish: api::TokenWish, tenant: TenantId, secret: &str) -> Result<TokenSpec, Refused> {
     let role = Role::named(&wish.role).ok_or_else(|| {
-        let what = format!("\"{}\" is no role", wish.role);
+        let what = format!("invalid role \"{}\"", wish.role);
         Refused::bad_request(what, "use admin, supervisor, agent or reader")
     })?;
     let spec = TokenSpec {
@@ -100,7 +100,7 @@ fn spec(wish: api::TokenWish, tenant: TenantId, secret: &str) -> Result<TokenSpe
     Ok(spec)
 }
 
-/// Access tokens in force, without their secrets.
+/// Lists active access tokens, without their secrets.
 #[utoipa::path(get, path = "/v1/tokens", responses((status = 200, body = [api::Token])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Token>> {
     let state = context.state.read();
@@ -123,7 +123,7 @@ fn shown(row: &TokenRow) -> api::Token {
     }
 }
 
-/// Revokes an access token, by its id or name.
+/// Revokes an access token by id or name.
 #[utoipa::path(delete, path = "/v1/tokens/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn revoke(
@@ -146,8 +146,7 @@ pub async fn revoke(
     Ok(Json(serde_json::json!({ "id": token.to_string() })))
 }
 
-/// Replaces the admin token of the cluster. The old one stops working at every node, and each node
-/// writes the new one into its file.
+/// Rotates the admin token. Every node revokes the old token and writes the new one to its token file.
 #[utoipa::path(post, path = "/v1/tokens/renew-admin",
     responses((status = 200, body = api::AdminToken), (status = 503, body = api::ErrorBody)))]
 pub async fn renew_admin(State(context): Shared) -> Result<Json<api::AdminToken>, Refused> {
@@ -181,7 +180,7 @@ pub(super) async fn keep_file(context: Arc<NodeContext>) {
             Err(error) => Some(error.to_string()),
         };
         if let Some(why) = why.as_ref().filter(|_| why != trouble) {
-            tracing::warn!(why, "the file with the admin token cannot be written");
+            tracing::warn!(why, "failed to write the admin token file");
         }
         trouble = why;
         let renewed = async {

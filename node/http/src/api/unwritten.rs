@@ -18,8 +18,7 @@ use strowger_service::{NodeContext, cdr_search};
 
 use crate::limits;
 
-/// The calls that wait to be written to a company's own system, the oldest first; of each system only the first
-/// ones.
+/// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
 #[utoipa::path(get, path = "/v1/unwritten", responses((status = 200, body = [api::UnwrittenCall])))]
 pub async fn list(
     State(context): State<Arc<NodeContext>>,

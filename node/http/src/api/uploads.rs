@@ -70,18 +70,18 @@ pub(super) async fn take(
     if size > limits::IMPORT_UPLOAD_ROWS {
         let most = limits::IMPORT_UPLOAD_ROWS;
         return Err(bad(format!(
-            "{size} rows at once, at most {most} are taken"
+            "the batch has {size} rows; the maximum is {most}"
         )));
     }
     if portion.import.is_empty() || portion.import.len() > core_limits::IMPORT_TEXT_BYTES {
-        return Err(bad("the import's id has no or too many letters".to_owned()));
+        return Err(bad("the import id is empty or too long".to_owned()));
     }
     if portion.columns.len() > core_limits::IMPORT_COLUMNS {
         let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
-        let what = format!("the file has {count} columns, at most {most} are taken");
+        let what = format!("the file has {count} columns; the maximum is {most}");
         return Err(Refused::bad_request(
             what,
-            "take out those that nobody needs",
+            "remove unused columns",
         ));
     }
     let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
@@ -135,7 +135,7 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
             }
             Ok(Row::Merged(profile, into)) => {
                 let id = &profile.id;
-                format!("customer {id} was merged into {into}, so this line changes nothing")
+                format!("customer {id} was merged into {into}; row skipped")
             }
             Ok(Row::Customer(_) | Row::Contact(_) | Row::Same(None)) | Err(_) => return None,
         };

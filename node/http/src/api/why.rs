@@ -29,10 +29,10 @@ fn person(
     let name = customer.map(|customer| customer.profile.name);
     let name = name.filter(|name| !name.is_empty());
     let number = Some(number).filter(|number| !number.is_empty());
-    name.unwrap_or_else(|| number.unwrap_or("A caller without a number").to_owned())
+    name.unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
 }
 
-/// The story of a call in one sentence, while it goes on and after its end.
+/// Returns a one-sentence summary of a live or ended call.
 #[utoipa::path(get, path = "/v1/calls/{id}/sentence", params(("id" = String, Path)),
     responses((status = 200, body = api::Sentence), (status = 404, body = api::ErrorBody)))]
 pub async fn sentence(

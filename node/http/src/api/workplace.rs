@@ -30,14 +30,14 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Which desk.
+/// Agent desktop parameters.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub struct Wanted {
-    /// The agent. With an agent's token: the own desk unless given.
+    /// The agent. Defaults to the token's agent.
     agent: Option<String>,
 }
 
-/// Everything that the screen of an agent shows.
+/// Returns the full state of an agent's desktop.
 #[utoipa::path(get, path = "/v1/desk", params(Wanted),
     responses((status = 200, body = api::Desk), (status = 400, body = api::ErrorBody),
         (status = 404, body = api::ErrorBody)))]
@@ -53,7 +53,7 @@ pub async fn desk(
         (None, AccessScope::Agent(own)) => own.to_string(),
         (None, AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_)) => {
             let next = "write /v1/desk?agent=ID";
-            return Err(Refused::bad_request("no agent is named", next));
+            return Err(Refused::bad_request("no agent specified", next));
         }
     };
     context.permit_things(&bearer, [("agent", agent.as_str())].into_iter())?;
@@ -143,7 +143,7 @@ pub(super) fn wanted(action: api::Action) -> Result<Action, Refused> {
         },
         _ => {
             let next = "see /v1/openapi.json";
-            return Err(Refused::bad_request("no screen gives this command", next));
+            return Err(Refused::bad_request("not an agent desktop command", next));
         }
     })
 }
@@ -263,8 +263,8 @@ async fn end_talk(
     };
     if draft == Some(true) {
         if outcome.is_some() || note.is_some() || offer.is_some() || done.is_some() {
-            let what = "a draft has nothing but a case and the next call";
-            return Err(Refused::bad_request(what, "leave out the rest, or draft"));
+            let what = "a draft can only contain a case and a follow-up call";
+            return Err(Refused::bad_request(what, "omit the other fields, or omit `draft`"));
         }
         let draft = TalkDraft { call, case, next };
         return keep(context, (id, tenant), draft).await;
@@ -295,8 +295,8 @@ async fn keep(
     draft: TalkDraft,
 ) -> Result<(), Refused> {
     let agent = own_agent().ok_or_else(|| {
-        let what = "only agents have a screen for which a draft is kept";
-        Refused::bad_request(what, "leave out draft")
+        let what = "only agents can save drafts";
+        Refused::bad_request(what, "omit `draft`")
     })?;
     let about = (draft.call, Typed::Draft);
     let change = CrmChange::Draft(agent, Box::new(draft));
@@ -342,8 +342,8 @@ fn whole_wish(
 /// The answer to an offer that a word means.
 fn answer_named(result: &str) -> Result<OfferResult, Refused> {
     OfferResult::named(result).ok_or_else(|| {
-        let what = "the answer to an offer is another word";
-        Refused::bad_request(what, "write taken or declined")
+        let what = "invalid offer response";
+        Refused::bad_request(what, "use taken or declined")
     })
 }
 
@@ -444,14 +444,14 @@ pub(super) async fn permit_talk(context: &NodeContext, call: CallId) -> Result<(
         return Ok(());
     }
     if let AccessScope::Agent(_) = bearer.scope {
-        let why = format!("writes about the present and the last talk only, not about {call}");
+        let why = format!("may only update the current or previous call, not {call}");
         return Err(context.forbid(&bearer, &why));
     }
     let record = reading(context, move |rows| record_of(rows, call)).await?;
     if record.is_some_and(|record| bearer.scope.sees_record(&record)) {
         return Ok(());
     }
-    Err(context.forbid(&bearer, &format!("does not see {call}")))
+    Err(context.forbid(&bearer, &format!("has no access to {call}")))
 }
 
 /// Says which customer a call is with.
@@ -502,6 +502,6 @@ async fn permit_customer(
     if same.iter().any(|one| one.profile.id == *customer) {
         return Ok(());
     }
-    let why = format!("may choose only customers with the number of {call}");
+    let why = format!("may only select customers matching the number of {call}");
     Err(context.forbid(&bearer, &why))
 }

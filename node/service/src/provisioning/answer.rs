@@ -153,7 +153,7 @@ impl PhoneFiles {
         let mut noted = self.noted.lock();
         if noted.is_none_or(|at| at.elapsed() >= limits::FULL_NOTE_INTERVAL) {
             *noted = Some(Instant::now());
-            tracing::warn!(%source, why, "a device asked for the settings of a phone in vain");
+            tracing::warn!(%source, why, "provisioning request rejected");
         }
     }
 }
@@ -176,32 +176,32 @@ const fn denied(outcome: Outcome, status: StatusCode, why: &'static str) -> Deni
 const OUTSIDE: Denied = denied(
     Outcome::Refused,
     StatusCode::FORBIDDEN,
-    "this address is in none of the networks of phones that the site names",
+    "source address is outside the configured provisioning networks",
 );
 const TOO_MANY: Denied = denied(
     Outcome::Refused,
     StatusCode::TOO_MANY_REQUESTS,
-    "this address asks too often, or for too many phones that are not there",
+    "rate limit exceeded: too many requests or unknown phones from this address",
 );
 const NO_FILE: Denied = denied(
     Outcome::Unknown,
     StatusCode::NOT_FOUND,
-    "there is no such phone or file",
+    "no such phone or file",
 );
 const ONLY_READ: Denied = denied(
     Outcome::Unknown,
     StatusCode::METHOD_NOT_ALLOWED,
-    "files can only be read",
+    "provisioning files are read-only",
 );
 const LATER: Denied = denied(
     Outcome::Failed,
     StatusCode::SERVICE_UNAVAILABLE,
-    "the exchange cannot give out a password now; ask again",
+    "cannot issue a password now; try again later",
 );
 const BROKEN: Denied = denied(
     Outcome::Failed,
     StatusCode::INTERNAL_SERVER_ERROR,
-    "the template of this model cannot be used; see the log",
+    "invalid provisioning template for this model; see the log",
 );
 
 /// A file for a phone.
@@ -232,7 +232,7 @@ impl Caller {
         let settings = settings.ok_or(NO_FILE)?;
         render(template, model.maker.form(), &settings).map_err(|(line, why)| {
             let (code, model) = (code::PHONE_TEMPLATE, &spec.model);
-            tracing::error!(code, model, line, why, "phones of a model get no settings");
+            tracing::error!(code, model, line, why, "provisioning template failed");
             BROKEN
         })
     }
@@ -283,7 +283,7 @@ pub(super) async fn answer(
         }
     };
     files.count(outcome);
-    tracing::debug!(%source, path, ?outcome, "a phone asked for a file");
+    tracing::debug!(%source, path, ?outcome, "provisioning request");
     let mut response = Response::new(Body::from(text));
     *response.status_mut() = status;
     let headers = response.headers_mut();
@@ -374,7 +374,7 @@ fn caller(context: &NodeContext, asked: &Asked, source: IpAddr) -> Result<Caller
     }
     let Some(model) = known(site, &row.spec.model) else {
         let (phone, model) = (asked.mac, &row.spec.model);
-        tracing::warn!(%phone, model, "the site does not have this model of phones any more");
+        tracing::warn!(%phone, model, "phone model is no longer in the site configuration");
         return Err(BROKEN);
     };
     if !asked.is_own_of(model.model.maker) {
@@ -432,16 +432,16 @@ async fn give_password(
         }
         Ok(Reply::Refused(Refusal::NotFound(_))) => Err(NO_FILE),
         Ok(other) => {
-            tracing::warn!(phone = %mac, reply = ?other, "a phone gets no password");
+            tracing::warn!(phone = %mac, reply = ?other, "phone password not issued");
             Err(LATER)
         }
         Err(why) => {
-            tracing::warn!(phone = %mac, %why, "a phone gets no password yet");
+            tracing::warn!(phone = %mac, %why, "phone password cannot be issued yet");
             Err(LATER)
         }
     }
 }
 
 fn tell_given(phone: Mac, source: IpAddr) {
-    tracing::info!(%phone, %source, "a phone gets its password");
+    tracing::info!(%phone, %source, "phone password issued");
 }

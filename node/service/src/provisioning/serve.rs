@@ -54,7 +54,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
                     let why = error.to_string();
                     if trouble.get(&address) != Some(&why) {
                         let code = code::BIND;
-                        tracing::warn!(code, %address, port, why, "phones get no files here");
+                        tracing::warn!(code, %address, port, why, "provisioning server unavailable on this address");
                         trouble.insert(address, why);
                     }
                 }
@@ -91,7 +91,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
             Ok(accepted) => accepted,
             Err(error) => {
                 // Probably there are no file descriptors left: give other parts time to close some.
-                tracing::warn!(%error, "a phone's connection could not be accepted");
+                tracing::warn!(%error, "failed to accept provisioning connection");
                 sleep(limits::PHONE_FILES_LOOK).await;
                 continue;
             }
@@ -118,7 +118,7 @@ async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
     http.keep_alive(false)
         .max_buf_size(limits::PHONE_REQUEST_BYTES);
     if let Err(error) = http.serve_connection(TokioIo::new(stream), service).await {
-        tracing::debug!(%source, %error, "a phone's connection broke off");
+        tracing::debug!(%source, %error, "provisioning connection aborted");
     }
 }
 

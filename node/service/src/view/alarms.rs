@@ -182,7 +182,7 @@ fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
         };
         let id = &row.extension;
         let what = format!("extension {id} {}", unusual.words());
-        let next = "ask its user; if it was somebody else, give it another password";
+        let next = "check with its user; if they did not make the calls, change its password";
         let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
         found.push(finding.since(row.since).warning());
     }
@@ -201,10 +201,10 @@ fn nodes(state: &State) -> Vec<Finding> {
         if node.draining {
             let calls = state.calls_of(id).count();
             let what = match calls {
-                0 => format!("{id} is drained: it takes no calls"),
-                _ => format!("{id} is being drained: it takes no new calls and still has {calls}"),
+                0 => format!("{id} is drained and accepts no calls"),
+                _ => format!("{id} is draining: no new calls, {calls} still active"),
             };
-            let next = format!("when the work on it is done: `strowger node undrain {id}`");
+            let next = format!("after maintenance, run `strowger node undrain {id}`");
             found.push(Finding::new(code::NODE_DRAINED, id, what, &next).warning());
         }
     }
@@ -221,17 +221,17 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let mut what = format!("{id} is down");
     if spare == 0 {
         // The end of a long line is cut off on a small screen.
-        what.push_str(", and the exchange stops when another node fails");
+        what.push_str("; one more node failure will lose quorum");
     }
     if !left.is_empty() {
-        what.push_str(&format!("; no other node can have {}", left.join(", ")));
+        what.push_str(&format!("; no other node can take over {}", left.join(", ")));
     } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
-        what.push_str("; the other nodes have all service addresses");
+        what.push_str("; other nodes hold all service addresses");
     }
     if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
-        what = format!("{what}; it last said: {}", last.what);
+        what = format!("{what}; last alarm: {}", last.what);
     }
-    let next = "start its daemon again; its log says why it ended. If it runs, check its network";
+    let next = "restart its daemon and check its log for the cause. If it is running, check its network";
     let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
     if spare == 0 {
         finding
@@ -250,13 +250,13 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
                     "trunk {name} is full: {in_use} of {} channels",
                     spec.channels
                 );
-                let next = "further calls are refused; raise `channels` if the carrier allows more";
+                let next = "further calls are rejected; raise `channels` if the carrier allows more";
                 found.push(Finding::new(code::TRUNK_FULL, name, what, next));
             }
             if state.trunks.get(&key).is_some_and(|row| row.is_off) {
                 // Whether its destinations answer matters when it is used again.
-                let what = format!("trunk {name} was taken out of use: no calls go out over it");
-                let next = format!("when the work on it is done: `strowger trunk on {name}`");
+                let what = format!("trunk {name} is disabled for outbound calls");
+                let next = format!("after maintenance, run `strowger trunk on {name}`");
                 found.push(Finding::new(code::TRUNK_DOWN, name, what, &next).warning());
             } else if let Some(finding) = unreachable(state, &key, spec) {
                 found.push(finding);
@@ -278,7 +278,7 @@ fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
         }
         let name = &row.name;
         let what = format!("trunk {name} cannot register: {}", known.answer);
-        let next = "check user, password and registrar in the site; then ask the carrier";
+        let next = "check the user, password and registrar in the site file, then contact the carrier";
         let finding = Finding::new(code::TRUNK_UNREGISTERED, name, what, next).since(since);
         let key = (row.tenant.clone(), name.clone());
         found.push(match state.trunk_state(&key) {
@@ -301,14 +301,14 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
     let each = each.collect::<Vec<_>>().join(", ");
     let (name, next) = (
         &key.1,
-        "check the line and the carrier; calls try it last meanwhile",
+        "check the connection and the carrier; until it recovers, calls try it last",
     );
     let all = down.len() == spec.destinations.len();
     let finding = if all {
         let what = format!("trunk {name} is down: {each}");
         Finding::new(code::TRUNK_DOWN, name, what, next)
     } else {
-        let what = format!("trunk {name} has lost a destination: {each}");
+        let what = format!("trunk {name} has an unreachable destination: {each}");
         Finding::new(code::TRUNK_DOWN, name, what, next).warning()
     };
     Some(finding.since(since))
@@ -383,13 +383,13 @@ fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findi
 }
 
 /// The words for paused agents, before their reasons.
-const PAUSED: &str = "on pause";
+const PAUSED: &str = "not ready";
 
 fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
     let longest = clock(longest);
-    let mut what = format!("queue {queue}: {waiting} waiting for up to {longest}, nobody free");
+    let mut what = format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
     for (count, words) in [
-        (staff.ready, "ready but not for these callers"),
+        (staff.ready, "ready but not eligible"),
         (staff.paused, PAUSED),
         (staff.busy, "busy"),
         (staff.no_phone, "without a phone"),
@@ -404,14 +404,14 @@ fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Find
         }
     }
     if staff.ready + staff.busy + staff.paused + staff.no_phone == 0 {
-        what.push_str("; nobody is signed in");
+        what.push_str("; no agents signed in");
     }
     let nameless = staff.pauses.iter().fold(what.clone(), |text, (name, why)| {
         text.replacen(&format!("{name} {why}"), why, 1)
     });
     let next = match staff.paused {
-        0 => "sign more agents in",
-        _ => "ask those on pause to be ready, or sign more agents in",
+        0 => "sign in more agents",
+        _ => "ask Not ready agents to go Ready, or sign in more agents",
     };
     let finding = Finding {
         to_clients: Some(nameless),
@@ -438,8 +438,8 @@ fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
                 let entered = entered.filter(|at| call.priority > 0 && now.since(*at) > goal_ms);
                 let Some(entered) = entered else { continue };
                 let (waited, target) = (clock(now.since(entered)), clock(goal_ms));
-                let what = format!("{VIP} {waited} in queue {queue}, where {target} is the target");
-                let next = "free an agent for this caller; `+` in the console serves it first";
+                let what = format!("{VIP} {waited} in queue {queue} (target {target})");
+                let next = "make an agent available; `+` in the console prioritises the call";
                 found.push(Finding {
                     cause: queue.to_string(),
                     since: Some(entered.plus(goal_ms)),
@@ -471,10 +471,10 @@ fn agents(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
         let who = subject(&name, agent);
         let reason = agent.paused.as_deref().unwrap_or_default();
         let what = match code {
-            code::AGENT_MISSED => format!("{who} is paused: {reason}"),
-            _ => format!("{who} has paused too long for {reason}"),
+            code::AGENT_MISSED => format!("{who} was set to Not ready: {reason}"),
+            _ => format!("{who} exceeded the Not ready time limit for {reason}"),
         };
-        let next = "ask the agent; `strowger agent ready` ends the pause";
+        let next = "check with the agent; `strowger agent ready` sets them to Ready";
         let finding = Finding::new(code, id, what, next).warning().of(name);
         found.push(finding.since(agent.since).together());
     }
@@ -490,8 +490,8 @@ fn holds(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findin
             continue;
         };
         let name = called.name(row);
-        let what = format!("{} has a caller on hold for too long", subject(&name, row));
-        let next = "ask the agent; `strowger call list` shows the call";
+        let what = format!("{} has kept a caller on hold too long", subject(&name, row));
+        let next = "check with the agent; `strowger call list` shows the call";
         let finding = Finding::new(code::HOLD_LONG, agent, what, next)
             .of(name)
             .warning();
@@ -505,7 +505,7 @@ fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
         let (id, name) = (&agent.id, || called.name(agent));
         if let Some(help) = &agent.workplace.help {
             let name = name();
-            let mut what = format!("{} calls for help", subject(&name, agent));
+            let mut what = format!("{} requests help", subject(&name, agent));
             if let Some(queue) = &help.queue {
                 what.push_str(&format!(" in queue {queue}"));
             }
@@ -513,7 +513,7 @@ fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
                 let words: Vec<&str> = help.text.split_whitespace().collect();
                 what.push_str(&format!(": {}", words.join(" ")));
             }
-            let next = "talk to the agent; a message to the agent ends this alarm too";
+            let next = "contact the agent; sending them a message also clears this alarm";
             let finding = Finding::new(code::AGENT_HELP, id, what, next).warning();
             found.push(finding.of(name).since(help.at));
         }
@@ -521,8 +521,8 @@ fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
         if let Some(last) = last.filter(|last| last.outcome.as_deref() == Some(NONE_GIVEN)) {
             let name = name();
             let who = subject(&name, agent);
-            let what = format!("{who} has chosen no outcome for {}", last.call);
-            let next = "ask the agent, who can still choose one";
+            let what = format!("{who} did not select an outcome for {}", last.call);
+            let next = "ask the agent to select one";
             let finding = Finding::new(code::OUTCOME_MISSING, id, what, next).warning();
             found.push(finding.of(name).since(last.ended_at).together());
         }
@@ -615,12 +615,12 @@ fn alarm(
     let mut what = worst.what;
     // People do not know calls by their ids.
     let calls = match &*worst.code {
-        code::ONE_WAY => Some("calls have sound in one direction only"),
-        code::VIP_WAITS => Some("VIPs wait too long"),
+        code::ONE_WAY => Some("calls have one-way audio"),
+        code::VIP_WAITS => Some("VIPs are waiting too long"),
         _ => None,
     };
     if let Some(calls) = calls.filter(|_| number > 1) {
-        what = format!("{number} {calls}; the first: {what}");
+        what = format!("{number} {calls}; first: {what}");
     } else if number > 1 {
         let others = names.iter().filter(|name| **name != worst.name);
         let others = others.take(limits::ALARM_NAMES_IN_LINE).map(String::as_str);
@@ -628,7 +628,7 @@ fn alarm(
         let rest = number.saturating_sub(1 + others.len());
         let named = others.join(", ");
         what.push_str(&match (others.is_empty(), rest) {
-            (true, _) => format!("; and {rest} more of this kind"),
+            (true, _) => format!("; and {rest} similar"),
             (false, 0) => format!("; also {named}"),
             (false, _) => format!("; also {named} and {rest} more"),
         });

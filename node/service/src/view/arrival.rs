@@ -13,7 +13,7 @@ pub(super) fn happens(state: &State, site: &Site, to: &Destination) -> Option<St
         Destination::Queue { queue, music, .. } => Some(waits(state, site, queue, music.is_some())),
         Destination::Group(group) => rings(state, site, group),
         Destination::Closed(_) => {
-            Some("the caller is told that nobody is there, and the call ends".to_owned())
+            Some("the caller hears the closed announcement and the call ends".to_owned())
         }
         Destination::Extension(_)
         | Destination::Trunk { .. }
@@ -36,11 +36,11 @@ fn goes_on(state: &State, site: &Site, target: &Target) -> String {
         Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => false,
     };
     let but = if nobody {
-        ", where no phone takes it now"
+        ", which is currently unavailable"
     } else {
         ""
     };
-    format!("the caller goes on to {target}{but}")
+    format!("the call is routed to {target}{but}")
 }
 
 fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> String {
@@ -55,7 +55,7 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
         && waiting >= u64::from(*most)
     {
         let goes_on = goes_on(state, site, target);
-        return format!("{waiting} callers wait already: {goes_on}");
+        return format!("queue full ({waiting} waiting): {goes_on}");
     }
     let serves = |agent: &&AgentRow| {
         let spec = site.agents.get(&agent.id);
@@ -65,15 +65,15 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
     let nobody = if state.staff(&key).unwrap_or(0) > 0 {
         None
     } else if agents.any(|agent| agent.signed_in) {
-        Some("everybody has a pause")
+        Some("all agents are Not ready")
     } else {
-        Some("nobody is signed in")
+        Some("no agents signed in")
     };
     if let (Some(nobody), Some(target)) = (nobody, &treatment.unstaffed) {
         return format!("{nobody}: {}", goes_on(state, site, target));
     }
     let hears = if has_music {
-        "hears music and waits"
+        "waits with music on hold"
     } else {
         "waits in silence"
     };
@@ -81,7 +81,7 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
     words.push_str(&format!("the caller {hears}"));
     let ways = ways_out(state, site, treatment);
     if ways.is_empty() && nobody.is_some() {
-        words.push_str(" until an agent comes or the caller hangs up");
+        words.push_str(" until an agent is available or the caller hangs up");
     }
     ways.iter()
         .for_each(|way| words.push_str(&format!("; {way}")));
@@ -97,13 +97,13 @@ fn ways_out(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
     }
     if let Some((key, target)) = &treatment.exit {
         ways.push(format!(
-            "with {} {}",
+            "on DTMF {} {}",
             key.as_char(),
             goes_on(state, site, target)
         ));
     }
     if let Some(callback) = &treatment.callback {
-        ways.push(format!("{} asks to be called back", callback.key.as_char()));
+        ways.push(format!("DTMF {} requests a callback", callback.key.as_char()));
     }
     ways
 }
@@ -118,11 +118,11 @@ fn rings(state: &State, site: &Site, group: &GroupName) -> Option<String> {
     let then = spec.otherwise.as_ref();
     let then = then.map_or("the call ends".to_owned(), |to| goes_on(state, site, to));
     if there.is_empty() {
-        return Some(format!("no phone of its members can be reached: {then}"));
+        return Some(format!("no member is reachable: {then}"));
     }
     let seconds = spec.ring_ms / 1_000;
     Some(match spec.ring {
         RingOrder::All => format!("{there} ring for {seconds} s; then {then}"),
-        RingOrder::InTurn => format!("{there} ring in turn for {seconds} s each; then {then}"),
+        RingOrder::InTurn => format!("{there} ring sequentially for {seconds} s each; then {then}"),
     })
 }

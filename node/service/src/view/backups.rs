@@ -14,9 +14,9 @@ use super::alarms::Finding;
 /// A backup is expected at least this often, ms. Daily ones may come some hours apart from a day.
 const EXPECTED_MS: u64 = 2 * DAY_MS;
 /// The command that takes one, and the place to look why there is none.
-const NEXT: &str = "take one on a machine of the exchange with `strowgerd backup --to DIR`. The timer strowger-backup \
-                    takes one every day: `systemctl status strowger-backup.timer` there says whether it runs, and \
-                    `journalctl -u strowger-backup` why none was taken";
+const NEXT: &str = "run `strowgerd backup --to DIR` on a node. The strowger-backup timer runs a daily backup: check \
+ it with `systemctl status strowger-backup.timer`, and look for errors with `journalctl -u \
+ strowger-backup`";
 
 /// When the newest backup was taken, as far as the nodes know.
 pub(super) fn newest(state: &State) -> Option<TimeMs> {
@@ -34,8 +34,8 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     if let Some(since) = since.filter(|since| now.since(*since) > EXPECTED_MS) {
         let days = now.since(since) / DAY_MS;
         let what = match newest {
-            Some(_) => format!("the newest backup is {days} days old"),
-            None => "there is no backup of the exchange".to_owned(),
+            Some(_) => format!("the latest backup is {days} days old"),
+            None => "the cluster has no backup".to_owned(),
         };
         let finding = Finding::new(code::BACKUP_LATE, "the exchange", what, NEXT);
         found.push(finding.since(since.plus(EXPECTED_MS)).warning());
@@ -47,8 +47,8 @@ fn failed(node: &NodeRow) -> Option<Finding> {
     let failed = node.host.backups.failed.as_ref()?;
     let id = node.id;
     let what = format!("the last backup on {id} failed: {}", failed.why);
-    let next = "mend that; the alarm ends with the next one that is taken on that machine, by \
-                `systemctl start strowger-backup` or your own plan";
+    let next = "fix the cause; the alarm clears after the next successful backup on that node, by `systemctl \
+     start strowger-backup` or your own schedule";
     let finding = Finding::new(code::BACKUP_LATE, id, what, next);
     Some(finding.since(failed.at).warning())
 }
@@ -97,10 +97,10 @@ mod tests {
     fn newest_backup_of_any_node_counts() {
         let none = || Backups::default();
         assert!(found([none(), none()], 1).is_empty(), "it is new");
-        let wanted = ["there is no backup of the exchange"];
+        let wanted = ["the cluster has no backup"];
         assert_eq!(found([none(), none()], 3), wanted);
         assert!(found([taken(1), taken(8)], 9).is_empty());
-        let wanted = ["the newest backup is 4 days old"];
+        let wanted = ["the latest backup is 4 days old"];
         assert_eq!(found([taken(1), taken(5)], 9), wanted);
     }
 

@@ -89,8 +89,8 @@ impl Miss {
         match self {
             Self::Silent => format!("{names} did not answer"),
             Self::Declined => format!("{names} declined"),
-            Self::Busy => format!("the phone of {names} was busy"),
-            Self::Strict => format!("the phone of {names} refused sound in the clear"),
+            Self::Busy => format!("the line was busy for {names}"),
+            Self::Strict => format!("the phone used by {names} rejected unencrypted audio"),
         }
     }
 }
@@ -114,10 +114,10 @@ fn not_forwarded(forwards: &[Forwarded]) -> String {
     let forwards = forwards.iter().filter(|one| !one.to.is_empty());
     let told = forwards.map(|Forwarded { by, to, why, .. }| {
         let sender = match why {
-            Why::Phone => format!("the phone of {by}"),
+            Why::Phone => format!("phone {by}"),
             Why::Set(_) | Why::Transfer => by.to_string(),
         };
-        format!("{sender} forwards to {to}, where the call could not go; ")
+        format!("call forwarding from {sender} to {to} failed; ")
     });
     told.collect()
 }
@@ -160,14 +160,14 @@ impl Names<'_> {
         legs: &[LegRow],
     ) -> String {
         let reason = match hindrance {
-            Some(Hindrance::NobodyAtWork) => "nobody was at work".to_owned(),
-            Some(Hindrance::AllBusy) => "everybody was busy".to_owned(),
+            Some(Hindrance::NobodyAtWork) => "the queue was unstaffed".to_owned(),
+            Some(Hindrance::AllBusy) => "all agents were busy".to_owned(),
             Some(Hindrance::Skills(skills)) => {
                 let skills: Vec<String> = skills.iter().map(SkillName::to_string).collect();
-                format!("nobody free knew {}", listed(&skills))
+                format!("no available agent was skilled in {}", listed(&skills))
             }
             Some(Hindrance::Kept(agent)) => {
-                format!("the call was kept for {}", (self.agent)(agent))
+                format!("the call was reserved for {}", (self.agent)(agent))
             }
             None => String::new(),
         };
@@ -190,10 +190,10 @@ impl Names<'_> {
             | LegRole::Supervisor(_) => None,
         });
         let agent = row.agent.as_ref().or(rung);
-        let caller = agent.map_or_else(|| "The exchange".to_owned(), |agent| (self.agent)(agent));
+        let caller = agent.map_or_else(|| "The PBX".to_owned(), |agent| (self.agent)(agent));
         if row.disposition == Disposition::NoAnswer && row.cause == Cause::CANCELLED {
             // The agent has hung up, the customer has called meanwhile, or somebody has cancelled it.
-            return format!("{caller} called {customer} back; it was given up before the answer.");
+            return format!("{caller} called {customer} back; the call was cancelled before it was answered.");
         }
         let end = match (row.disposition, &row.queue) {
             (Disposition::Answered, _) => {
@@ -201,11 +201,11 @@ impl Names<'_> {
             }
             (Disposition::Abandoned, Some(queue)) => {
                 let waited = clock(row.wait_ms().unwrap_or(0));
-                format!("{customer} gave up after {waited} in queue {queue}")
+                format!("{customer} abandoned after {waited} in queue {queue}")
             }
-            (Disposition::NoAnswer | Disposition::Abandoned, _) => "nobody answered".to_owned(),
-            (Disposition::Busy, _) => "it was busy".to_owned(),
-            (Disposition::NodeLost, _) => "the call was lost because a node failed".to_owned(),
+            (Disposition::NoAnswer | Disposition::Abandoned, _) => "there was no answer".to_owned(),
+            (Disposition::Busy, _) => "the line was busy".to_owned(),
+            (Disposition::NodeLost, _) => "the call was dropped by a node failure".to_owned(),
             (
                 Disposition::Rejected
                 | Disposition::Failed
@@ -213,7 +213,7 @@ impl Names<'_> {
                 | Disposition::CallbackTaken
                 | Disposition::SelfService,
                 _,
-            ) => format!("the call was not put through ({})", row.cause.status),
+            ) => format!("the call failed ({})", row.cause.status),
         };
         format!("{caller} called {customer} back; {end}.")
     }
@@ -232,29 +232,29 @@ impl Names<'_> {
         let agent = row.agent.as_ref().map(|agent| (self.agent)(agent));
         let told = match (row.disposition, agent) {
             (Disposition::Answered, Some(agent)) if waited < AT_ONCE_MS => {
-                format!("{agent} answered {caller} at once.")
+                format!("{agent} answered {caller} immediately.")
             }
             (Disposition::Answered, Some(agent)) => {
                 format!("{caller} waited {wait}{because}; {agent} answered.")
             }
             (Disposition::CallbackTaken, _) => {
-                format!("{caller} waited {wait}{because}, and asked to be called back.")
+                format!("{caller} waited {wait}{because}, and requested a callback.")
             }
             (Disposition::Overflowed, _) => {
-                format!("{caller} waited {wait}{because}, and was sent on from queue {queue}.")
+                format!("{caller} waited {wait}{because}, and overflowed from queue {queue}.")
             }
             (Disposition::NodeLost, _) => {
-                format!("{caller} waited {wait}, and was lost because a node failed.")
+                format!("{caller} waited {wait}, and was dropped by a node failure.")
             }
             _ if row.cause == Cause::FAILURE => {
-                format!("The exchange could not put {caller} through to queue {queue} (503).")
+                format!("The PBX could not connect {caller} to queue {queue} (503).")
             }
             _ if row.cause == Cause::UNHEARD => {
                 format!(
-                    "No sound came from {caller}: the call was ended after {wait} in queue {queue}."
+                    "No audio from {caller}: the call was disconnected after {wait} in queue {queue}."
                 )
             }
-            _ => format!("{caller} gave up after {wait} in queue {queue}{because}."),
+            _ => format!("{caller} abandoned after {wait} in queue {queue}{because}."),
         };
         let told = match row
             .first_wait()
@@ -272,7 +272,7 @@ impl Names<'_> {
             None => told,
         };
         match not_forwarded(&row.not_forwarded).strip_suffix("; ") {
-            Some(astray) => format!("{told} Besides, {astray}."),
+            Some(astray) => format!("{told} Also, {astray}."),
             None => told,
         }
     }
@@ -285,12 +285,12 @@ impl Names<'_> {
             // A text or recording may have been meant for the phone itself.
             let meant = Some(to).filter(|to| !to.is_empty());
             let end = meant.map_or_else(String::new, |to| format!(", so {to} was not called"));
-            return format!("Nobody picked up at the phone of {caller}{end}.");
+            return format!("{caller} did not answer the originating call{end}.");
         }
         let left = row.exits.last().map(|exit| {
             let why = match exit.cause {
-                ExitCause::Key => "by pressing a key",
-                _ => "by a rule of the queue",
+                ExitCause::Key => "by pressing the exit key",
+                _ => "on overflow",
             };
             let wait = clock(exit.waited_ms);
             format!("{caller} left queue {} after {wait} {why}; ", exit.queue)
@@ -299,22 +299,22 @@ impl Names<'_> {
         let end = match row.disposition {
             Disposition::Answered if row.talk_ms > 0 => {
                 format!(
-                    "somebody answered, and they talked for {}",
+                    "the call was answered, talk time {}",
                     clock(row.talk_ms)
                 )
             }
             Disposition::SelfService => "the call ended in IVR self-service".to_owned(),
-            Disposition::Answered => "the exchange answered".to_owned(),
-            Disposition::Abandoned => "nobody had answered when the caller hung up".to_owned(),
-            Disposition::Busy => "it was busy".to_owned(),
-            Disposition::NoAnswer => "nobody answered".to_owned(),
-            Disposition::NodeLost => "the call was lost because a node failed".to_owned(),
+            Disposition::Answered => "the PBX answered".to_owned(),
+            Disposition::Abandoned => "the caller hung up before the call was answered".to_owned(),
+            Disposition::Busy => "the line was busy".to_owned(),
+            Disposition::NoAnswer => "there was no answer".to_owned(),
+            Disposition::NodeLost => "the call was dropped by a node failure".to_owned(),
             Disposition::Rejected if row.cause == Cause::BUSY => "the call was declined".to_owned(),
             Disposition::Rejected
             | Disposition::Failed
             | Disposition::Overflowed
             | Disposition::CallbackTaken => {
-                format!("the call was not put through ({})", row.cause.status)
+                format!("the call failed ({})", row.cause.status)
             }
         };
         let astray = not_forwarded(&row.not_forwarded);
@@ -330,17 +330,17 @@ impl Names<'_> {
                 return format!("{caller} is being called back.");
             }
             let to = self.called.as_ref().unwrap_or(&row.to);
-            return format!("{caller} has called {to}, and the call goes on.");
+            return format!("{caller} called {to}; the call is in progress.");
         };
         let waited = row.answered_at.unwrap_or(now).since(visit.entered_at);
         let wait = clock(waited);
         let agent = row.agent.as_ref().filter(|_| row.answered_at.is_some());
         match agent.map(|agent| (self.agent)(agent)) {
-            Some(agent) if waited < AT_ONCE_MS => format!("{agent} answered {caller} at once."),
-            Some(agent) => format!("{caller} waited {wait}{because}; {agent} has answered."),
+            Some(agent) if waited < AT_ONCE_MS => format!("{agent} answered {caller} immediately."),
+            Some(agent) => format!("{caller} waited {wait}{because}; {agent} answered."),
             None => {
                 let queue = &visit.queue;
-                format!("{caller} has waited in queue {queue} for {wait}{because}.")
+                format!("{caller} has been waiting in queue {queue} for {wait}{because}.")
             }
         }
     }
@@ -384,7 +384,7 @@ mod tests {
             called: None,
             agent: &AgentId::to_string,
         };
-        let words = "The exchange could not put Ann through to queue main (503).";
+        let words = "The PBX could not connect Ann to queue main (503).";
         assert_eq!(names.of_record(&row), words);
     }
 
@@ -408,8 +408,8 @@ mod tests {
         let row = record("Abandoned", json!({ "counted": missed, "legs": legs }));
         assert_eq!(
             names.of_record(&row),
-            "5550001 gave up after 1:44 in queue main because a1 did not answer, a2 and a4 declined \
-             and the phone of a3 was busy."
+            "5550001 abandoned after 1:44 in queue main because a1 did not answer, a2 and a4 declined \
+             and the line was busy for a3."
         );
     }
 
@@ -427,7 +427,7 @@ mod tests {
         let more = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
         assert_eq!(
             names.of_record(&record("Abandoned", more)),
-            "5550001 gave up after 1:44 in queue main because at first everybody was busy, and later Kim \
+            "5550001 abandoned after 1:44 in queue main because at first all agents were busy, and later Kim \
              declined, then Kim did not answer."
         );
     }
@@ -445,14 +445,13 @@ mod tests {
             "not_forwarded": [by_phone, set], "cause": { "status": 480, "q850": 1 } });
         assert_eq!(
             names.of_record(&record("Failed", more)),
-            "1013 called 1012; the phone of 1012 forwards to 9999, where the call could not go; 1012 \
-             forwards to 1019, where the call could not go; the call was not put through (480)."
+            "1013 called 1012; call forwarding from phone 1012 to 9999 failed; \
+             call forwarding from 1012 to 1019 failed; the call failed (480)."
         );
         let more = json!({ "not_forwarded": [{ "by": "1012", "to": "9999" }] });
         assert_eq!(
             names.of_record(&record("Abandoned", more)),
-            "1013 gave up after 1:44 in queue main. Besides, the phone of 1012 forwards to 9999, where the \
-             call could not go."
+            "1013 abandoned after 1:44 in queue main. Also, call forwarding from phone 1012 to 9999 failed."
         );
     }
 
@@ -477,42 +476,42 @@ mod tests {
                     json!({ "agent": "a1", "answered_at": 104_000,
                         "hindrance": { "Skills": ["German"] } }),
                 ),
-                "王伟 waited 1:44 because nobody free knew German; Lisa Berg answered.",
+                "王伟 waited 1:44 because no available agent was skilled in German; Lisa Berg answered.",
             ),
             (
                 record("Answered", json!({ "agent": "a1", "answered_at": 900 })),
-                "Lisa Berg answered 王伟 at once.",
+                "Lisa Berg answered 王伟 immediately.",
             ),
             (
                 record("Abandoned", json!({ "hindrance": "AllBusy" })),
-                "王伟 gave up after 1:44 in queue main because everybody was busy.",
+                "王伟 abandoned after 1:44 in queue main because all agents were busy.",
             ),
             (
                 record("Abandoned", json!({ "counted": missed })),
-                "王伟 gave up after 1:44 in queue main because a2 and Lisa Berg did not answer.",
+                "王伟 abandoned after 1:44 in queue main because a2 and Lisa Berg did not answer.",
             ),
             (
                 record("Abandoned", json!({ "counted": missed, "legs": refused })),
-                "王伟 gave up after 1:44 in queue main because Lisa Berg did not answer and the phone of a2 \
-                 refused sound in the clear.",
+                "王伟 abandoned after 1:44 in queue main because Lisa Berg did not answer and the phone \
+                 used by a2 rejected unencrypted audio.",
             ),
             (
                 record(
                     "Abandoned",
                     json!({ "cause": { "status": 480, "q850": 102 } }),
                 ),
-                "No sound came from 王伟: the call was ended after 1:44 in queue main.",
+                "No audio from 王伟: the call was disconnected after 1:44 in queue main.",
             ),
             (
                 record("Rejected", json!({ "queue": null, "queued_at": null })),
-                "王伟 called 4008; the call was not put through (487).",
+                "王伟 called 4008; the call failed (487).",
             ),
             (
                 record(
                     "Rejected",
                     json!({ "queue": null, "queued_at": null, "to": "94008", "line": 1 }),
                 ),
-                "王伟 called 4008; the call was not put through (487).",
+                "王伟 called 4008; the call failed (487).",
             ),
         ] {
             assert_eq!(names.of_record(&row), sentence);
@@ -528,13 +527,13 @@ mod tests {
             "want": "Answer", "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null,
             "held": false, "started_at": 1, "answered_at": 1, "ended_at": 2, "cause": null,
             "late": false, "checkpoint": null, "forwarded": null }] });
-        let sentence = "Lisa Berg called 王伟 back; it was given up before the answer.";
+        let sentence = "Lisa Berg called 王伟 back; the call was cancelled before it was answered.";
         assert_eq!(back("NoAnswer", rung), sentence);
         let talked = json!({ "agent": "a1", "queue": "main", "queued_at": 0, "answered_at": 0,
             "talk_ms": 61_000 });
         let sentence = "Lisa Berg called 王伟 back; they talked for 1:01.";
         assert_eq!(back("Answered", talked), sentence);
-        let sentence = "The exchange called 王伟 back; it was busy.";
+        let sentence = "The PBX called 王伟 back; the line was busy.";
         assert_eq!(back("Busy", json!({})), sentence);
         let names = Names {
             caller: "Lisa Berg".to_owned(),
@@ -542,7 +541,7 @@ mod tests {
             agent: &agent,
         };
         let row = record("NoAnswer", json!({ "queue": null, "queued_at": null }));
-        let sentence = "Lisa Berg called 王伟; nobody answered.";
+        let sentence = "Lisa Berg called 王伟; there was no answer.";
         assert_eq!(names.of_record(&row), sentence);
     }
 }

@@ -97,10 +97,10 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         let zone = strowger_statistics::zone_of(state, tenant);
         let at = strowger_statistics::written(since, &zone, "%Y-%m-%d %H:%M");
         let what = match sum.overdue {
-            1 => format!("{title}: 1 case is overdue since {at}"),
-            several => format!("{title}: {several} cases are overdue, the oldest since {at}"),
+            1 => format!("{title}: 1 case overdue since {at}"),
+            several => format!("{title}: {several} cases overdue, the oldest since {at}"),
         };
-        let next = format!("`strowger case list --overdue --kind {kind}` shows them");
+        let next = format!("list them with `strowger case list --overdue --kind {kind}`");
         let finding = Finding::new(code::CASES_OVERDUE, kind, what, &next);
         finding.warning().since(since)
     };
@@ -255,8 +255,8 @@ mod tests {
         let told = alarms(findings(&state), |_, _| TimeMs(0));
         let told: Vec<&str> = told.iter().map(|alarm| alarm.what.as_str()).collect();
         let wanted = [
-            "complaint: 3 cases are overdue, the oldest since 2026-09-21 14:13",
-            "repair: 1 case is overdue since 2026-09-21 14:13",
+            "complaint: 3 cases overdue, the oldest since 2026-09-21 14:13",
+            "repair: 1 case overdue since 2026-09-21 14:13",
         ];
         assert_eq!(told, wanted);
     }

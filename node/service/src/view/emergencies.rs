@@ -22,11 +22,11 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let name = spec.and_then(|spec| spec.name.as_ref());
         let name = name.map_or_else(String::new, |name| format!(" ({name})"));
         let called = match row.emergencies {
-            0 | 1 => "an emergency service".to_owned(),
+            0 | 1 => "emergency services".to_owned(),
             times => format!("emergency services {times} times"),
         };
-        let what = format!("extension {id}{name} has called {called}");
-        let next = "send somebody there, and somebody to the door who meets the helpers";
+        let what = format!("extension {id}{name} called {called}");
+        let next = "send someone to the caller, and someone to the entrance to meet the responders";
         Some(Finding::new(code::EMERGENCY_CALL, id, what, next).since(at))
     };
     state.usage.values().filter_map(found).collect()
@@ -47,12 +47,12 @@ mod tests {
             let found = findings(&state, at).into_iter().next();
             found.map(|one| one.what).unwrap_or_default()
         };
-        let once = "extension 1001 has called an emergency service";
+        let once = "extension 1001 called emergency services";
         assert_eq!(told(begun), once);
         let again = begun.plus(60_000);
         assert_eq!(
             told(again),
-            "extension 1001 has called emergency services 2 times"
+            "extension 1001 called emergency services 2 times"
         );
         assert_eq!(told(again.plus(EMERGENCY_CALLED_BACK_MS)), once);
     }
@@ -72,7 +72,7 @@ mod tests {
             let found = findings(&state, begun.plus(after));
             found.into_iter().map(|one| one.what).collect::<Vec<_>>()
         };
-        let wanted = "extension 1001 has called an emergency service";
+        let wanted = "extension 1001 called emergency services";
         assert_eq!(shown(0), [wanted]);
         assert_eq!(shown(EMERGENCY_CALLED_BACK_MS - 1), [wanted]);
         assert!(shown(EMERGENCY_CALLED_BACK_MS).is_empty());

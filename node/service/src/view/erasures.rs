@@ -82,12 +82,12 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let since = left.iter().filter_map(|row| row.gone_at).min()?;
         let (id, count) = (node.id, left.len());
         let what = match count {
-            1 => format!("the disk of {id} still has data of somebody who was erased"),
-            _ => format!("the disk of {id} still has data of {count} people who were erased"),
+            1 => format!("erasure of 1 person is still pending on the disk of {id}"),
+            _ => format!("erasure of {count} people is still pending on the disk of {id}"),
         };
         let next = match node.up {
-            true => "its log says why; it tries again every minute",
-            false => "start it, or remove it and delete its data folder",
+            true => "check its log; it retries every minute",
+            false => "start the node, or remove it and delete its data directory",
         };
         let finding = Finding::new(code::ERASURE_LATE, id, what, next);
         Some(finding.since(since.plus(limits::WIPE_OVERDUE_MS)).warning())

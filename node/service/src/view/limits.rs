@@ -145,14 +145,14 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let hits = row.alarming(now);
         let (first, last) = (hits.first()?, hits.last()?);
         let what = format!(
-            "{} {}; calls refused or ended within the hour: {}",
+            "{} {}; calls rejected or disconnected in the last hour: {}",
             name_of(&row.payer),
             last.limit.words(),
             hits.len()
         );
         let next = format!(
-            "look at the calls: `strowger limit show {}`; if nobody knows them, give the phone another \
-             password",
+            "review the calls with `strowger limit show {}`; if they are unauthorised, change the \
+             phone's password",
             row.payer
         );
         let finding = Finding::new(code::LIMIT_REACHED, &row.payer, what, &next);
@@ -178,7 +178,7 @@ pub(super) fn refuses(
     let hours = own.and_then(|own| own.limits.hours.as_ref());
     if let Some(hours) = hours.filter(|hours| !is_open(hours)) {
         return Some(format!(
-            "the extension may not call outside at this time (`hours_out`: {hours})"
+            "the extension may not make outbound calls at this time (`hours_out`: {hours})"
         ));
     }
     let told = |payer: &Payer, limit: Limit| {

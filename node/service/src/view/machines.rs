@@ -40,9 +40,9 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
             .find_map(|address| only_holder(state, *address));
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let addresses = addresses.join(", ");
-        let mut what = format!("{node} cannot have {addresses}: {why}");
+        let mut what = format!("{node} cannot hold {addresses}: {why}");
         if let Some(holder) = alone {
-            let then = format!("; when {holder} fails, no node can, and phones cannot call");
+            let then = format!("; if {holder} fails, failover is impossible and phones lose service");
             what.push_str(&then);
         }
         let finding = Finding::new(code::ADDRESS_BARRED, node, what, next);
@@ -53,8 +53,8 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         }
     }));
     if !state.has_room() {
-        let what = "most disks are nearly full: no new calls and changes are taken".to_owned();
-        let next = "make room on the disks; new work is taken again by itself";
+        let what = "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
+        let next = "free disk space; service resumes automatically";
         found.push(Finding::new(code::DISK_FULL, "the exchange", what, next));
     }
     found
@@ -74,7 +74,7 @@ fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
 fn unserved(row: &AddressRow) -> Option<Finding> {
     let address = row.address;
     if let (Some(holder), Some(why)) = (row.holder, &row.trouble) {
-        let what = format!("{holder} does not serve {address}, and no other node can: {why}");
+        let what = format!("{holder} is not serving {address}, and no other node can take over: {why}");
         return Some(Finding::new(
             code::ADDRESS_UNHELD,
             address,
@@ -85,7 +85,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     if row.holder.is_some() {
         return None;
     }
-    let mut what = format!("no node holds the service address {address}: its phones cannot call");
+    let mut what = format!("no node holds service address {address}: its phones have no service");
     let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, why) in &row.barred {
         let nodes = reasons.entry(why.to_string()).or_default();
@@ -100,7 +100,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
         .values()
         .find(|why| **why != Bar::NotHere)
         .map_or(
-            "start the nodes that are down, or correct service_addresses in the site",
+            "start the nodes that are down, or correct service_addresses in the site file",
             Bar::next,
         );
     Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
@@ -111,7 +111,7 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
     let mut why = Vec::new();
     let own = state.nodes.get(&node);
     if own.is_some_and(|own| own.host.disk == Disk::Full) {
-        why.push("the disk is nearly full: new calls are refused".to_owned());
+        why.push("the disk is nearly full: new calls are rejected".to_owned());
     }
     let rows = || state.addresses.values();
     why.extend(
@@ -128,7 +128,7 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
     let barred = rows().filter_map(|row| {
         let bar = row.barred.get(&node)?;
         Some(format!(
-            "cannot have {}: {bar}; {}",
+            "cannot hold {}: {bar}; {}",
             row.address,
             bar.next()
         ))

@@ -80,9 +80,9 @@ impl Reach<'_> {
             row.is_some_and(|row| row.up && row.incarnation == self.incarnation)
         };
         if !self.answers(holder) {
-            Some("it does not answer")
+            Some("it is not responding")
         } else if holder == self.own && !is_this_start() {
-            Some("it was started again and waits for a majority of the nodes")
+            Some("it restarted and is waiting for quorum")
         } else {
             None
         }
@@ -294,7 +294,7 @@ mod tests {
         let mut state = state();
         let says_so = |state: &State| {
             let found = crate::view::alarms::findings(state, state.meta.now);
-            found.iter().any(|one| one.what.contains("have all"))
+            found.iter().any(|one| one.what.contains("hold all"))
         };
         let mut node = state.nodes[&NodeId(2)].clone();
         node.up = false;

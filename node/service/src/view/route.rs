@@ -93,8 +93,8 @@ impl Trial {
         api::RouteTest {
             from: match (&from.extension, &from.trunk) {
                 (Some(extension), _) => format!("extension {extension}"),
-                (None, Some(_)) => format!("{} from outside, over a trunk", from.number),
-                (None, None) => format!("{} from outside", from.number),
+                (None, Some(_)) => format!("{} (external, via trunk)", from.number),
+                (None, None) => format!("{} (external)", from.number),
             },
             to: to.clone(),
             at: self.hours.at.rfc3339(),
@@ -111,7 +111,7 @@ impl Trial {
     /// The answer about a caller who does not exist.
     fn by_nobody(&self, why: &str) -> api::RouteTest {
         api::RouteTest {
-            from: format!("{}, which nobody has", self.from.number),
+            from: format!("{} (unknown)", self.from.number),
             to: self.to.clone(),
             at: self.hours.at.rfc3339(),
             leads_to: "refused".to_owned(),
@@ -124,8 +124,8 @@ impl Trial {
 /// Why nobody calls from there: the site has no such extension, or no such trunk.
 fn why_nobody(site: &Site, from: &str) -> Option<String> {
     let there = |names: Option<String>| {
-        names.map_or("there are none".to_owned(), |names| {
-            format!("there are {names}")
+        names.map_or("none configured".to_owned(), |names| {
+            format!("available: {names}")
         })
     };
     let trunk = from.rsplit_once('@').map(|(_, trunk)| trunk);
@@ -133,13 +133,12 @@ fn why_nobody(site: &Site, from: &str) -> Option<String> {
     let trunk = trunk.filter(|trunk| !trunk.contains('.') && !is_extension(site, from));
     if let Some(trunk) = trunk.filter(|trunk| !site.trunks.contains_key(&TrunkName::from(*trunk))) {
         let there = there(range::some(site.trunks.keys().map(TrunkName::as_str)));
-        return Some(format!("no trunk has the name {trunk}: {there}"));
+        return Some(format!("unknown trunk {trunk}; {there}"));
     }
     is_nobody(site, from).then(|| {
         let there = there(range::some(site.extensions.keys().map(Extension::as_str)));
         format!(
-            "no extension has the number {from}: {there}. Write a caller outside with the area code, or as \
-             {from}@TRUNK"
+            "unknown extension {from}; {there}. For an external caller, include the area code or use {from}@TRUNK"
         )
     })
 }
@@ -211,7 +210,7 @@ fn leads_to(destination: &Destination) -> String {
 /// The parts of the site that decide about a number, in order.
 fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Option<String> {
     match destination {
-        Destination::Code(..) => return Some("feature code of phones".to_owned()),
+        Destination::Code(..) => return Some("feature code".to_owned()),
         Destination::Emergency { number } => return Some(format!("emergency number {number}")),
         Destination::Parking(place) => return Some(format!("[[park]] {place}")),
         Destination::Room(room) => return Some(format!("[[room]] {room}")),
@@ -220,7 +219,7 @@ fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Opti
     if let (Destination::Group(group), Some(spec)) = (destination, site.numbers.get(to))
         && is_of_group(spec)
     {
-        return Some(format!("[[ring_group]] {group}, which has the number {to}"));
+        return Some(format!("[[ring_group]] {group}, number {to}"));
     }
     let number = site.numbers.contains_key(to);
     let number = number.then(|| format!("[[number]] {to}"));
@@ -341,31 +340,31 @@ fn refused(
     let own = own.map(|extension| (site.tenant.clone(), extension));
     let turned_away = state.turned_away(&site.tenant, from, destination);
     if turned_away.is_some() {
-        return Some("the extension has as many live calls as it may".to_owned());
+        return Some("the extension has reached its concurrent call limit".to_owned());
     }
     let why = match destination {
         Destination::Refused(_) if !has(site, to) => {
-            "nobody has this number: no extension, number or route of the site takes it"
+            "unknown number: no extension, DID or outbound route matches"
         }
         Destination::Refused(cause) if *cause == Cause::FORBIDDEN => {
-            "callers who have not proved who they are reach public numbers only"
+            "unauthenticated callers can only reach public numbers"
         }
-        Destination::Refused(Cause::NOT_HERE) => "it is at the exchange from which the call comes",
+        Destination::Refused(Cause::NOT_HERE) => "the number belongs to the PBX that sent the call",
         Destination::Refused(_) if from.extension.is_none() && beyond(site, to).is_some() => {
-            "callers over this trunk may not call outside (`may_dial_out`), or the only way is back"
+            "calls from this trunk may not dial out (`may_dial_out`), or the only route loops back"
         }
-        Destination::Refused(_) => "this caller may not go where the number leads",
+        Destination::Refused(_) => "this caller is not allowed to reach the destination",
         Destination::Group(group) if state.is_group_empty(&site.tenant, group) => {
             let spec = site.ring_groups.get(group);
             if spec.is_some_and(|spec| spec.otherwise.is_some()) {
                 return None;
             }
-            "no phone of the ring group can be reached"
+            "no ring group member is reachable"
         }
         Destination::Extension(extension) => {
             match state.refuses(&(site.tenant.clone(), extension.clone())) {
-                Some(Cause::BUSY) => "the extension is busy, or does not want to be disturbed",
-                Some(_) => "no phone is registered there",
+                Some(Cause::BUSY) => "the extension is busy or on DND",
+                Some(_) => "no phone is registered at the extension",
                 None => return None,
             }
         }
@@ -374,11 +373,11 @@ fn refused(
             let most = spec.and_then(|spec| spec.calls_out);
             let has = own.as_ref().map_or(0, |own| count(state.calls_out(own)));
             if most.is_some_and(|most| has >= u64::from(most)) {
-                "the extension has as many calls over trunks as it may (`calls_out`)"
+                "the extension has reached its concurrent outbound call limit (`calls_out`)"
             } else if trunks.iter().all(|trunk| trunk.state == OFF) {
-                "every trunk was taken out of use (`strowger trunk on` ends that)"
+                "all trunks are disabled (enable one with `strowger trunk on`)"
             } else if trunks.iter().all(|one| one.free == 0 || one.state == OFF) {
-                "every trunk is full"
+                "all trunks are full"
             } else {
                 return None;
             }
@@ -533,15 +532,15 @@ trunks = ["telco", "reserve"]
         for (to, words) in [
             (
                 "4008",
-                "nobody is signed in: the caller waits in silence until",
+                "no agents signed in: the caller waits in silence until",
             ),
             (
                 "4001",
-                "nobody is signed in: the caller goes on to extension:1001, where no phone",
+                "no agents signed in: the call is routed to extension:1001, which is currently unavailable",
             ),
-            ("4002", "after 60 s the caller goes on to queue:main"),
-            ("4002", "with 0 the caller goes on to extension:1002"),
-            ("600", "can be reached: the caller goes on to queue:main"),
+            ("4002", "after 60 s the call is routed to queue:main"),
+            ("4002", "on DTMF 0 the call is routed to extension:1002"),
+            ("600", "no member is reachable: the call is routed to queue:main"),
         ] {
             let found = test("1001", to, MONDAY);
             assert_eq!(found.refused, None, "{to}");
@@ -553,7 +552,7 @@ trunks = ["telco", "reserve"]
     #[test]
     fn rule_names_the_section_that_has_the_number() {
         for (to, rule) in [
-            ("600", "[[ring_group]] door, which has the number 600"),
+            ("600", "[[ring_group]] door, number 600"),
             ("4003", "[[number]] 4003, then [[ring_group]] door"),
             ("4001", "[[number]] 4001"),
         ] {
@@ -565,15 +564,15 @@ trunks = ["telco", "reserve"]
     fn caller_whom_nobody_knows_is_no_caller_outside() {
         for from in ["1021", "anna", "10"] {
             let found = test(from, "4008", MONDAY);
-            assert!(found.from.contains("nobody has"), "{}", found.from);
+            assert!(found.from.contains("(unknown)"), "{}", found.from);
             let why = found.refused.expect("refused");
-            assert!(why.contains("there are 1001-1002"), "{why}");
+            assert!(why.contains("available: 1001-1002"), "{why}");
         }
         let found = test("+491701234567@nosuch", "4008", MONDAY);
         let why = found.refused.expect("refused");
         assert_eq!(
             why,
-            "no trunk has the name nosuch: there are reserve, telco"
+            "unknown trunk nosuch; available: reserve, telco"
         );
         for from in ["+4930555001", "030555001", "1021@telco", "anonymous"] {
             let found = test(from, "4008", MONDAY);
@@ -588,7 +587,7 @@ trunks = ["telco", "reserve"]
     fn a_refusal_says_why() {
         for (from, to, words) in [
             ("1001", "1002", "no phone"),
-            ("1001", "1021", "nobody has this number"),
+            ("1001", "1021", "unknown number"),
             ("1001", "777", "no extension"),
             ("+4930555001", "777", "no extension"),
             ("1005@telco", "9030123450", "`may_dial_out`"),

@@ -31,10 +31,10 @@ impl HeldUp {
     /// The same as an operator reads it.
     pub fn words(self) -> &'static str {
         match self {
-            Self::NobodyAtWork => "no agent is at work who could call",
-            Self::OnPause => "the agents who could call are on pause",
-            Self::Busy => "the agents who could call are busy",
-            Self::CallersWait => "callers wait, and come first",
+            Self::NobodyAtWork => "no eligible agent is signed in with a phone",
+            Self::OnPause => "all eligible agents are Not ready",
+            Self::Busy => "all eligible agents are busy",
+            Self::CallersWait => "waiting inbound calls take priority",
         }
     }
 }

@@ -44,8 +44,8 @@ fn client_company_is_not_told_who_is_on_pause() {
         ..Staff::default()
     };
     let mut found = starved(&QueueName::from("main"), 2, 44_000, &staff);
-    let named = "queue main: 2 waiting for up to 0:44, nobody free; \
-                     1 on pause (Lisa Berg lunch 0:32)";
+    let named = "queue main: 2 waiting, longest 0:44, no agent available; \
+                     1 not ready (Lisa Berg lunch 0:32)";
     assert_eq!(found.what, named);
     found.tell_client();
     assert_eq!(found.what, named.replace("Lisa Berg ", ""));
@@ -54,7 +54,7 @@ fn client_company_is_not_told_who_is_on_pause() {
 #[test]
 fn findings_about_one_node_are_counted_in_one_sentence() {
     let same = ["", ""].map(|cause| finding("SW0120", cause, "node_2", Severity::Warning, 1));
-    let what = "node_2 is wrong; and 1 more of this kind";
+    let what = "node_2 is wrong; and 1 similar";
     let wanted = [("warning".to_owned(), 2, what.to_owned())];
     assert_eq!(lines(same.to_vec()), wanted);
 }
@@ -124,7 +124,7 @@ fn calls_without_sound_are_one_line_with_their_number() {
         told("call_2", 5),
         told("call_3", 9),
     ]);
-    let what = "3 calls have sound in one direction only; the first: no sound from 5";
+    let what = "3 calls have one-way audio; first: no sound from 5";
     assert_eq!(found, [("warning".to_owned(), 3, what.to_owned())]);
     let single = alarms(vec![told("call_1", 7)], |_, _| TimeMs(0));
     assert_eq!(single[0].about, ["call_1"], "it can be opened");
