@@ -231,7 +231,7 @@ impl Client {
             let copied = io::copy(&mut answer.body_mut().as_reader(), file);
             return copied.map_err(|error| Failure::NoAnswer {
                 url: endpoint.to_string(),
-                why: format!("did not give all of it: {error}"),
+                why: format!("incomplete response: {error}"),
             });
         }
         Err(Failure::NoNode {
@@ -389,8 +389,8 @@ fn missed(error: &ureq::Error) -> Missed {
         _ => unmade,
     };
     let why = match (error, broken) {
-        (ureq::Error::Timeout(Timeout::Connect), _) => "took no connection in time".to_owned(),
-        (ureq::Error::Timeout(_), _) => "gave no answer in time".to_owned(),
+        (ureq::Error::Timeout(Timeout::Connect), _) => "timed out connecting".to_owned(),
+        (ureq::Error::Timeout(_), _) => "timed out waiting for a response".to_owned(),
         (_, Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
             "refused the connection".to_owned()
         }
@@ -426,7 +426,7 @@ pub fn refusal(endpoint: &Endpoint, status: u16, text: &str) -> Failure {
         Ok(body) => body.error,
         Err(_) => Problem {
             code: "SW0911".to_owned(),
-            what: format!("{endpoint} answered with HTTP status {status} and no reason"),
+            what: format!("{endpoint} returned HTTP {status} without error details"),
             place: None,
             next: Some(advice(status).to_owned()),
         },
@@ -440,10 +440,10 @@ pub fn refusal(endpoint: &Endpoint, status: u16, text: &str) -> Failure {
 
 fn advice(status: u16) -> &'static str {
     match status {
-        401 | 403 => "give the token with --token-file",
-        404 => "list what exists",
-        503 | 504 => "try again when a majority of the nodes is up",
-        _ => "look at the log of that node",
+        401 | 403 => "pass a token with --token-file",
+        404 => "check the name or ID with the list command",
+        503 | 504 => "retry when the cluster has quorum",
+        _ => "check the node's log",
     }
 }
 

@@ -37,20 +37,20 @@ impl Endpoint {
         } else if let Some(rest) = url.strip_prefix("https://") {
             (true, rest)
         } else {
-            return Err(refuse("it begins with neither http:// nor https://"));
+            return Err(refuse("the scheme must be http:// or https://"));
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);
         if rest.contains(['/', '?', '#', '@']) {
             return Err(refuse("only a host and a port may follow the scheme"));
         }
-        let (host, port) = split_host(rest).ok_or_else(|| refuse("host or port is wrong"))?;
+        let (host, port) = split_host(rest).ok_or_else(|| refuse("invalid host or port"))?;
         let endpoint = Self {
             tls,
             host,
             port: port.unwrap_or(8080),
         };
         if !tls && !endpoint.is_loopback() {
-            return Err(refuse("plain HTTP would show the token to the network"));
+            return Err(refuse("plain HTTP would expose the token on the network"));
         }
         Ok(endpoint)
     }
@@ -123,7 +123,7 @@ impl Token {
     pub fn parse(text: &str) -> Result<Self, String> {
         let token = text.trim();
         if token.is_empty() || !token.chars().all(|c| c.is_ascii_graphic()) {
-            return Err("it holds no token (one word of printable ASCII)".to_owned());
+            return Err("expected a token of printable ASCII without spaces".to_owned());
         }
         Ok(Self(token.to_owned()))
     }
@@ -176,8 +176,8 @@ impl Access {
             .collect::<Result<Vec<_>, _>>()?;
         if endpoints.is_empty() || endpoints.len() > limits::ENDPOINTS_MAX {
             return Err(Failure::Usage {
-                what: format!("--api names {} nodes", endpoints.len()),
-                next: format!("name 1 to {}", limits::ENDPOINTS_MAX),
+                what: format!("--api lists {} nodes", endpoints.len()),
+                next: format!("specify 1 to {}", limits::ENDPOINTS_MAX),
             });
         }
         let roots = ca_file.map(read_roots).transpose()?.unwrap_or_default();
@@ -186,7 +186,7 @@ impl Access {
         {
             return Err(Failure::Address {
                 url: endpoint.to_string(),
-                why: "https needs the cluster's CA certificate",
+                why: "HTTPS requires the cluster's CA certificate",
             });
         }
         let token = token_file.map(read_token).transpose()?;
@@ -236,7 +236,7 @@ pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'s
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| refuse(error.to_string()))?;
     if roots.is_empty() {
-        return Err(refuse("it holds no certificate (PEM)".to_owned()));
+        return Err(refuse("no PEM certificate found".to_owned()));
     }
     Ok(roots)
 }
@@ -258,7 +258,7 @@ pub fn read_small(path: &Path) -> Result<String, Failure> {
         .read_to_string(&mut text);
     match read {
         Ok(n) if n as u64 <= limits::SECRET_BYTES_MAX => Ok(text),
-        Ok(_) => Err(refuse("it is too large".to_owned())),
+        Ok(_) => Err(refuse("file is too large".to_owned())),
         Err(error) => Err(refuse(error.to_string())),
     }
 }

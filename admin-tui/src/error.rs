@@ -36,7 +36,7 @@ pub enum Failure {
         next: String,
     },
     /// A URL that this program refuses to use.
-    #[error("address {url} refused: {why}")]
+    #[error("invalid API URL {url}: {why}")]
     Address {
         /// The URL as given.
         url: String,
@@ -44,13 +44,13 @@ pub enum Failure {
         why: &'static str,
     },
     /// No node accepted the connection.
-    #[error("no node answers: {tried}")]
+    #[error("no node reachable: {tried}")]
     NoNode {
         /// Each URL with its error.
         tried: String,
     },
     /// A request was sent and no answer came.
-    #[error("no answer from {url}: {why}")]
+    #[error("no response from {url}: {why}")]
     NoAnswer {
         /// The node asked.
         url: String,
@@ -68,7 +68,7 @@ pub enum Failure {
         problem: Problem,
     },
     /// The answer does not fit this version of the interface.
-    #[error("answer of {url} not understood: {why}")]
+    #[error("invalid response from {url}: {why}")]
     Garbled {
         /// The node asked.
         url: String,
@@ -175,15 +175,15 @@ impl Failure {
             Self::Usage { what, next } => problem("SW0901", what, None, next),
             Self::NoNode { tried } => problem(
                 "SW0902",
-                "no node answers",
+                "no node reachable",
                 Some(tried),
-                "check that a node runs, or name others with --api",
+                "check that a node is running, or specify others with --api",
             ),
             Self::NoAnswer { url, why } => problem(
                 "SW0903",
-                "the node gave no answer; it may or may not have done what was asked",
+                "no response from the node; the command may or may not have been applied",
                 Some(&format!("{url}: {why}")),
-                "look at the state, then repeat the command",
+                "check the current state before retrying",
             ),
             Self::Site { what, place } => problem(
                 "SW0904",
@@ -202,32 +202,32 @@ impl Failure {
                 "SW0906",
                 &format!("cannot use {}", path.display()),
                 Some(why),
-                "run the command as root or as the daemon's user, or `strowger login URL` once; \
-                 --token-file and --ca-file name other files",
+                "run as root or the daemon's user, or run `strowger login URL` once; --token-file \
+                 and --ca-file override the paths",
             ),
             Self::Garbled { url, why } => problem(
                 "SW0907",
-                &format!("the answer of {url} is not understood"),
+                &format!("invalid response from {url}"),
                 Some(why),
-                "use the command line of the same version as the node",
+                "use the same CLI version as the node",
             ),
             Self::Untrusted { url, found } => problem(
                 "SW0920",
-                &format!("the CA of {url} is another one: nothing was sent or stored"),
+                &format!("CA fingerprint mismatch for {url}: nothing was sent or stored"),
                 Some(&format!("its fingerprint is {found}")),
-                "compare it with the first line of ca.pem in the data folder of a node",
+                "compare it with the first line of ca.pem in a node's data directory",
             ),
             Self::Unwell { wrong, checks } => problem(
                 "SW0908",
                 &format!("{wrong} of {checks} checks failed"),
                 None,
-                "see the lines marked wrong",
+                "see the failed checks",
             ),
             Self::Draining { node, calls } => problem(
                 "SW0913",
-                &format!("{node} still has {calls} calls and goes on draining"),
+                &format!("{node} still has {calls} calls and continues draining"),
                 None,
-                "wait and repeat the command; `strowger call list` shows which they are",
+                "wait and retry; `strowger call list` shows the remaining calls",
             ),
             Self::Terminal { why } => problem(
                 "SW0909",
@@ -241,12 +241,12 @@ impl Failure {
                 Some(place),
                 next_for(
                     what,
-                    "give an .xlsx or CSV file whose first line names the columns, id among them",
+                    "use an .xlsx or CSV file whose header row includes id",
                 ),
             ),
             Self::Address { url, why } => problem(
                 "SW0910",
-                &format!("{url} is not an address this program talks to"),
+                &format!("invalid API URL {url}"),
                 Some(why),
                 "run the command on a node, or `strowger login https://NODE:8080` once",
             ),
@@ -256,14 +256,14 @@ impl Failure {
 }
 
 /// The words for a file that is not there.
-const NO_FILE: &str = "there is no such file";
+const NO_FILE: &str = "no such file";
 
 /// Why a file cannot be read, in words.
 pub fn unread(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => NO_FILE.to_owned(),
-        std::io::ErrorKind::IsADirectory => "it is a folder".to_owned(),
-        std::io::ErrorKind::PermissionDenied => "you may not read it".to_owned(),
+        std::io::ErrorKind::IsADirectory => "is a directory".to_owned(),
+        std::io::ErrorKind::PermissionDenied => "permission denied".to_owned(),
         _ => error.to_string(),
     }
 }
@@ -271,7 +271,7 @@ pub fn unread(error: &std::io::Error) -> String {
 /// The next step after a mistake in a file: `usual`, unless there is no file to be corrected.
 fn next_for<'n>(what: &str, usual: &'n str) -> &'n str {
     if what.ends_with(NO_FILE) {
-        "check its name, and the folder in which you are"
+        "check the path and your working directory"
     } else {
         usual
     }
@@ -317,8 +317,8 @@ mod tests {
         };
         assert_eq!(
             line(&failure.problem()),
-            "SW0902 no node answers; http://127.0.0.1:1 refused; \
-             check that a node runs, or name others with --api"
+            "SW0902 no node reachable; http://127.0.0.1:1 refused; \
+             check that a node is running, or specify others with --api"
         );
         assert_eq!(failure.exit(), Exit::Unreachable);
     }
@@ -335,7 +335,7 @@ mod tests {
             what: first,
             place: second,
         });
-        assert!(site.starts_with("check its name"), "{site}");
+        assert!(site.starts_with("check the path"), "{site}");
         assert_eq!(site, customers);
     }
 

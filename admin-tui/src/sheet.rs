@@ -24,7 +24,7 @@ use crate::text;
 pub enum Separator {
     /// For Excel in English or Chinese
     Comma,
-    /// For Excel in German, French and other languages that write 1,5
+    /// For Excel in German, French and other decimal-comma locales
     Semicolon,
     /// For other programs
     Tab,
@@ -263,7 +263,7 @@ impl Sheet {
             _ => {
                 return Err(Failure::Usage {
                     what: format!("{} is neither .xlsx nor .csv", path.display()),
-                    next: "name a file such as table.xlsx".to_owned(),
+                    next: "use a file name such as table.xlsx".to_owned(),
                 });
             }
         };
@@ -329,7 +329,7 @@ fn unwritten(path: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::Unwritten {
         what: format!("cannot write {}", path.display()),
         why: why.to_string(),
-        next: "name a file in a folder that you may write to, on a disk with room".to_owned(),
+        next: "choose a writable directory with enough disk space".to_owned(),
     }
 }
 

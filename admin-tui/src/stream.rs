@@ -58,7 +58,7 @@ impl EventStream {
             }),
             Ok(Err(failure)) => Err(failure),
             Err(_) => Err(Failure::NoNode {
-                tried: format!("{url} gave no answer in time"),
+                tried: format!("{url} timed out waiting for a response"),
             }),
         }
     }
@@ -68,7 +68,7 @@ impl EventStream {
         loop {
             let until = self.heard_at + limits::STREAM_SILENCE;
             let Ok(arrived) = tokio::time::timeout_at(until, self.socket.next()).await else {
-                return Delivery::Ended("the node stands still".to_owned());
+                return Delivery::Ended("the node stopped responding".to_owned());
             };
             self.heard_at = Instant::now();
             match arrived {
@@ -156,7 +156,7 @@ async fn dial(access: &Access, endpoint: &Endpoint) -> Result<Box<dyn Wire>, Str
     let connecting = TcpStream::connect((endpoint.host.as_str(), endpoint.port));
     let tcp = tokio::time::timeout(limits::CONNECT_TIMEOUT, connecting)
         .await
-        .map_err(|_| "took no connection in time".to_owned())?
+        .map_err(|_| "timed out connecting".to_owned())?
         .map_err(|error| error.to_string())?;
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
     if !endpoint.tls {

@@ -55,7 +55,7 @@ impl Table {
         if ending == "xlsx" || ending == "xlsm" {
             let rows = book(path).map_err(|why| match why {
                 XlsxError::Io(why) => error::unread(&why),
-                why => format!("it is no workbook that can be read: {why}"),
+                why => format!("invalid workbook: {why}"),
             })?;
             return Ok(Self {
                 rows: Rows::Book(rows.into_iter()),
@@ -68,7 +68,7 @@ impl Table {
         }
         let encoding = match encoding {
             Some(label) => Encoding::for_label(label.as_bytes())
-                .ok_or_else(|| format!("\"{label}\" is no encoding such as gb18030"))?,
+                .ok_or_else(|| format!("unknown encoding \"{label}\": use a name such as gb18030"))?,
             None => guess(path).map_err(|why| error::unread(&why))?,
         };
         let open = || text(path, encoding).map_err(|why| error::unread(&why));
@@ -120,7 +120,7 @@ impl Table {
             places.any(|place| place == UNREAD.as_bytes())
         };
         if self.encoding.is_some() && self.record.iter().any(is_unread) {
-            return Ok(Some((line, Err("it has characters that cannot be read"))));
+            return Ok(Some((line, Err("invalid characters for the file's encoding"))));
         }
         if self.record.iter().any(|field| field.starts_with(b"'")) {
             let fields = self.record.iter().map(bare);
@@ -261,7 +261,7 @@ fn book(path: &Path) -> Result<Vec<(u64, csv::ByteRecord)>, XlsxError> {
         line = place;
         let column = usize::try_from(column).unwrap_or(usize::MAX);
         if column >= COLUMNS_MAX {
-            let why = format!("it has more than {COLUMNS_MAX} columns");
+            let why = format!("more than {COLUMNS_MAX} columns");
             return Err(XlsxError::Io(io::Error::other(why)));
         }
         row.resize(row.len().max(column + 1), String::new());
@@ -406,13 +406,13 @@ mod tests {
     #[test]
     fn file_that_is_no_table_is_told() {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        for (name, words) in [("a.xlsx", "no workbook"), ("a.xls", "save it as .xlsx")] {
+        for (name, words) in [("a.xlsx", "invalid workbook"), ("a.xls", "save it as .xlsx")] {
             let path = folder.path().join(name);
             std::fs::write(&path, "id\n1\n").expect("written");
             let why = Table::open(&path, None).map(drop).expect_err(name);
             assert!(why.contains(words), "{why}");
         }
         let missing = Table::open(&folder.path().join("b.csv"), None).map(drop);
-        assert_eq!(missing, Err("there is no such file".to_owned()));
+        assert_eq!(missing, Err("no such file".to_owned()));
     }
 }

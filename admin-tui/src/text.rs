@@ -168,7 +168,7 @@ pub fn duration_s(text: &str) -> Result<u64, String> {
         number.checked_mul(seconds)
     });
     let found = found.filter(|seconds| *seconds > 0);
-    found.ok_or_else(|| "write such as 90s, 30m, 2h or 1d".to_owned())
+    found.ok_or_else(|| "use a duration such as 90s, 30m, 2h or 1d".to_owned())
 }
 
 /// The time of day of an RFC 3339 time, by the clock of a time zone.

@@ -64,7 +64,7 @@ fn name_clocks(error: rustls::Error) -> rustls::Error {
         crate::text::moment(&time.to_string())
     };
     rustls::Error::General(format!(
-        "a clock is wrong: this machine has {}, and the node's certificate is valid {side} {}",
+        "clock skew: local time is {}, but the node's certificate is valid {side} {}",
         show(now),
         show(limit)
     ))
@@ -122,7 +122,7 @@ fn presented(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std
     let name = ServerName::try_from(endpoint.host.clone())?;
     let mut session = ClientConnection::new(Arc::new(config), name)?;
     let mut addresses = (endpoint.host.as_str(), endpoint.port).to_socket_addrs()?;
-    let address = addresses.next().ok_or("has no address")?;
+    let address = addresses.next().ok_or("cannot be resolved")?;
     let mut wire = TcpStream::connect_timeout(&address, limits::ANSWER_TIMEOUT)?;
     wire.set_read_timeout(Some(limits::ANSWER_TIMEOUT))?;
     wire.set_write_timeout(Some(limits::ANSWER_TIMEOUT))?;
@@ -132,7 +132,7 @@ fn presented(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std
     // A node presents its own certificate and that of the CA.
     match session.peer_certificates() {
         Some([_, .., authority]) => Ok(authority.clone().into_owned()),
-        _ => Err("presents no CA; is it a node of this exchange?".into()),
+        _ => Err("presented no CA certificate; is it a node of this cluster?".into()),
     }
 }
 
@@ -186,7 +186,7 @@ impl<In: Transport> Connector<In> for TlsLayer {
             .unwrap_or_default()
             .trim_matches(['[', ']'])
             .to_owned();
-        let name = ServerName::try_from(host).map_err(|_| ureq::Error::Tls("wrong host name"))?;
+        let name = ServerName::try_from(host).map_err(|_| ureq::Error::Tls("invalid host name"))?;
         let mut session = ClientConnection::new(config, name)?;
         let mut wire = TransportAdapter::new(below.boxed(), details.current_time.clone());
         wire.set_timeout(details.timeout);
@@ -347,7 +347,7 @@ mod tests {
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("ended");
         let refused = refused.to_string();
         assert!(
-            refused.contains(" a clock is wrong: this machine has 20"),
+            refused.contains(" clock skew: local time is 20"),
             "{refused}"
         );
         assert!(

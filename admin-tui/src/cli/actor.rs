@@ -13,12 +13,12 @@ use crate::render::shape;
 pub enum ActorVerb {
     /// List all actors with their node and restart count
     List(AnyList),
-    /// Make an actor panic, to rehearse its restart and the alarm
+    /// Crash an actor to test its restart and alarm
     Crash {
-        /// The kind of actor
+        /// Actor type
         #[arg(value_parser = ["call", "agent", "queue", "trunk"])]
         kind: String,
-        /// Its id, as in `actor list`
+        /// Actor ID, as shown by `actor list`
         id: String,
     },
 }

@@ -92,7 +92,7 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
     } = &mut failure
     {
         problem.next = Some(format!(
-            "write the whole name or the id: {}",
+            "use the full name or the ID: {}",
             clean(&choices(&fitting))
         ));
     }
@@ -113,8 +113,8 @@ fn named(agents: &[Value], wanted: &str, fits: Fits) -> Result<Option<String>, F
         Meant::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
         Meant::Nothing => Ok(None),
         Meant::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} agents fit \"{}\"", fitting.len(), clean(wanted)),
-            next: format!("name one by its id: {}", clean(&choices(&fitting))),
+            what: format!("{} agents match \"{}\"", fitting.len(), clean(wanted)),
+            next: format!("specify an ID: {}", clean(&choices(&fitting))),
         }),
     }
 }

@@ -11,12 +11,12 @@ use crate::render::shape;
 /// Verbs of alarms.
 #[derive(Debug, Subcommand)]
 pub enum AlarmVerb {
-    /// List them, worst first
+    /// List active alarms, most severe first
     List(AnyList),
-    /// Mark the active alarms with a code as known, until they clear, spread or change severity
+    /// Acknowledge active alarms by code, until they clear, spread or change severity
     #[command(visible_alias = "ack")]
     Acknowledge {
-        /// Such as SW0681
+        /// Alarm code, such as SW0681
         code: String,
     },
 }

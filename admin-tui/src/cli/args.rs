@@ -29,9 +29,9 @@ use crate::render::Output;
 use crate::text;
 
 /// Heading of the options that every command takes.
-pub const EVERYWHERE: &str = "Options of every command";
+pub const EVERYWHERE: &str = "Global options";
 
-/// Operator commands of the Strowger telephone exchange.
+/// Command-line client for the Strowger PBX and contact centre.
 #[derive(Debug, Parser)]
 #[command(
     name = "strowger",
@@ -40,8 +40,8 @@ pub const EVERYWHERE: &str = "Options of every command";
     arg_required_else_help = true
 )]
 pub struct Args {
-    /// Nodes to ask, tried in order: URLs separated by commas. One is enough, since it names the
-    /// others; by default those of the last `strowger login`, or else the node on this machine
+    /// Comma-separated node URLs, tried in order; other nodes are discovered. Defaults to the last `strowger
+    /// login`, then the local node
     #[arg(
         long,
         global = true,
@@ -51,17 +51,16 @@ pub struct Args {
         value_delimiter = ','
     )]
     pub api: Vec<String>,
-    /// File with the access token; by default the one that the node on this machine names, or the
-    /// one in ~/.config/strowger or /etc/strowger
+    /// Access token file; defaults to the local node's, then the one in ~/.config/strowger or /etc/strowger
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "STROWGER_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Certificate of the cluster's CA (PEM), for https; found in the same way as the token
+    /// Cluster CA certificate (PEM) for HTTPS; same search order as the token
     #[arg(long, global = true, help_heading = EVERYWHERE, env = "STROWGER_CA_FILE", value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
-    /// Format of the answer
+    /// Output format
     #[arg(long, short, global = true, help_heading = EVERYWHERE, value_enum, default_value = "table")]
     pub output: Output,
-    /// The same as --output json
+    /// Shorthand for --output json
     #[arg(long, global = true, help_heading = EVERYWHERE)]
     pub json: bool,
     /// The command.
@@ -72,161 +71,164 @@ pub struct Args {
 /// The families of commands.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Store what this user needs to reach a cluster from this machine
+    /// Log in to a cluster and save the credentials for this user
     Login(LoginArgs),
-    /// The cluster at a glance
+    /// Cluster status
     Cluster {
         /// The subcommand.
         #[command(subcommand)]
         verb: ClusterVerb,
     },
-    /// Nodes of the cluster
+    /// Cluster nodes: list, invite, drain, remove
     Node {
         /// The subcommand.
         #[command(subcommand)]
         verb: NodeVerb,
     },
-    /// The replicated configuration
+    /// Site configuration: create, validate, apply, roll back
     Site {
         /// The subcommand.
         #[command(subcommand)]
         verb: SiteVerb,
     },
-    /// Extensions of the site
+    /// Extensions, call forwarding and DND
     Extension {
         /// The subcommand.
         #[command(subcommand)]
         verb: ExtensionVerb,
     },
-    /// Phones that set themselves up
+    /// Phone provisioning
     Phone {
         /// The subcommand.
         #[command(subcommand)]
         verb: PhoneVerb,
     },
-    /// Registered phones
+    /// SIP registrations
     Registration {
         /// The subcommand.
         #[command(subcommand)]
         verb: ListVerb,
     },
-    /// Agents; without a subcommand the screen of the agent whose token is used
+    /// Agents; without a subcommand, open the agent terminal for the token's agent
     Agent {
         /// The subcommand.
         #[command(subcommand)]
         verb: Option<AgentVerb>,
     },
-    /// Queues
+    /// ACD queues
     Queue {
         /// The subcommand.
         #[command(subcommand)]
         verb: QueueVerb,
     },
-    /// Opening hours
+    /// Business hours
     Hours {
         /// The subcommand.
         #[command(subcommand)]
         verb: HoursVerb,
     },
-    /// Live calls
+    /// Active calls, call control and SIP traces
     Call {
         /// The subcommand.
         #[command(subcommand)]
         verb: CallVerb,
     },
-    /// Customers to be called back
+    /// Queue callbacks and abandoned calls
     Callback {
         /// The subcommand.
         #[command(subcommand)]
         verb: CallbackVerb,
     },
-    /// Trunks
+    /// SIP trunks
     Trunk {
         /// The subcommand.
         #[command(subcommand)]
         verb: TrunkVerb,
     },
-    /// Limits of calls outside
+    /// Outbound call limits (toll fraud protection)
     Limit {
         /// The subcommand.
         #[command(subcommand)]
         verb: LimitVerb,
     },
-    /// Sources that are held back after wrong passwords or a search for accounts
+    /// IP addresses banned for failed authentication or account scanning
     Ban {
         /// The subcommand.
         #[command(subcommand)]
         verb: BanVerb,
     },
-    /// Ways of calls
+    /// Test how a call would be routed
     Route {
         /// The subcommand.
         #[command(subcommand)]
         verb: RouteVerb,
     },
-    /// Menus and flows
+    /// Test IVR menus and flows
+    #[command(name = "ivr", alias = "flow")]
     Flow {
         /// The subcommand.
         #[command(subcommand)]
         verb: FlowVerb,
     },
-    /// Places where flows look something up
+    /// Test IVR lookups (data dips)
+    #[command(name = "lookup", alias = "look-up")]
     LookUp {
         /// The subcommand.
         #[command(subcommand)]
         verb: LookUpVerb,
     },
-    /// Hear a text as callers would: in a file, or at a phone
+    /// Preview text-to-speech (TTS) in a file or on a phone
     Say(SayArgs),
-    /// Customers and their contacts
+    /// Customers, timelines, CRM sync and GDPR requests
     Customer {
         /// The subcommand.
         #[command(subcommand)]
         verb: CustomerVerb,
     },
-    /// Segments of customers, and what customers are worth
+    /// Customer segments and computed values
     Segment {
         /// The subcommand.
         #[command(subcommand)]
         verb: SegmentVerb,
     },
-    /// Lists of calls that agents make
+    /// Outbound campaigns
     Campaign {
         /// The subcommand.
         #[command(subcommand)]
         verb: CampaignVerb,
     },
-    /// The calls of such lists, one by one
+    /// Campaign tasks (call list entries)
     Task {
         /// The subcommand.
         #[command(subcommand)]
         verb: TaskVerb,
     },
-    /// Numbers that nobody may dial for campaigns
+    /// Do-not-call (DNC) list for campaigns
+    #[command(name = "dnc", alias = "optout")]
     Optout {
         /// The subcommand.
         #[command(subcommand)]
         verb: OptOutVerb,
     },
-    /// Records beside customers: products, purchases, leads, and the kinds of your site
+    /// CRM records: products, purchases, leads and custom record types
     Record {
         /// The subcommand.
         #[command(subcommand)]
         verb: RecordVerb,
     },
-    /// Complaints, repairs and other things for which customers wait
+    /// Customer cases, such as complaints and repairs
     Case {
         /// The subcommand.
         #[command(subcommand)]
         verb: CaseVerb,
     },
-    /// Usual questions, and how often agents open their answers
+    /// FAQ entries and their view counts
     Faq {
         /// The subcommand.
         #[command(subcommand)]
         verb: FaqVerb,
     },
-    /// Active alarms, worst first
+    /// Active alarms
     Alarm {
         /// The subcommand.
         #[command(subcommand)]
@@ -238,69 +240,71 @@ pub enum Verb {
         #[command(subcommand)]
         verb: ActorVerb,
     },
-    /// Messages that a webhook or CRM has rejected
+    /// Messages rejected by a webhook or CRM
     DeadLetter {
         /// The subcommand.
         #[command(subcommand)]
         verb: DeadLetterVerb,
     },
-    /// Recordings of calls
+    /// Call recordings
     Recording {
         /// The subcommand.
         #[command(subcommand)]
         verb: RecordingVerb,
     },
-    /// Mailboxes and their messages
+    /// Voicemail boxes and messages
+    #[command(name = "voicemail", alias = "mailbox")]
     Mailbox {
         /// The subcommand.
         #[command(subcommand)]
         verb: MailboxVerb,
     },
-    /// Call detail records
+    /// Call detail records (CDRs)
     Cdr {
         /// The subcommand.
         #[command(subcommand)]
         verb: Box<CdrVerb>,
     },
-    /// Figures of queues, agents, teams, clients, tiers or tenants: live, of today, or for past intervals
+    /// Real-time and historical statistics by queue, agent, team, client, tier or tenant
+    #[command(name = "stats", alias = "figures")]
     Figures(Box<FiguresArgs>),
-    /// Files with figures that the exchange writes by itself
+    /// Scheduled reports
     Report {
         /// The subcommand.
         #[command(subcommand)]
         verb: ListVerb,
     },
-    /// Monthly statements of client companies
+    /// Monthly billing statements for clients
     Statement {
         /// The subcommand.
         #[command(subcommand)]
         verb: StatementVerb,
     },
-    /// Say in a sentence what became of a call, then why it was offered to which agent
+    /// Summarise a call and explain its ACD routing decisions
     Why {
-        /// The call
+        /// Call ID
         call: String,
     },
     /// Follow the event stream, one event per line
     Events {
-        /// Cursor after which to begin, or `now`
+        /// Start after this cursor, or `now`
         #[arg(long, value_name = "CURSOR", default_value = "now")]
         from: String,
-        /// End after this many events
+        /// Exit after this many events
         #[arg(long, value_name = "N")]
         limit: Option<u64>,
     },
-    /// Access tokens for people and programs
+    /// Access tokens for users and API clients
     Token {
         /// The subcommand.
         #[command(subcommand)]
         verb: TokenVerb,
     },
-    /// List who gave which command, newest first
+    /// Show the audit log, newest first
     Audit(AuditArgs),
-    /// Check the cluster; exit code 1 when something is wrong
+    /// Run cluster health checks; exits with 1 if any fails
     Doctor,
-    /// The supervisors' screen: what needs somebody, live, and all that can be done about it
+    /// Open the real-time supervisor console
     Console(ConsoleArgs),
 }
 
@@ -309,7 +313,7 @@ pub enum Verb {
 pub struct LoginArgs {
     /// URL of a node, such as https://192.0.2.11:8080
     pub url: String,
-    /// Fingerprint of the cluster's CA (SHA-256); without it you are asked to compare
+    /// SHA-256 fingerprint of the cluster CA; prompts for confirmation if omitted
     #[arg(long, value_name = "DIGITS")]
     pub fingerprint: Option<String>,
 }
@@ -317,45 +321,45 @@ pub struct LoginArgs {
 /// Verbs of the cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterVerb {
-    /// Show it
+    /// Show cluster status
     Show,
 }
 
 /// Verbs of a family that can only be listed.
 #[derive(Debug, Subcommand)]
 pub enum ListVerb {
-    /// List all, or some
+    /// List entries
     List(AnyList),
 }
 
 /// Verbs of extensions.
 #[derive(Debug, Subcommand)]
 pub enum ExtensionVerb {
-    /// List all, or some
+    /// List entries
     List(AnyList),
-    /// Show one
+    /// Show details
     Show {
-        /// Its number
+        /// Extension number
         name: String,
     },
-    /// Add extensions with known passwords to the site in force, or change their passwords
+    /// Import extensions and their passwords into the active site configuration, updating existing ones
     Import {
-        /// A CSV file with the header extension,password
+        /// CSV file with the header extension,password
         file: PathBuf,
-        /// Remove extensions that earlier imports added and this file does not contain
+        /// Remove previously imported extensions that are not in this file
         #[arg(long)]
         replace: bool,
-        /// Only validate and count
+        /// Validate and count without changing anything
         #[arg(long)]
         dry_run: bool,
     },
-    /// Forward the calls of an extension to another number; an empty number ends a forward
+    /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
-    /// Do not disturb: the phones of an extension do not ring, and callers find it busy
+    /// Set do not disturb (DND): phones do not ring and callers get a busy signal
     Dnd {
-        /// Its number
+        /// Extension number
         name: String,
-        /// Whether it is not to be disturbed
+        /// DND state
         state: Switch,
     },
 }
@@ -363,24 +367,24 @@ pub enum ExtensionVerb {
 /// Where an extension forwards its calls.
 #[derive(Debug, clap::Args)]
 pub struct ForwardArgs {
-    /// Its number
+    /// Extension number
     pub name: String,
     /// Forward all calls to this number
     #[arg(long, value_name = "NUMBER")]
     pub always: Option<String>,
-    /// Forward calls that find it busy
+    /// Forward on busy
     #[arg(long, value_name = "NUMBER")]
     pub busy: Option<String>,
-    /// Forward calls that nobody answers
+    /// Forward on no answer
     #[arg(long, value_name = "NUMBER")]
     pub no_answer: Option<String>,
-    /// Seconds after which a call counts as unanswered; 20 by default
+    /// No-answer timeout in seconds (default 20)
     #[arg(long, value_name = "S")]
     pub after_s: Option<u64>,
-    /// Forward calls while none of its phones can be reached
+    /// Forward when no phone is reachable
     #[arg(long, value_name = "NUMBER")]
     pub unreachable: Option<String>,
-    /// End all forwards that are not named here
+    /// Clear all forwarding rules not set by this command
     #[arg(long)]
     pub none: bool,
 }
@@ -388,60 +392,60 @@ pub struct ForwardArgs {
 /// On or off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Switch {
-    /// Switch it on
+    /// Enable
     On,
-    /// Switch it off
+    /// Disable
     Off,
 }
 
 /// Verbs of phones that set themselves up.
 #[derive(Debug, Subcommand)]
 pub enum PhoneVerb {
-    /// Add a phone and print the address to enter at it; it fetches its settings from there
+    /// Add a phone and print its provisioning URL
     Add {
-        /// Its MAC address, from the label at its back
+        /// MAC address, printed on the back of the phone
         mac: String,
-        /// Its extension, or several
+        /// One or more extensions
         #[arg(required = true)]
         extensions: Vec<String>,
-        /// Its model, such as yealink-t4x; any other word lists them
+        /// Phone model, such as yealink-t4x; an unknown value lists the supported models
         #[arg(long)]
         model: String,
-        /// Name of the person or place, for the display
+        /// Display label, such as a user or room name
         #[arg(long, value_name = "TEXT")]
         label: Option<String>,
-        /// A key with a lamp, such as extension:NUMBER, queue:NAME or mailbox:NUMBER; may be repeated. By
-        /// default the phone has those of the site
+        /// BLF key, such as extension:NUMBER, queue:NAME or mailbox:NUMBER; repeatable. Defaults to the site's BLF
+        /// keys
         #[arg(long = "lamp", value_name = "TARGET")]
         lamps: Vec<String>,
-        /// Answer every call by itself, for people with a headset
+        /// Auto-answer all calls, for headset users
         #[arg(long)]
         auto_answer: bool,
     },
-    /// Add the phones of a table, or change them: all, or none if there is a mistake
+    /// Add or update phones from a CSV file; any error aborts the whole import
     Import {
-        /// A CSV file with the columns mac, extension and model, and if wanted label, lamps and
-        /// auto_answer
+        /// CSV file with the columns `mac`, `extension` and `model`, and optionally `label`, `lamps` and
+        /// `auto_answer`
         file: PathBuf,
-        /// Only validate and count
+        /// Validate and count without changing anything
         #[arg(long)]
         dry_run: bool,
     },
-    /// List all, or some
+    /// List entries
     List(AnyList),
-    /// Show one
+    /// Show details
     Show {
-        /// Its MAC address
+        /// MAC address
         mac: String,
     },
-    /// Let a phone fetch a password once more, for example after it was reset
+    /// Allow a phone to fetch a password again, for example after a factory reset
     Renew {
-        /// Its MAC address
+        /// MAC address
         mac: String,
     },
-    /// Remove a phone; it cannot log in any more
+    /// Remove a phone and revoke its credentials
     Remove {
-        /// Its MAC address
+        /// MAC address
         mac: String,
     },
 }
@@ -449,37 +453,37 @@ pub enum PhoneVerb {
 /// Verbs of nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeVerb {
-    /// List all, or some
+    /// List entries
     List(AnyList),
-    /// Show one
+    /// Show details
     Show {
-        /// Such as 2 or node_2
+        /// Node ID, such as `2` or `node_2`
         id: String,
     },
     /// Print a one-time token for `strowgerd join`
     Invite {
-        /// Seconds until it expires
+        /// Token lifetime in seconds
         #[arg(long, value_name = "S", default_value_t = 3_600)]
         ttl_s: u64,
     },
-    /// Move a node's addresses and calls away, and wait until it has no calls
+    /// Move service addresses and calls off a node, and wait until it is idle
     Drain {
-        /// Such as 2 or node_2
+        /// Node ID, such as `2` or `node_2`
         id: String,
-        /// Seconds to wait; after that the drain continues
+        /// Timeout in seconds; the drain continues afterwards
         #[arg(long, value_name = "S", default_value_t = 30)]
         within_s: u64,
     },
-    /// End the drain of a node
+    /// Return a drained node to service
     Undrain {
-        /// Such as 2 or node_2
+        /// Node ID, such as `2` or `node_2`
         id: String,
     },
-    /// Remove a node from the cluster for good
+    /// Permanently remove a node from the cluster
     Remove {
-        /// Such as 2 or node_2
+        /// Node ID, such as `2` or `node_2`
         id: String,
-        /// Remove it even while it has live calls
+        /// Remove the node even if it has active calls
         #[arg(long)]
         force: bool,
     },
@@ -488,37 +492,37 @@ pub enum NodeVerb {
 /// Verbs of the site.
 #[derive(Debug, Subcommand)]
 pub enum SiteVerb {
-    /// Write a site file for a small company, with comments; asks for what is not given
+    /// Generate a commented site file for a small company; prompts for missing values
     New(Box<NewSite>),
-    /// Say in words what a site file does, and name all of its mistakes; changes nothing
+    /// Validate and summarise a site file without applying it
     Check {
-        /// The site file (TOML)
+        /// Site file (TOML)
         file: PathBuf,
     },
-    /// Explain a key of the site file, such as ring_s or queue.ring_s, or all keys of a section
+    /// Describe a site file key, such as `ring_s` or `queue.ring_s`, or a whole section
     Explain {
-        /// The key or the section
+        /// Key or section name
         key: String,
     },
-    /// Apply a site file and the files it names
+    /// Apply a site file and the files it references
     Apply {
-        /// The site file (TOML)
+        /// Site file (TOML)
         file: PathBuf,
-        /// Only validate and show the difference
+        /// Validate and show the diff without applying
         #[arg(long)]
         dry_run: bool,
     },
-    /// Print the present site file, or write it with the files it names
+    /// Print the active site file, or export it with the files it references
     Show {
-        /// Write everything into this new folder, from which `site apply` takes it. Passwords stay in the exchange
-        #[arg(long, value_name = "FOLDER")]
+        /// Export to this new directory, ready for `site apply`. Passwords are not exported
+        #[arg(long, value_name = "DIR")]
         to: Option<PathBuf>,
     },
-    /// List the versions
+    /// List configuration versions
     History,
-    /// Apply an earlier version again
+    /// Roll back to an earlier version
     Rollback {
-        /// The version; the one before that in force unless given
+        /// Version to restore; defaults to the previous one
         version: Option<u64>,
     },
 }
@@ -526,58 +530,60 @@ pub enum SiteVerb {
 /// Verbs of agents.
 #[derive(Debug, Subcommand)]
 pub enum AgentVerb {
-    /// List all, or some
+    /// List entries
     List(AgentList),
-    /// Show one
+    /// Show details
     Show {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
     },
     /// Sign an agent in
     SignIn {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
-        /// Extension to work at; the agent's own unless given
+        /// Extension to sign in at; defaults to the agent's own
         #[arg(long, value_name = "N")]
         extension: Option<String>,
     },
-    /// Sign an agent out; a live call continues
+    /// Sign an agent out; an active call continues
     SignOut {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
     },
-    /// Pause an agent
+    /// Set an agent to Not ready
+    #[command(visible_alias = "not-ready")]
     Pause {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
-        /// Reason, shown to supervisors; by default the first one that the site lists
+        /// Reason code shown to supervisors; defaults to the first one configured
         #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
         reason: Option<String>,
     },
-    /// End an agent's pause or wrap-up
+    /// Set an agent to Ready, ending Not ready or Wrap-up
     Ready {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
     },
-    /// Lengthen an agent's present wrap-up
+    /// Extend an agent's current wrap-up time
     Extend {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
-        /// Seconds
+        /// Seconds to add
         #[arg(long, value_name = "S", default_value_t = 60)]
         by_s: u64,
     },
-    /// Write a message to an agent's screen; it also answers a call for help
+    /// Send a message to an agent; also acknowledges a help request
     Message {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
-        /// The message
+        /// Message text
         #[arg(required = true)]
         text: Vec<String>,
     },
-    /// Say that somebody looks after an agent who has called for help
+    /// Acknowledge an agent's help request
+    #[command(visible_alias = "ack-help")]
     HelpSeen {
-        /// The agent, by id or name
+        /// Agent ID or name
         id: String,
     },
 }
@@ -585,18 +591,20 @@ pub enum AgentVerb {
 /// Verbs of callbacks.
 #[derive(Debug, Subcommand)]
 pub enum CallbackVerb {
-    /// List all, or some
+    /// List entries
     List(AnyList),
     /// Cancel a callback, even while it is being dialled
     Cancel {
-        /// The callback
+        /// Callback ID
         id: String,
     },
-    /// List callers who gave up in a queue and were not reached since
+    /// List callers who abandoned in a queue and have not been reached since
+    #[command(visible_alias = "abandoned")]
     Unreached(AnyList),
-    /// Put one of these callers among the callbacks of the queue
+    /// Queue a callback for an abandoned call
+    #[command(visible_alias = "add")]
     Take {
-        /// The caller, by the call that `callback unreached` shows
+        /// Call ID, as shown by `callback abandoned`
         caller: String,
     },
 }
@@ -604,21 +612,23 @@ pub enum CallbackVerb {
 /// Verbs of trunks.
 #[derive(Debug, Subcommand)]
 pub enum TrunkVerb {
-    /// List all, or some
+    /// List entries
     List(AnyList),
-    /// Show one
+    /// Show details
     Show {
-        /// Its name
+        /// Name in the site configuration
         name: String,
     },
-    /// Let no calls go out over a trunk; those that come in are taken
+    /// Disable outbound calls on a trunk; inbound calls are still accepted
+    #[command(visible_alias = "disable")]
     Off {
-        /// Its name
+        /// Name in the site configuration
         name: String,
     },
-    /// Let calls go out over a trunk again
+    /// Re-enable outbound calls on a trunk
+    #[command(visible_alias = "enable")]
     On {
-        /// Its name
+        /// Name in the site configuration
         name: String,
     },
 }
@@ -626,13 +636,13 @@ pub enum TrunkVerb {
 /// Verbs of the ways of calls.
 #[derive(Debug, Subcommand)]
 pub enum RouteVerb {
-    /// Show the way that a call would take, without calling anybody
+    /// Show how a call would be routed, without placing it
     Test {
-        /// The caller: an extension, or a number outside; NUMBER@TRUNK says over which trunk
+        /// Calling extension or external number; NUMBER@TRUNK selects the inbound trunk
         from: String,
-        /// The dialled number
+        /// Dialled number
         to: String,
-        /// When the call begins, by the tenant's clock, such as 2026-12-24T18:00; now by default
+        /// Call time in the tenant's time zone, such as 2026-12-24T18:00; defaults to now
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
     },
@@ -641,20 +651,20 @@ pub enum RouteVerb {
 /// Verbs of menus and flows.
 #[derive(Debug, Subcommand)]
 pub enum FlowVerb {
-    /// Show what a caller hears and where the call goes on, without calling anybody
+    /// Simulate an IVR call and show its prompts and destination
     Test {
-        /// The menu or flow; menu:NAME or flow:NAME where both have the name
+        /// IVR menu or flow; use menu:NAME or flow:NAME if the name is ambiguous
         name: String,
-        /// Keys that the caller presses, with a comma for each pause, such as 1,2
+        /// DTMF digits to send, with a comma for each pause, such as 1,2
         #[arg(long, default_value = "")]
         keys: String,
-        /// When the call comes, by the tenant's clock, such as 2026-12-24T18:00; now by default
+        /// Call time in the tenant's time zone, such as 2026-12-24T18:00; defaults to now
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
-        /// The caller's number, for flows that look it up
+        /// Caller ID, for flows that look it up
         #[arg(long, value_name = "NUMBER")]
         from: Option<String>,
-        /// The caller says nothing where the flow records
+        /// Simulate silence at recording steps
         #[arg(long)]
         silent: bool,
     },
@@ -663,11 +673,11 @@ pub enum FlowVerb {
 /// Verbs of places where flows look something up.
 #[derive(Debug, Subcommand)]
 pub enum LookUpVerb {
-    /// Look a key up now, and show what a flow would get
+    /// Run a lookup and show the result an IVR flow would receive
     Test {
-        /// The place, by its name in the site
+        /// Lookup name
         name: String,
-        /// The key, such as an order number
+        /// Lookup key, such as an order number
         key: String,
     },
 }
@@ -675,35 +685,36 @@ pub enum LookUpVerb {
 /// Verbs of opening hours.
 #[derive(Debug, Subcommand)]
 pub enum HoursVerb {
-    /// List all, with their present state and its next change
+    /// List schedules with their current state and next change
     List(AnyList),
-    /// Show one
+    /// Show details
     Show {
-        /// Its name
+        /// Name in the site configuration
         name: String,
-        /// Show the opening times of this day instead, such as 2027-01-01
+        /// Show the business hours for this date, such as 2027-01-01
         #[arg(long, value_name = "DATE")]
         date: Option<String>,
     },
-    /// Open by hand for a while
+    /// Temporarily override the schedule to open
     Open {
-        /// Its name
+        /// Name in the site configuration
         name: String,
-        /// How long, such as 90s, 30m, 2h or 1d
+        /// Duration, such as 90s, 30m, 2h or 1d
         #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
         for_s: u64,
     },
-    /// Close by hand for a while
+    /// Temporarily override the schedule to closed
     Close {
-        /// Its name
+        /// Name in the site configuration
         name: String,
-        /// How long, such as 90s, 30m, 2h or 1d
+        /// Duration, such as 90s, 30m, 2h or 1d
         #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
         for_s: u64,
     },
-    /// Follow the site's opening hours again
+    /// Clear the override and resume the schedule
+    #[command(visible_alias = "resume")]
     Follow {
-        /// Its name
+        /// Name in the site configuration
         name: String,
     },
 }
@@ -711,68 +722,69 @@ pub enum HoursVerb {
 /// Verbs of call detail records.
 #[derive(Debug, Subcommand)]
 pub enum CdrVerb {
-    /// List them, newest first
+    /// List CDRs, newest first
     List(ListArgs),
-    /// Show one in full: each field, and the parts of the call in the order in which they began
+    /// Show all fields of a CDR and its segments in chronological order
     Show {
-        /// The call, as the list names it under CALL, or the record
+        /// Call ID (the CALL column) or CDR ID
         id: String,
     },
-    /// Write them into a file for Excel (.xlsx, .csv), oldest first
+    /// Export CDRs to .xlsx or .csv, oldest first
     Export(ExportArgs),
 }
 
 /// Verbs of access tokens.
 #[derive(Debug, Subcommand)]
 pub enum TokenVerb {
-    /// Create a token and print it; it is never shown again
+    /// Create a token; its secret is shown only once
     Create {
-        /// Role of the token
+        /// Token role
         #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader"])]
         role: String,
-        /// Name of the person or program, as the audit trail shows it
+        /// User or application name, shown in the audit log
         #[arg(long, value_name = "NAME")]
         name: Option<String>,
-        /// The agent who will use it; needed with --role agent
+        /// Agent the token belongs to; required with --role agent
         #[arg(long, value_name = "ID")]
         agent: Option<String>,
-        /// Limit a supervisor or reader to this queue; may be repeated
+        /// Scope a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
-        /// Limit a supervisor or reader to this client company
+        /// Scope a supervisor or reader to this client
         #[arg(long, value_name = "NAME", conflicts_with = "queues")]
         client: Option<String>,
-        /// Days until it stops working; without them it works until it is revoked
+        /// Lifetime in days; by default the token is valid until revoked
         #[arg(long, value_name = "N")]
         days: Option<u64>,
     },
-    /// List all, without their secrets
+    /// List tokens, without their secrets
     List,
-    /// Revoke a token; it stops working at once at every node
+    /// Revoke a token immediately on all nodes
     Revoke {
-        /// Its id or name
+        /// Token ID or name
         id: String,
     },
-    /// Replace the admin token of the cluster; the old one stops working at every node
+    /// Rotate the admin token, revoking the old one on all nodes
+    #[command(visible_alias = "rotate-admin")]
     RenewAdmin,
 }
 
 /// Selects commands of the audit trail.
 #[derive(Debug, clap::Args)]
 pub struct AuditArgs {
-    /// Other lists have this word, so it may be written here too
+    /// Optional; accepted for consistency with other commands
     #[arg(value_name = "list", value_parser = ["list"], hide = true)]
     _list: Option<String>,
-    /// The newest N (100 by default)
+    /// Show the latest N entries (default 100)
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,
-    /// Commands given then or later: 2026-11-22, RFC 3339, or 10m for ten minutes ago
+    /// Start time: 2026-11-22, RFC 3339, or 10m for ten minutes ago
     #[arg(long, value_name = "TIME")]
     pub from: Option<String>,
-    /// Commands given before this
+    /// End time (exclusive)
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Commands given with the token of this name or id
+    /// Filter by token name or ID
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
 }

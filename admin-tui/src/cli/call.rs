@@ -15,151 +15,155 @@ use crate::render::{Output, shape};
 /// Verbs of calls.
 #[derive(Debug, Subcommand)]
 pub enum CallVerb {
-    /// List all, or some
+    /// List active calls
     List(CallList),
-    /// Show one with its legs
+    /// Show a call and its legs
     Show {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Show all that was said and decided in a call: SIP messages of all nodes, and events
+    /// Show a call's SIP trace and events from all nodes
+    #[command(visible_alias = "trace")]
     Ladder(LadderArgs),
-    /// Begin a call: the phones of the extension ring, then the number is called
+    /// Originate a call (click-to-dial): ring the extension, then dial the number
+    #[command(visible_alias = "originate")]
     Dial {
-        /// The extension that is to call
+        /// Calling extension
         from: String,
-        /// The number, as the extension would dial it
+        /// Destination, as dialled from the extension
         to: String,
-        /// Ask the phones of the extension to answer by themselves
+        /// Request auto-answer on the extension's phones
         #[arg(long)]
         auto_answer: bool,
     },
-    /// End a call
+    /// Hang up a call
     Hangup {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Pass on a party of a talk, as a phone's transfer button does
+    /// Transfer a call: blind by default, attended with --consult
     Transfer {
-        /// The call
+        /// Call ID
         id: String,
-        /// An extension, a queue's number, a number outside or a parking place
+        /// Extension, queue number, external number or parking slot
         to: String,
-        /// The extension that passes the other party on and leaves, unless it is the called one
+        /// Transferring extension; defaults to the called party
         #[arg(long, value_name = "EXTENSION")]
         by: Option<String>,
-        /// Let that extension ask there first; hanging up, or `call complete`, then passes the party on
+        /// Attended transfer: consult first, then hang up or run `call complete`
         #[arg(long)]
         consult: bool,
-        /// Wait until somebody has answered there, or the transfer has failed
+        /// Wait until the target answers or the transfer fails
         #[arg(long)]
         wait: bool,
     },
-    /// Pass on a party after `call transfer --consult`
+    /// Complete an attended transfer started with `call transfer --consult`
     Complete {
-        /// The call
+        /// Call ID
         id: String,
-        /// If it still rings there, wait until somebody has answered or the transfer has failed
+        /// If the target is still ringing, wait until it answers or the transfer fails
         #[arg(long)]
         wait: bool,
     },
-    /// Go back to the party on hold after `call transfer --consult`
+    /// Cancel a consult and return to the held party
     Reconnect {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Let more than two talk: the party asked after `call transfer --consult`, or another one
+    /// Start a conference: merge a consult (`call transfer --consult`) or add another party
+    #[command(visible_alias = "conference")]
     Join {
-        /// The call
+        /// Call ID
         id: String,
-        /// The number of somebody who is called now and joins the talk
+        /// Number to dial and add to the conference
         to: Option<String>,
-        /// The extension that calls there, unless it is the called one
+        /// Extension that adds the party; defaults to the called party
         #[arg(long, value_name = "EXTENSION", requires = "to")]
         by: Option<String>,
     },
-    /// Listen to a talk at your own phone; again with another flag to change how
+    /// Silently monitor a call from your phone; repeat with another flag to switch mode
     Listen(ListenArgs),
-    /// The same as `call listen --whisper`
+    /// Coach the agent (same as `call listen --whisper`)
     Whisper(ListenAt),
-    /// The same as `call listen --join`
+    /// Barge in (same as `call listen --join`)
     Barge(ListenAt),
-    /// The same as `call listen --take-over`
+    /// Take over from the agent (same as `call listen --take-over`)
     TakeOver(ListenAt),
-    /// Ask the other party of a talk for secret digits, which nobody hears; `call reconnect` takes that back
+    /// Start secure DTMF capture from the other party; `call reconnect` cancels it
+    #[command(visible_alias = "secure-dtmf")]
     Secret {
-        /// The call
+        /// Call ID
         id: String,
-        /// Which ones, as the site names them, unless there is only one kind
+        /// Capture name in the site configuration; optional if there is only one
         secret: Option<String>,
     },
-    /// Park a party of a talk until somebody dials the place
+    /// Park a call; dial the parking slot to retrieve it
     Park {
-        /// The call
+        /// Call ID
         id: String,
-        /// The parking place, unless the first free one will do
-        #[arg(long, value_name = "PLACE")]
+        /// Parking slot; defaults to the first free one
+        #[arg(long, value_name = "SLOT")]
         at: Option<String>,
-        /// The extension that parks the other party and leaves, unless it is the called one
+        /// Extension that parks the call; defaults to the called party
         #[arg(long, value_name = "EXTENSION")]
         by: Option<String>,
     },
-    /// Record a talk from now on
+    /// Start recording a call
     Record {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Pause the recording of a call
+    /// Pause call recording
     Pause {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Resume the recording of a call
+    /// Resume call recording
     Resume {
-        /// The call
+        /// Call ID
         id: String,
     },
-    /// Give a waiting caller an extra score, added to queue weight and waiting time
+    /// Boost a queued call's priority; the score is added to queue weight and wait time
     Prioritize {
-        /// The call
+        /// Call ID
         id: String,
-        /// The score
+        /// Score to add
         #[arg(allow_negative_numbers = true)]
         weight: i64,
     },
-    /// Note how the customer has answered the offer on the card, during the talk or afterwards
+    /// Log the customer's response to the screen pop offer, during or after the call
     Offer {
-        /// The call
+        /// Call ID
         id: String,
-        /// The answer
+        /// Customer's response
         #[arg(value_parser = ["taken", "declined"])]
         result: String,
     },
-    /// Write down what the customer of a call may buy, during the talk or afterwards. An empty value takes one away
+    /// Log a sales lead, during or after the call. An empty value clears a field
     Lead {
-        /// The call
+        /// Call ID
         id: String,
-        /// How serious it is, such as warm
-        #[arg(long, value_name = "WORD", required_unless_present_any = ["product", "note", "next", "owner"])]
+        /// Interest level, such as warm
+        #[arg(long, value_name = "LEVEL", required_unless_present_any = ["product", "note", "next", "owner"])]
         interest: Option<String>,
-        /// The product, by its id
+        /// Product ID
         #[arg(long, value_name = "ID")]
         product: Option<String>,
-        /// A note
+        /// Note text
         #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
         note: Option<String>,
-        /// The day on which somebody is to go on with it, or in how many days
+        /// Follow-up date, or number of days from now
         #[arg(long, value_name = "DAY")]
         next: Option<String>,
-        /// The agent who is to do so; with a day the one who has the talk, unless given
+        /// Follow-up agent; with --next, defaults to the agent on the call
         #[arg(long, value_name = "AGENT")]
         owner: Option<String>,
     },
-    /// Reserve a waiting caller for one agent, for as long as the queue allows
+    /// Reserve a queued call for a preferred agent, up to the queue's time limit
     Prefer {
-        /// The call
+        /// Call ID
         id: String,
-        /// The agent
+        /// Agent ID
         agent: String,
     },
 }
@@ -167,9 +171,9 @@ pub enum CallVerb {
 /// The talk that a supervisor wants to hear, and the phone for it.
 #[derive(Debug, clap::Args)]
 pub struct ListenAt {
-    /// The call
+    /// Call ID
     pub id: String,
-    /// The extension of your phone, which rings
+    /// Your extension, which will ring
     #[arg(long, value_name = "EXTENSION")]
     pub at: String,
 }
@@ -180,13 +184,13 @@ pub struct ListenArgs {
     /// The talk and the phone.
     #[command(flatten)]
     pub to: ListenAt,
-    /// Be heard by the agent alone
+    /// Whisper: only the agent hears you
     #[arg(long, group = "how")]
     pub whisper: bool,
-    /// Be heard by everybody
+    /// Barge: all parties hear you
     #[arg(long, group = "how")]
     pub join: bool,
-    /// Talk in the place of the agent, whose phone is let go
+    /// Take over the call and disconnect the agent
     #[arg(long, group = "how")]
     pub take_over: bool,
 }

@@ -17,29 +17,30 @@ const NAMED: usize = 20;
 /// Verbs of campaigns.
 #[derive(Debug, Subcommand)]
 pub enum CampaignVerb {
-    /// List all with their figures
+    /// List campaigns with their statistics
     List(AnyList),
-    /// Show one
+    /// Show a campaign
     Show {
-        /// Its name
+        /// Campaign name
         name: String,
     },
-    /// Say how many customers its rule is about, who they are and why, without calling anybody
+    /// Preview which customers match the campaign's rule and why, without dialling
+    #[command(visible_alias = "preview")]
     Try {
-        /// Its name
+        /// Campaign name
         name: String,
-        /// Name so many people (20 by default)
+        /// Maximum customers to list (default 20)
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Stop it for a while; calls that were begun go on
+    /// Pause a campaign; active calls continue
     Pause {
-        /// Its name
+        /// Campaign name
         name: String,
     },
-    /// Let it go on
+    /// Resume a campaign
     Resume {
-        /// Its name
+        /// Campaign name
         name: String,
     },
 }
@@ -104,7 +105,7 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
             break;
         }
         if session.output == Output::Table {
-            eprintln!("{} customers looked at", all.customers);
+            eprintln!("{} customers scanned", all.customers);
         }
     }
     if session.output != Output::Table {
@@ -113,13 +114,13 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
     }
     let (customers, found, callable) = (all.customers, all.found, all.callable);
     session.print(&format!(
-        "{customers} customers, {found} are meant, {callable} of them would be called\n\n"
+        "{found} of {customers} customers match, {callable} would be called\n\n"
     ))?;
     let people: Vec<Value> = all.people.iter().map(person).collect();
     let mut text = render::list(session.output, &shape::CAMPAIGN_PERSON, &people);
     let more = found.saturating_sub(u64::try_from(people.len()).unwrap_or(u64::MAX));
     if more > 0 {
-        text.push_str(&format!("{more} more: see --limit\n"));
+        text.push_str(&format!("{more} more: use --limit\n"));
     }
     session.print(&text)
 }

@@ -41,7 +41,7 @@ const COLUMNS: [(&str, u8, &str, Form); 15] = [
 /// Verbs of cases.
 #[derive(Debug, clap::Subcommand)]
 pub enum CaseVerb {
-    /// List those that are not closed, the earliest dates first
+    /// List unresolved cases, earliest due first
     List {
         /// The cases.
         #[command(flatten)]
@@ -50,77 +50,76 @@ pub enum CaseVerb {
         #[command(flatten)]
         order: Order,
     },
-    /// Show one with its notes
+    /// Show a case and its notes
     Show {
-        /// The case, as the list names it under CASE
+        /// Case ID (the CASE column)
         id: String,
     },
     /// Open a case
     Open(Box<OpenArgs>),
-    /// Give a case to another owner
+    /// Reassign a case
     Assign {
-        /// The case
+        /// Case ID
         id: String,
-        /// The new owner: an agent, or team:NAME or queue:NAME
+        /// New owner: an agent, team:NAME or queue:NAME
         owner: String,
     },
-    /// Go on to the next step of a case, or to another one
+    /// Move a case to its next step, or to a named step
     Step {
-        /// The case
+        /// Case ID
         id: String,
-        /// The title of the step; the next one unless given
+        /// Step title; defaults to the next step
         title: Option<String>,
     },
     /// Close a case
     Close {
-        /// The case
+        /// Case ID
         id: String,
-        /// How it ended
+        /// Resolution note
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
     },
-    /// Open a closed case again, with a new date
+    /// Reopen a case with a new due date
     Reopen {
-        /// The case
+        /// Case ID
         id: String,
-        /// Why
+        /// Reason for reopening
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
     },
     /// Add a note to a case
     Note {
-        /// The case
+        /// Case ID
         id: String,
-        /// The note
+        /// Note text
         #[arg(required = true)]
         text: Vec<String>,
     },
-    /// Change a case: subject, state, due, call_back, customer; other keys are fields of its kind
+    /// Edit a case: `subject`, `state`, `due`, `call_back`, `customer` or a field of its case type
     Edit {
-        /// The case
+        /// Case ID
         id: String,
-        /// Change it only if it has this version
+        /// Update only if the current version matches
         #[arg(long, value_name = "N")]
         version: Option<u64>,
-        /// Texts to set; an empty value removes a field
+        /// Fields to set; an empty value removes a field
         #[arg(value_name = "KEY=VALUE", required = true)]
         changes: Vec<String>,
     },
-    /// Show what was changed about a case, when and by whom
+    /// Show a case's change history
     History {
-        /// The case
+        /// Case ID
         id: String,
-        /// The case as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        /// Show the case as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
     },
-    /// Count cases: which product makes people call
+    /// Count cases by group, for example by product
     Count(CountArgs),
-    /// Open a case for each row of a table with the columns kind, subject, customer, number, client, owner, due,
-    /// call_back, note and the fields of the kinds. Exit code 1 if rows were refused; they are written into a file of
-    /// their own
+    /// Import cases from a file with the columns `kind`, `subject`, `customer`, `number`, `client`, `owner`, `due`,
+    /// `call_back`, `note` and any case type fields. Rejected rows go to a separate file and cause exit code 1
     Import(CaseTable),
-    /// Write them into a file for Excel (.xlsx or .csv): those that `case list` shows with the same options, however many
+    /// Export all matching cases to .xlsx or .csv; takes the same filters as `case list`
     Export {
         /// The file.
         #[command(flatten)]
@@ -129,11 +128,12 @@ pub enum CaseVerb {
         #[command(flatten)]
         wanted: ListArgs,
     },
-    /// List the kinds of case with their dates, steps and fields
+    /// List case types with their deadlines, steps and fields
+    #[command(visible_alias = "types")]
     Kinds,
-    /// Delete a case with its history
+    /// Delete a case and its history
     Delete {
-        /// The case
+        /// Case ID
         id: String,
     },
 }
@@ -141,28 +141,28 @@ pub enum CaseVerb {
 /// Selects cases.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
-    /// Those for which the agent whose token is used works, with the team and queues
+    /// Only cases of the token's agent, including their team and queues
     #[arg(long)]
     mine: bool,
-    /// Those of this owner: an agent, team:NAME, queue:NAME, or nobody
+    /// Filter by owner: an agent, team:NAME, queue:NAME or `nobody`
     #[arg(long, value_name = "OWNER", conflicts_with = "mine")]
     owner: Option<String>,
-    /// Those of this kind, such as complaint
-    #[arg(long, value_name = "KIND")]
+    /// Filter by case type, such as complaint
+    #[arg(long, value_name = "TYPE")]
     kind: Option<String>,
-    /// Those in this state
+    /// Filter by state
     #[arg(long, value_name = "STATE", value_parser = ["open", "waiting", "closed", "all"])]
     state: Option<String>,
-    /// Those for which this customer waits, by id, number or name
+    /// Filter by customer ID, number or name
     #[arg(long, value_name = "CUSTOMER")]
     customer: Option<String>,
-    /// Those that should have been closed already
+    /// Only overdue cases
     #[arg(long)]
     overdue: bool,
-    /// Those for this client company
+    /// Filter by client
     #[arg(long, value_name = "NAME")]
     client: Option<String>,
-    /// At most this many; 100 by default, and all in a file
+    /// Maximum rows (default 100; unlimited for exports)
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
 }
@@ -170,35 +170,35 @@ pub struct ListArgs {
 /// A new case.
 #[derive(Debug, clap::Args)]
 pub struct OpenArgs {
-    /// The kind, such as complaint
+    /// Case type, such as complaint
     kind: String,
-    /// The matter in a line
+    /// One-line subject
     subject: Vec<String>,
-    /// The customer who waits, by id or number
+    /// Customer ID or number
     #[arg(long, value_name = "CUSTOMER")]
     customer: Option<String>,
-    /// The call from which it comes; customer and number are then known
+    /// Originating call, which supplies the customer and number
     #[arg(long, value_name = "CALL")]
     call: Option<String>,
-    /// The number to call back, if the customer is not known
+    /// Callback number, if the customer is unknown
     #[arg(long, value_name = "NUMBER")]
     number: Option<String>,
-    /// The client company
+    /// Client name
     #[arg(long, value_name = "NAME")]
     client: Option<String>,
-    /// The owner: an agent, team:NAME or queue:NAME; otherwise as the kind says
+    /// Owner: an agent, team:NAME or queue:NAME; the case type sets the default
     #[arg(long, value_name = "OWNER")]
     owner: Option<String>,
-    /// When it has to be closed: 2026-11-24, "2026-11-24 12:00", or "3 days"; otherwise as the kind says
+    /// Due date: 2026-11-24, "2026-11-24 12:00" or "3 days"; the case type sets the default
     #[arg(long, value_name = "TIME")]
     due: Option<String>,
-    /// When the customer was promised a call; now will do
+    /// Promised callback time, or `now`
     #[arg(long, value_name = "TIME")]
     call_back: Option<String>,
-    /// The first note
+    /// Initial note
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
-    /// A field of the kind, such as product=WM-7; may be repeated
+    /// Case type field, such as product=WM-7; repeatable
     #[arg(long = "field", value_name = "KEY=VALUE")]
     fields: Vec<String>,
 }
@@ -206,17 +206,17 @@ pub struct OpenArgs {
 /// Selects the cases that are counted.
 #[derive(Debug, clap::Args)]
 pub struct CountArgs {
-    /// The thing by which they are counted
-    #[arg(long, value_name = "WHAT", default_value = "kind",
+    /// Field to group by
+    #[arg(long, value_name = "FIELD", default_value = "kind",
         value_parser = ["kind", "product", "owner", "client"])]
     by: String,
-    /// Beginning of the period: 2026-11-22, "2026-11-22 09:00", or 7d for a week ago; 30 days ago by default
+    /// Start time: 2026-11-22, "2026-11-22 09:00", or 7d for a week ago; defaults to 30 days ago
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// Its end; now by default
+    /// End time; defaults to now
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
-    /// A line for each day
+    /// Break down by day
     #[arg(long)]
     days: bool,
 }
@@ -296,8 +296,8 @@ fn path_to(id: &str) -> String {
 fn pair(change: &str) -> Result<(&str, &str), Failure> {
     let pair = change.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.ok_or_else(|| Failure::Usage {
-        what: format!("\"{change}\" is no change"),
-        next: "write KEY=VALUE, such as product=WM-7; KEY= takes a value away".to_owned(),
+        what: format!("invalid assignment \"{change}\""),
+        next: "use KEY=VALUE, such as product=WM-7; KEY= clears a value".to_owned(),
     })
 }
 
@@ -411,9 +411,9 @@ fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Fail
         session.localise(&shape::CASE, &mut cases);
         let mut text = render::list(session.output, &shape::CASE, &cases);
         if after.is_some() && session.output == Output::Table {
-            text.push_str("there are more: see --limit\n");
+            text.push_str("more results available: use --limit\n");
         } else if after.is_some() {
-            tell_of_cut(session.output, asked.limit, "more at once: --limit N");
+            tell_of_cut(session.output, asked.limit, "use --limit N for more");
         }
         Ok(text)
     })

@@ -34,12 +34,12 @@ pub(super) const REASON: &str = "reason";
 /// A table of cases.
 #[derive(Debug, clap::Args)]
 pub struct CaseTable {
-    /// The file: an Excel workbook (.xlsx), or CSV as Excel saves it
+    /// Excel workbook (.xlsx) or CSV file
     file: PathBuf,
-    /// The kind of the cases, if the table has no column for it
-    #[arg(long, value_name = "KIND")]
+    /// Case type, if the file has no `kind` column
+    #[arg(long, value_name = "TYPE")]
     kind: Option<String>,
-    /// Encoding of a CSV file, such as gb18030; guessed unless given
+    /// CSV encoding, such as gb18030; auto-detected by default
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
 }
@@ -49,7 +49,7 @@ pub(super) type Left = (Vec<String>, String);
 
 fn unreadable(place: impl std::fmt::Display, why: impl std::fmt::Display) -> Failure {
     Failure::CustomerFile {
-        what: format!("cannot read the table: {why}"),
+        what: format!("cannot read the file: {why}"),
         place: place.to_string(),
     }
 }
@@ -61,7 +61,7 @@ pub fn run(session: &Session, asked: &CaseTable) -> Result<Exit, Failure> {
     let mut rows = read(path, asked.encoding.as_deref())?.into_iter();
     let heading = rows
         .next()
-        .ok_or_else(|| unreadable(path.display(), "it is empty"))?;
+        .ok_or_else(|| unreadable(path.display(), "file is empty"))?;
     let columns = heading.iter().map(|name| column(name, &kinds));
     let columns: Result<Vec<String>, String> = columns.collect();
     let first = format!("{}:1", path.display());
@@ -70,7 +70,7 @@ pub fn run(session: &Session, asked: &CaseTable) -> Result<Exit, Failure> {
     let (mut opened, mut left, mut is_silent) = (0u64, Vec::<Left>::new(), false);
     for row in rows {
         if is_silent {
-            left.push((row, "it was not sent".to_owned()));
+            left.push((row, "not sent".to_owned()));
             continue;
         }
         let mut wish = wish(&columns, &row, &kinds);
@@ -81,7 +81,7 @@ pub fn run(session: &Session, asked: &CaseTable) -> Result<Exit, Failure> {
                 is_silent = failure.exit() == Exit::Unreachable;
                 let why = match failure {
                     Failure::NoAnswer { .. } => {
-                        "no answer: look whether the case is there".to_owned()
+                        "no response: check whether the case was created".to_owned()
                     }
                     failure => failure.to_string(),
                 };
@@ -143,7 +143,7 @@ fn column(heading: &str, kinds: &[CaseKind]) -> Result<String, String> {
     field.map(|field| field.name.clone()).ok_or_else(|| {
         let own = OWN.join(", ");
         format!(
-            "cases have no column \"{heading}\"; there are {own}, and the fields of their kinds"
+            "unknown column \"{heading}\"; expected {own} or a case type field"
         )
     })
 }

@@ -23,54 +23,54 @@ use crate::{limits, text};
 /// Conditions that the records must meet.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Selection {
-    /// The newest N, newest first
+    /// Only the latest N calls, newest first
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,
-    /// Calls that began then or later: 2026-11-22 or "2026-11-22 09:00" by the site's clock,
-    /// RFC 3339, or 10m for ten minutes ago
+    /// Earliest call start: 2026-11-22 or "2026-11-22 09:00" in the site's time zone, RFC 3339, or 10m for ten
+    /// minutes ago
     #[arg(long, value_name = "TIME")]
     pub from: Option<String>,
-    /// Calls that began before this
+    /// Latest call start (exclusive)
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Calls from or to this number: the whole one, in national or international form
+    /// Filter by full calling or called number, in national or international format
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
-    /// Calls of this queue, by its name or the beginning of it
+    /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
-    /// Calls this agent answered or was offered: by id, name or the beginning of one
+    /// Calls answered by or offered to this agent (ID, name or prefix)
     #[arg(long, value_name = "AGENT")]
     pub agent: Option<String>,
-    /// The same for the present members of this team
+    /// Calls answered by or offered to this team's current members
     #[arg(long, value_name = "NAME")]
     pub team: Option<String>,
-    /// Calls with this customer, by id, number or name
+    /// Filter by customer ID, number or name
     #[arg(long, value_name = "CUSTOMER")]
     pub customer: Option<String>,
-    /// Calls whose callers gave up (abandoned) before an answer
+    /// Only abandoned calls
     #[arg(long)]
     pub gave_up: bool,
-    /// Calls that came or went over this trunk, as on the bill of its carrier
+    /// Filter by inbound or outbound trunk, to reconcile a carrier's bill
     #[arg(long, value_name = "NAME")]
     pub trunk: Option<String>,
-    /// Calls answered for this client company
+    /// Filter by client
     #[arg(long, value_name = "NAME")]
     pub client: Option<String>,
-    /// Calls that a figure counts, such as answered_late; queue, agent and times are then those of the
-    /// figure
-    #[arg(long, value_name = "FIGURE")]
+    /// Calls counted in a statistic, such as `answered_late`; queue, agent and time filters then apply to the
+    /// statistic
+    #[arg(long, value_name = "STATISTIC")]
     pub counted: Option<String>,
-    /// Calls with this outcome, or with one below it
+    /// Filter by outcome (disposition code), including sub-outcomes
     #[arg(long, value_name = "NAME")]
     pub outcome: Option<String>,
-    /// Calls of the monthly statement of --client: those that ended in this month, such as 2026-11
+    /// Calls on the monthly statement of --client, by the month they ended, such as 2026-11
     #[arg(long, value_name = "MONTH", requires = "client")]
     pub month: Option<String>,
-    /// Of these, the calls that a figure of the statement counts, such as contacts
-    #[arg(long, value_name = "FIGURE", requires = "month")]
+    /// With --month, only calls counted in this statement item, such as contacts
+    #[arg(long, value_name = "STATISTIC", requires = "month")]
     pub statement: Option<String>,
-    /// Show only the last four digits of numbers outside, for somebody who is not to see them
+    /// Mask all but the last four digits of external numbers
     #[arg(long)]
     pub hide_numbers: bool,
 }
@@ -81,14 +81,13 @@ pub struct ListArgs {
     /// The conditions.
     #[command(flatten)]
     pub selection: Selection,
-    /// At most this many (100 by default)
+    /// Maximum rows (default 100)
     #[arg(long, value_name = "N", conflicts_with = "last")]
     pub limit: Option<usize>,
-    /// Go on with older records: cursor of the last one read
+    /// Page back to CDRs older than this cursor
     #[arg(long, value_name = "CURSOR")]
     pub before: Option<String>,
-    /// Read forward instead, oldest first, from the record after this cursor; "" begins with the
-    /// oldest
+    /// Page forward from this cursor, oldest first; "" starts at the oldest CDR
     #[arg(long, value_name = "CURSOR", conflicts_with_all = ["last", "before"])]
     pub after: Option<String>,
     /// Order and time.
@@ -99,12 +98,12 @@ pub struct ListArgs {
 /// Selects records for a file.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
-    /// The file: its name ends in .xlsx or .csv. It is replaced if it exists
+    /// Output file (.xlsx or .csv); overwritten if it exists
     pub file: PathBuf,
     /// The conditions.
     #[command(flatten)]
     pub selection: Selection,
-    /// Separator of a CSV file; by default the one that Excel expects in the site's time zone
+    /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
     #[arg(long, value_enum)]
     pub separator: Option<Separator>,
 }
@@ -277,8 +276,8 @@ fn in_full(mut record: Value, zone: &TimeZone) -> String {
         let status = one["status"].as_u64().unwrap_or_default();
         let words = match status {
             200 => "done",
-            482 => "to a party of this talk",
-            487 => "given up",
+            482 => "target already in the call",
+            487 => "cancelled",
             _ => reason(status, 0),
         };
         one["status"] = format!("{status} {words}").trim_end().into();
@@ -343,7 +342,7 @@ fn explain(record: &mut Value) {
     let is_unreached = is_callback && record["disposition"] == "no_answer";
     let words = match status {
         // The agent has hung up, or the customer has called meanwhile.
-        487 if is_unreached => "487 given up by the exchange".to_owned(),
+        487 if is_unreached => "487 cancelled by the PBX".to_owned(),
         _ => told(status, number("q850").unwrap_or(0)),
     };
     record["sip_status"] = words.into();
@@ -361,29 +360,29 @@ fn reason(status: u64, q850: u64) -> &'static str {
     match (status, q850) {
         (403, 29 | 47 | 63) => "too many calls",
         (403, 50) => "limit reached",
-        (403, 52) => "number closed",
+        (403, 52) => "number barred",
         (403, 57) => "not encrypted",
-        (403, 58) => "closed at this time",
+        (403, 58) => "barred at this time",
         (403, _) => "not allowed",
         (404, _) => "unknown number",
-        (408, _) => "no reply",
+        (408, _) => "request timeout",
         (414, _) => "number too long",
-        (480, 1) => "forwarded to nobody",
+        (480, 1) => "invalid forwarding target",
         (480, 19) => "no answer",
         (480, 20) => "no phone registered",
         (480, 21) => "closed",
         (480, 31) => "queue removed",
-        (480, 85) => "nothing there",
-        (480, _) => "not reached",
+        (480, 85) => "no call to retrieve",
+        (480, _) => "unavailable",
         (484, _) => "incomplete number",
-        (486, 47 | 84) => "no parking place",
+        (486, 47 | 84) => "no parking slot",
         (486, _) => "busy",
-        (487, _) => "caller gave up",
-        (488, 57) => "sound not encrypted",
-        (488, 58) => "phone refused sound in the clear",
+        (487, _) => "caller cancelled",
+        (488, 57) => "SRTP required",
+        (488, 58) => "phone rejected unencrypted RTP",
         (488, _) => "no common codec",
-        (503, 8) => "channel taken for an emergency",
-        (503, 34) => "no channel free",
+        (503, 8) => "pre-empted by an emergency call",
+        (503, 34) => "all channels busy",
         (503, _) => "out of service",
         _ => "",
     }
@@ -402,7 +401,7 @@ fn tell_of_more(output: Output, newest_first: bool, is_cut: bool, next: &str) {
             let more = json!({ "more": { "records": which, "next": format!("{option} {next}") } });
             eprint!("{}", render::json_line(&more));
         }
-        Output::Table => eprintln!("{which} records: {option} {next}; more at once: --limit N"),
+        Output::Table => eprintln!("{which} records: {option} {next}; use --limit N for more"),
         Output::Csv if is_cut => eprintln!("{which} records: {option} {next}"),
         Output::Json | Output::Csv => {}
     }
@@ -440,7 +439,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let zone = pages.zone.iana_name().unwrap_or("UTC");
     if session.output == Output::Table {
         let file = text::clean(&file);
-        return session.print(&format!("{count} calls in {file}, times of {zone}\n"));
+        return session.print(&format!("exported {count} calls to {file} (time zone {zone})\n"));
     }
     let done = json!({ "file": file, "records": count, "timezone": zone });
     session.one(&shape::EXPORTED, &done)
@@ -464,14 +463,14 @@ mod tests {
             (200, 16, "200"),
             (404, 1, "404 unknown number"),
             (403, 21, "403 not allowed"),
-            (403, 52, "403 number closed"),
+            (403, 52, "403 number barred"),
             (480, 20, "480 no phone registered"),
-            (480, 1, "480 forwarded to nobody"),
-            (480, 0, "480 not reached"),
+            (480, 1, "480 invalid forwarding target"),
+            (480, 0, "480 unavailable"),
             (486, 17, "486 busy"),
-            (488, 58, "488 phone refused sound in the clear"),
+            (488, 58, "488 phone rejected unencrypted RTP"),
             (488, 65, "488 no common codec"),
-            (503, 34, "503 no channel free"),
+            (503, 34, "503 all channels busy"),
         ] {
             let mut record = json!({ "sip_status": status, "q850": q850 });
             explain(&mut record);

@@ -26,127 +26,130 @@ pub const CUSTOMER: &str = "customer";
 /// Verbs of customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
-    /// Import a table with the columns id, name, tier, tags, number, owner, client; other columns
-    /// become fields. Exit code 1 if rows were refused; the others are taken. For their past contacts
-    /// see `record import contact`
+    /// Import customers from a file with the columns id, name, tier, tags, number, owner, client; other columns
+    /// become custom fields. Rejected rows are skipped and cause exit code 1. For contact history, see `record
+    /// import contact`
     Import(ImportArgs),
-    /// Write all of them into a file for Excel (.xlsx or .csv), which can be imported again
+    /// Export all customers to a re-importable .xlsx or .csv file
     Export(ExportArgs),
-    /// List the tables of customers that the exchange copies by itself, with their progress
+    /// List CRM syncs and their progress
+    #[command(visible_alias = "syncs")]
     Copies,
-    /// Copy such a table now, as a whole
+    /// Start a full CRM sync now
+    #[command(visible_alias = "sync")]
     Copy {
-        /// Its name in the site
+        /// CRM sync name
         name: String,
     },
-    /// List the rows of such a table that were refused, with the reason, a thousand at a time
+    /// List the rows a CRM sync rejected, with reasons, 1,000 per page
+    #[command(visible_alias = "rejected")]
     Refused {
-        /// Its name in the site
+        /// CRM sync name
         name: String,
-        /// Number of the last row already read
+        /// Start after this row number
         #[arg(long, value_name = "ROW")]
         after: Option<u64>,
     },
-    /// Ask the company's own system which customer has a number, and show how the answer is understood;
-    /// nothing is stored
+    /// Look up a number in an external CRM and show the parsed response, without storing it
     Fetch {
-        /// The number
+        /// Phone number
         number: String,
-        /// The system, by its name in the site, if there are several
+        /// External CRM name, if several are configured
         #[arg(long, value_name = "NAME")]
         crm: Option<String>,
     },
-    /// Show how many customers have come how far: key fields known, in a segment, worth something, with an offer
+    /// Show the customer funnel: key fields complete, segmented, valued, with an offer
+    #[command(visible_alias = "funnel")]
     Steps {
-        /// Only customers of this client company
+        /// Filter by client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
     },
-    /// List them
+    /// List customers
     List {
-        /// Customers with this number
+        /// Filter by phone number
         #[arg(long, value_name = "N")]
         number: Option<String>,
-        /// Customers in whose name a word begins with this text; of Chinese names any part
+        /// Filter by the prefix of any word in the name, or any substring of a Chinese name
         #[arg(long, value_name = "TEXT")]
         name: Option<String>,
-        /// Customers of this segment
+        /// Filter by segment
         #[arg(long, value_name = "NAME", conflicts_with_all = ["number", "name"])]
         segment: Option<String>,
-        /// Id of the last customer already read
+        /// Start after this customer ID
         #[arg(long, value_name = "ID")]
         after: Option<String>,
-        /// At most this many (100 by default)
+        /// Maximum rows (default 100)
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Show one with the latest contacts
+    /// Show a customer and their recent contacts
     Show {
-        /// The customer, by id or name
+        /// Customer ID or name
         id: String,
     },
-    /// Change a customer: name, tier, tags, number, owner, client; other keys are fields
+    /// Edit a customer: name, tier, tags, number, owner, client or a custom field
     Edit {
-        /// The customer
+        /// Customer ID
         id: String,
         /// Create a new customer
         #[arg(long)]
         new: bool,
-        /// Change it only if it has this version
+        /// Update only if the current version matches
         #[arg(long, value_name = "N", conflicts_with = "new")]
         version: Option<u64>,
         /// Fields to set; an empty value removes a field
         #[arg(value_name = "KEY=VALUE", required = true)]
         changes: Vec<String>,
     },
-    /// Show what was changed about a customer, when and by whom
+    /// Show a customer's change history
     History {
-        /// The customer
+        /// Customer ID
         id: String,
-        /// The customer as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        /// Show the customer as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
     },
-    /// Make one customer of two who are the same person: numbers, contacts, purchases, cases, calls for campaigns and
-    /// history go over, and the id of the first leads to the second
+    /// Merge duplicate customers: numbers, contacts, purchases, cases, campaign tasks and history move to the
+    /// second, and the first ID redirects to it
     Merge(MergeArgs),
-    /// Remove a customer together with the timeline, the records and the history
+    /// Delete a customer with their timeline, records and history
     Remove {
-        /// The customer
+        /// Customer ID
         id: String,
-        /// Ask nothing. Without a terminal nothing is asked anyway
+        /// Skip confirmation; implied without a terminal
         #[arg(long)]
         yes: bool,
     },
-    /// Write everything that the exchange has about somebody into a ZIP file: a page to read, the same for
-    /// programs, and recordings
+    /// Export a person's data (GDPR access request) as a ZIP file: a readable page, machine-readable data and
+    /// recordings
     #[command(allow_missing_positional = true)]
     Data {
-        /// The customer
+        /// Customer ID
         #[arg(required_unless_present = "number", conflicts_with = "number")]
         id: Option<String>,
-        /// Somebody who is no customer, by number
+        /// Phone number of a person without a customer record
         #[arg(long, value_name = "N")]
         number: Option<String>,
-        /// The file; it is replaced if it exists
+        /// Output file; overwritten if it exists
         #[arg(value_name = "FILE.zip")]
         file: PathBuf,
     },
-    /// Forget somebody for good: at once in all rows, within a day on the disks of all nodes. Records of calls stay,
-    /// without the person
+    /// Permanently erase a person (GDPR): from the database immediately, from all nodes' disks within a day. CDRs
+    /// are anonymised
     Erase {
-        /// The customer
+        /// Customer ID
         #[arg(required_unless_present = "number", conflicts_with = "number")]
         id: Option<String>,
-        /// Somebody who is no customer, by number
+        /// Phone number of a person without a customer record
         #[arg(long, value_name = "N")]
         number: Option<String>,
-        /// Ask nothing, and go ahead although something is still to be done for this person; needed without a terminal
+        /// Skip confirmation and erase even if work is pending for this person; required without a terminal
         #[arg(long)]
         yes: bool,
     },
-    /// Show how far erasures have come: nodes that have confirmed them, and backups that still have the person; of
-    /// those that all nodes have confirmed, the newest 100
+    /// Show erasure progress: node confirmations and backups that still hold the data. Fully confirmed erasures are
+    /// limited to the latest 100
     Erasures,
 }
 
@@ -181,7 +184,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Remove { id, yes } => {
             if !yes && is_somebody_there() {
                 let people = people(session, Some(&id), None)?;
-                let question = format!("{people}\nRemove this customer with all records?");
+                let question = format!("{people}\nDelete this customer and all their records?");
                 if !agreed(&question)? {
                     session.print("nothing was removed\n")?;
                     return Ok(Exit::Refused);
@@ -212,7 +215,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Copy { name } => {
             let path = format!("/v1/copies/{}/run", segment(&name));
             session.client.post(&path, &serde_json::json!({}))?;
-            session.print("it begins within some seconds; see `strowger customer copies`\n")
+            session.print("sync starts in a few seconds; see `strowger customer syncs`\n")
         }
         CustomerVerb::Refused { name, after } => {
             let import = format!("copy:{name}");
@@ -252,7 +255,7 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
     session.one(&shape::CARD_TEST, &tested)?;
     if let Some(Value::Array(doubts)) = doubts {
         for doubt in &doubts {
-            session.print(&format!("look at this: {}\n", render::cell("", doubt)))?;
+            session.print(&format!("warning: {}\n", render::cell("", doubt)))?;
         }
     }
     Ok(match tested.get("outcome").and_then(Value::as_str) {
@@ -295,9 +298,9 @@ fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
         Meant::One(id) => Ok(Some(id.to_owned())),
         Meant::Nothing => Ok(None),
         Meant::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} customers fit \"{}\"", fitting.len(), clean(wanted)),
+            what: format!("{} customers match \"{}\"", fitting.len(), clean(wanted)),
             next: format!(
-                "name one by its id: {}; `strowger customer list --name` has them all",
+                "specify an ID: {}; `strowger customer list --name` lists all matches",
                 clean(&choices(&fitting))
             ),
         }),
@@ -367,8 +370,8 @@ fn edit(
     for change in changes {
         let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
             return Err(Failure::Usage {
-                what: format!("\"{change}\" is no change"),
-                next: "write KEY=VALUE, such as tier=vip; KEY= takes a value away".to_owned(),
+                what: format!("invalid assignment \"{change}\""),
+                next: "use KEY=VALUE, such as tier=vip; KEY= clears a value".to_owned(),
             });
         };
         patch.set(key, text);

@@ -11,16 +11,16 @@ use crate::render::shape;
 /// Verbs of dead letters.
 #[derive(Debug, Subcommand)]
 pub enum DeadLetterVerb {
-    /// List them, oldest first, with the receiver's response
+    /// List dead letters with the receiver's response, oldest first
     List(AnyList),
-    /// Send them again; those rejected again return to the list
+    /// Resend dead letters; any rejected again return to the list
     Resend {
-        /// The id of one dead letter, or the name of a webhook or CRM
+        /// Dead letter ID, or webhook or CRM name
         selector: String,
     },
-    /// Delete them without sending
+    /// Discard dead letters without sending
     Discard {
-        /// The id of one dead letter, or the name of a webhook or CRM
+        /// Dead letter ID, or webhook or CRM name
         selector: String,
     },
 }

@@ -52,7 +52,7 @@ impl Check {
         if self.outcome == Outcome::Fine && !silent.is_empty() {
             self.outcome = Outcome::Unknown;
             self.detail = format!(
-                "no response from {}; the others: {}",
+                "no response from {}; other nodes: {}",
                 silent.join(", "),
                 self.detail
             );
@@ -137,7 +137,8 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
                 Outcome::Warning => "warning",
                 Outcome::Wrong => "wrong",
             };
-            json!({ "check": check.name, "result": result, "detail": check.detail })
+            let [name, result] = [check.name, result].map(|value| label(session.output, value));
+            json!({ "check": name, "result": result, "detail": check.detail })
         })
         .collect();
     let text = match session.output {
@@ -210,7 +211,7 @@ fn nodes_answer(nodes: &[Node]) -> Check {
         .collect();
     let name = "nodes are up and answer";
     if wrong.is_empty() && nodes.len() == 2 {
-        let both = "2 of 2; if one fails, no new calls are taken: only three nodes survive that";
+        let both = "2 of 2; one node failure loses quorum and blocks new calls: failover needs three nodes";
         return check(name, &[both.to_owned()], String::new()).counts_as(Outcome::Note);
     }
     check(name, &wrong, format!("{} of {0}", nodes.len()))
@@ -224,7 +225,7 @@ fn one_leader(nodes: &[Node]) -> Check {
         .collect();
     let wrong = match leaders.len() {
         1 => Vec::new(),
-        0 => vec!["none: no majority of the nodes agrees, so no new calls are taken".to_owned()],
+        0 => vec!["no leader: quorum is lost, so new calls are rejected".to_owned()],
         _ => vec![leaders.join(" and ")],
     };
     check("one leader", &wrong, leaders.join(""))
@@ -275,7 +276,7 @@ fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> C
     for node in nodes {
         for (name, end, margin) in [
             (
-                "that",
+                "the certificate",
                 &node.certificate_ends_at,
                 limits::CERTIFICATE_LEFT_MIN,
             ),
@@ -292,15 +293,15 @@ fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> C
                 continue;
             };
             if end < now + margin {
-                wrong.push(format!("{name} of {} ends {}", node.id, shown(&end)));
+                wrong.push(format!("{name} of {} expires {}", node.id, shown(&end)));
             }
             ends.push(end);
         }
     }
     let first = ends.into_iter().min();
     let fine = match first {
-        Some(end) => format!("none ends before {}", shown(&end)),
-        None => "none is in use".to_owned(),
+        Some(end) => format!("earliest expiry {}", shown(&end)),
+        None => "none in use".to_owned(),
     };
     check("certificates last", &wrong, fine)
 }
@@ -310,7 +311,7 @@ const HELD: &str = "service addresses are held";
 
 fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
     if cluster.service_addresses.is_empty() {
-        let none = "none: no site is in force yet; write one and run `strowger site apply FILE`";
+        let none = "no site configuration yet: create one and run `strowger site apply FILE`";
         return check(HELD, &[none.to_owned()], String::new());
     }
     let up = |id: &str| {
@@ -323,14 +324,14 @@ fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
         .iter()
         .filter_map(|address| match &address.node {
             None if address.refused_by.is_empty() => {
-                Some(format!("{} is held by nobody", address.address))
+                Some(format!("{} is unassigned", address.address))
             }
             None => {
                 let why = address.refused_by.join("; ");
-                Some(format!("{} is held by nobody ({why})", address.address))
+                Some(format!("{} is unassigned ({why})", address.address))
             }
             Some(node) if !up(node) => Some(format!(
-                "{} is held by {node}, which is down",
+                "{} is assigned to {node}, which is down",
                 address.address
             )),
             Some(_) => None,
@@ -354,11 +355,11 @@ fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
     let words = |trunk: &Trunk| {
         let answer = trunk.answer.iter().filter(|_| is_refused(trunk));
         let answer = answer.map(|answer| match &trunk.registered {
-            Some(_) => format!("until its registration ends; registrar: {answer}"),
+            Some(_) => format!("until its registration expires; registrar: {answer}"),
             None => format!("registrar: {answer}"),
         });
         let down = trunk.destinations.iter().filter(|to| to.state == "down");
-        let down = down.map(|to| format!("{} does not work", to.uri));
+        let down = down.map(|to| format!("{} is down", to.uri));
         let why: Vec<String> = answer.chain(down).collect();
         let (name, state) = (&trunk.name, &trunk.state);
         if why.is_empty() {
@@ -381,9 +382,9 @@ fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
         return check(TRUNKS, &doubtful, String::new()).counts_as(Outcome::Warning);
     }
     let unknown = trunks.iter().filter(|trunk| trunk.state == "unknown");
-    let unknown = unknown.map(|trunk| format!("{} is not known yet", trunk.name));
+    let unknown = unknown.map(|trunk| format!("{} has no status yet", trunk.name));
     let unknown: Vec<String> = unknown.collect();
-    check(TRUNKS, &unknown, "none is down".to_owned()).counts_as(Outcome::Unknown)
+    check(TRUNKS, &unknown, "no trunks down".to_owned()).counts_as(Outcome::Unknown)
 }
 
 /// The name of the check of trunks.
@@ -401,7 +402,7 @@ fn phones_log_in(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
         refused.push(format!("and {more} more"));
     }
     refused.extend(with_remedy(alarms, "SW0312"));
-    let fine = "none was refused lately".to_owned();
+    let fine = "no recent authentication failures".to_owned();
     check("phones log in", &refused, fine).counts_as(Outcome::Warning)
 }
 
@@ -446,13 +447,13 @@ fn invariants_hold(overview: &Overview) -> Check {
 fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
     let name = "recordings are on two nodes";
     if nodes < 2 {
-        let single = "single node: each recording has one copy".to_owned();
+        let single = "single node: recordings are not replicated".to_owned();
         return check(name, &[single], String::new()).counts_as(Outcome::Note);
     }
     let is_single = |alarm: &&Alarm| ["SW0642", "SW0643"].contains(&alarm.code.as_str());
     let single = alarms.iter().filter(is_single);
     let single: Vec<String> = single.map(|alarm| alarm.what.clone()).collect();
-    let fine = "none has only one copy".to_owned();
+    let fine = "all recordings replicated".to_owned();
     check(name, &single, fine).counts_as(Outcome::Warning)
 }
 
@@ -464,19 +465,18 @@ fn backup_is_new(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check 
         return check(name, &late, String::new()).counts_as(Outcome::Warning);
     }
     let Some(newest) = &cluster.backup_at else {
-        let none = "none yet: `strowgerd backup --to DIR` takes one on a machine of the exchange; the package also \
-                    takes one every night";
+        let none = "no backup yet: run `strowgerd backup --to DIR` on a node; the package also schedules a nightly backup";
         return check(name, &[none.to_owned()], String::new()).counts_as(Outcome::Note);
     };
     let newest = text::local(newest, zone);
     if !cluster.key_saved {
         let told = format!(
-            "the newest is of {newest}, but nobody has saved the key that opens its passwords: run \
-             `strowgerd backup --to FOLDER --key-to FILE`, and keep FILE elsewhere"
+            "latest backup {newest}, but its password encryption key has not been exported: run \
+             `strowgerd backup --to DIR --key-to FILE` and store FILE separately"
         );
         return check(name, &[told], String::new()).counts_as(Outcome::Warning);
     }
-    check(name, &[], format!("the newest is of {newest}"))
+    check(name, &[], format!("latest backup {newest}"))
 }
 
 /// The alarms of one code, each with what to do.
@@ -542,6 +542,37 @@ fn no_alarms(overview: &Overview) -> Check {
         None => Outcome::Note,
     };
     check("no alarms", &alarms, "none".to_owned()).counts_as(outcome)
+}
+
+/// The display form of a check name or result. Scripts match on the JSON and CSV values, so only tables differ.
+fn label(output: Output, value: &str) -> &str {
+    if output != Output::Table {
+        return value;
+    }
+    match value {
+        "URLs given answer" => "API URLs",
+        "nodes are up and answer" => "node status",
+        "one leader" => "leader",
+        "nodes keep up" => "replication lag",
+        "one program version" => "software version",
+        "certificates last" => "certificate expiry",
+        HELD => "service addresses",
+        "offered is the sum of its parts" => "queue statistics",
+        "invariants hold" => "invariants",
+        "phones stay registered" => "registrations",
+        "talks have sound" => "call audio",
+        "callers reach your numbers" => "inbound calls",
+        "recordings are on two nodes" => "recording replication",
+        "recordings have their sound" => "recording files",
+        "a backup is there" => "backup",
+        TRUNKS => "trunks",
+        "phones log in" => "phone authentication",
+        "states are equal" => "state consistency",
+        "no alarms" => "alarms",
+        "fine" => "ok",
+        "wrong" => "failed",
+        other => other,
+    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Fa
         .enable_all()
         .build()
         .map_err(|error| Failure::Terminal {
-            why: format!("no runtime: {error}"),
+            why: format!("cannot start the async runtime: {error}"),
         })?;
     // People read times by the site's clock, programs in UTC.
     let zone = match session.output {

@@ -154,7 +154,7 @@ fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
         .map(|key| format!("{}.{}", key.section, key.name))
         .collect();
     let next = if near.is_empty() {
-        "name a section, such as queue, to see its keys".to_owned()
+        "specify a section, such as queue, to list its keys".to_owned()
     } else {
         format!("did you mean {}?", near.join(", "))
     };
@@ -163,7 +163,7 @@ fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
         status: None,
         problem: Problem {
             code: "SW0202".to_owned(),
-            what: format!("the site file has no key {wanted}"),
+            what: format!("unknown site file key {wanted}"),
             place: None,
             next: Some(next),
         },

@@ -27,9 +27,9 @@ const SHEET_LETTERS: usize = 24;
 /// A file to write.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
-    /// The file: its name ends in .xlsx or .csv. It is replaced if it exists
+    /// Output file (.xlsx or .csv); overwritten if it exists
     pub file: PathBuf,
-    /// Separator of a CSV file; by default the one that Excel expects in the site's time zone
+    /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
     #[arg(long, value_enum)]
     pub separator: Option<Separator>,
 }
@@ -57,7 +57,7 @@ pub fn told(
 ) -> Result<Exit, Failure> {
     let file = asked.file.display().to_string();
     if session.output == Output::Table {
-        return session.print(&format!("{count} rows in {}\n", text::clean(&file)));
+        return session.print(&format!("exported {count} rows to {}\n", text::clean(&file)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
     let done = json!({ "file": file, "records": count, "timezone": zone });

@@ -36,7 +36,7 @@ fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
     let numbers = [&wish.always, &wish.busy, &wish.no_answer, &wish.unreachable];
     let says_something = wish.none || wish.after_s.is_some();
     if !says_something && numbers.iter().all(|number| number.is_none()) {
-        let what = "the command does not say what to forward".to_owned();
+        let what = "no forwarding rule specified".to_owned();
         let next = "add --always, --busy, --no-answer or --unreachable with a number, or --none";
         let next = next.to_owned();
         return Err(Failure::Usage { what, next });
@@ -64,7 +64,7 @@ fn read(path: &Path, replace: bool, dry_run: bool) -> Result<ExtensionImport, Fa
 
 /// The text of a CSV file.
 pub(super) fn read_table(path: &Path) -> Result<String, Failure> {
-    let not_utf8 = |_| "it is not UTF-8; save the table as CSV UTF-8".to_owned();
+    let not_utf8 = |_| "invalid UTF-8; save the file as CSV UTF-8".to_owned();
     read_limited(path, limits::EXTENSIONS_BYTES_MAX)
         .and_then(|bytes| String::from_utf8(bytes).map_err(not_utf8))
         .map_err(|why| Failure::Site {
@@ -93,9 +93,9 @@ fn import(session: &Session, wanted: ExtensionImport) -> Result<Exit, Failure> {
 
 fn text(result: &ExtensionsImported) -> String {
     let what = if result.dry_run {
-        "dry run, nothing changed; in force:"
+        "dry run, nothing changed; active:"
     } else {
-        "in force:"
+        "active:"
     };
     format!(
         "{what} version {}; {} added, {} updated, {} unchanged, {} removed\n",

@@ -24,14 +24,14 @@ const COLUMNS: [(&str, u8, Kind); 4] = [
 /// Verbs of usual questions.
 #[derive(Debug, clap::Subcommand)]
 pub enum FaqVerb {
-    /// List them with how often agents have opened each; with words, those that answer them, best first
+    /// List FAQ entries with view counts, or search them by relevance
     List {
-        /// Words of a question
+        /// Search terms
         words: Vec<String>,
     },
-    /// Write all of them into a CSV file, which `[[faq]]` in a site reads again
+    /// Export the FAQ to a CSV file that `[[faq]]` can load
     Export {
-        /// The file. It is replaced if it exists
+        /// Output file; overwritten if it exists
         #[arg(value_name = "FILE.csv")]
         file: PathBuf,
     },
@@ -118,10 +118,10 @@ fn check(file: &Path) -> Result<(), Failure> {
     }
     Err(Failure::Usage {
         what: format!(
-            "{} is no CSV file, and the site reads no other",
+            "unsupported file type {}: the FAQ format is CSV",
             file.display()
         ),
-        next: "name a file such as faq.csv; spreadsheets open it as well".to_owned(),
+        next: "use a file name such as faq.csv".to_owned(),
     })
 }
 

@@ -17,56 +17,56 @@ use crate::{limits, text};
 /// Selects the subject and the time of figures.
 #[derive(Debug, clap::Args)]
 pub struct FiguresArgs {
-    /// Figures of queues (the default), or of this one, by its name or the beginning of it
+    /// Statistics for all queues (the default), or one by name or prefix
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub queue: Option<Option<String>>,
-    /// Figures of agents, or of this one: by id, name or the beginning of one
+    /// Statistics for all agents, or one by ID, name or prefix
     #[arg(long, value_name = "AGENT", num_args = 0..=1, group = "of")]
     pub agent: Option<Option<String>>,
-    /// Figures of teams, or of this one
+    /// Statistics for all teams, or the named one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub team: Option<Option<String>>,
-    /// Figures of client companies, or of this one
+    /// Statistics for all clients, or the named one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub client: Option<Option<String>>,
-    /// Figures of tiers of customers with a goal for the wait, or of this one
+    /// Statistics for all VIP tiers with a wait target, or the named one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub tier: Option<Option<String>>,
-    /// IVR containment by the menu or flow in which calls start, or for this one, such as menu:main
+    /// IVR containment for all entry menus and flows, or the named one, such as menu:main
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub ivr: Option<Option<String>>,
-    /// Figures of tenants, or of this one
+    /// Statistics for all tenants, or the named one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub tenant: Option<Option<String>>,
-    /// Those since midnight, by the site's clock
+    /// Since midnight in the site's time zone
     #[arg(long, conflicts_with_all = ["last", "from", "to"])]
     pub today: bool,
-    /// Those of this time, such as 30m or 7d, and of the quarter of an hour in which it began
+    /// Trailing period, such as 30m or 7d; its start is rounded down to a 15-minute boundary
     #[arg(long, value_name = "TIME", value_parser = text::duration_s,
         conflicts_with_all = ["from", "to"])]
     pub last: Option<u64>,
-    /// Those from this time on: 2026-11-22, or RFC 3339
+    /// Start time: 2026-11-22 or RFC 3339
     #[arg(long, value_name = "TIME")]
     pub from: Option<String>,
-    /// Up to, not including, this time
+    /// End time (exclusive)
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// One line for each interval of this length, instead of one for all
-    #[arg(long, value_enum, value_name = "LENGTH")]
+    /// Break down by interval
+    #[arg(long, value_enum, value_name = "INTERVAL")]
     pub by: Option<By>,
-    /// List the calls behind a figure, such as abandoned or answered_late
-    #[arg(long, value_name = "FIGURE", conflicts_with = "by")]
+    /// List the calls counted in a statistic, such as `abandoned` or `answered_late`
+    #[arg(long, value_name = "STATISTIC", conflicts_with = "by")]
     pub calls: Option<String>,
-    /// One line for each outcome of the talks, with the number of its calls: today's, unless a time is given
+    /// Call counts by outcome (disposition code); defaults to today
     #[arg(long, conflicts_with = "calls")]
     pub outcomes: bool,
-    /// Pause time by reason, for agents (the default), teams or tenants
+    /// Not ready time by reason code, for agents (the default), teams or tenants
     #[arg(long, conflicts_with_all = ["queue", "client", "tier", "ivr", "calls", "outcome", "outcomes", "file"])]
     pub pauses: bool,
-    /// List the calls with this outcome, or with one below it
+    /// List calls with this outcome, including sub-outcomes
     #[arg(long, value_name = "NAME", conflicts_with_all = ["by", "calls", "outcomes"])]
     pub outcome: Option<String>,
-    /// Write them into a file for Excel: its name ends in .xlsx or .csv. It is replaced if it exists
+    /// Export to this file (.xlsx or .csv); overwritten if it exists
     #[arg(long, value_name = "FILE", conflicts_with_all = ["calls", "outcome", "outcomes"])]
     pub file: Option<PathBuf>,
 }
@@ -74,13 +74,13 @@ pub struct FiguresArgs {
 /// Length of intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum By {
-    /// A quarter of an hour
+    /// 15 minutes
     Quarter,
-    /// An hour
+    /// One hour
     Hour,
-    /// A day of the tenant's time zone
+    /// One day in the tenant's time zone
     Day,
-    /// A month of the tenant's time zone
+    /// One month in the tenant's time zone
     Month,
 }
 
@@ -281,14 +281,14 @@ fn in_words(one: &Value, has_callers: bool) -> String {
         json!({
             "figure": format!("{indent}outcome {}", outcome.outcome),
             "value": outcome.calls.to_string(),
-            "words": "calls that ended with it; --outcome NAME lists them",
+            "words": "calls with this outcome; list them with --outcome NAME",
         })
     });
     let pauses = pauses(one).map(|pause| {
         json!({
-            "figure": format!("pause {}", render::cell("reason", &pause["reason"])),
+            "figure": format!("not ready: {}", render::cell("reason", &pause["reason"])),
             "value": render::cell("paused_ms", &pause["paused_ms"]),
-            "words": "time paused for this reason",
+            "words": "Not ready time with this reason code",
         })
     });
     let lines: Vec<Value> = lines.chain(pauses).chain(outcomes).collect();
@@ -298,7 +298,7 @@ fn in_words(one: &Value, has_callers: bool) -> String {
             let [from, to] = [from, to].map(|time| text::moment(time));
             format!("{from} to {to}")
         }
-        _ => "since the cluster was made".to_owned(),
+        _ => "since cluster creation".to_owned(),
     };
     let table = render::list(Output::Table, &shape::FIGURE, &lines);
     format!("{name}, {time}\n\n{table}")
@@ -346,10 +346,10 @@ fn calls(
         _ => {
             return Err(Failure::Usage {
                 what: format!(
-                    "the calls behind the figures of a {} cannot be listed",
+                    "cannot list calls for {} statistics",
                     subject.of
                 ),
-                next: "name an agent or a queue: --agent ID, --queue NAME".to_owned(),
+                next: "use --agent ID or --queue NAME".to_owned(),
             });
         }
     }
@@ -374,8 +374,8 @@ fn write(session: &Session, query: &str, file: &Path) -> Result<Exit, Failure> {
     let mut formats = ["xlsx", "csv"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
     let format = format.ok_or_else(|| Failure::Usage {
-        what: format!("{} is no name of such a file", file.display()),
-        next: "let it end in .xlsx or .csv".to_owned(),
+        what: format!("unsupported file type {}", file.display()),
+        next: "use .xlsx or .csv".to_owned(),
     })?;
     let path = format!("/v1/figures/file?{query}&format={format}");
     recording::write_sound(session, &path, file)
@@ -425,7 +425,7 @@ mod tests {
             "sl_words": "answered within 0:20, divided by all offered"});
         let text = in_words(&one, true);
         for wanted in [
-            "main, since the cluster was made",
+            "main, since cluster creation",
             "80.0%",
             "divided by all offered",
             "0:09",

@@ -30,16 +30,15 @@ use crate::text::clean;
 /// A file to import.
 #[derive(Debug, clap::Args)]
 pub struct ImportArgs {
-    /// The file: an Excel workbook (.xlsx), or CSV as Excel saves it
+    /// Excel workbook (.xlsx) or CSV file
     pub file: PathBuf,
-    /// Continue an interrupted import of the same file
+    /// Resume an interrupted import of the same file
     #[arg(long)]
     pub resume: bool,
-    /// Encoding of a CSV file, such as gb18030; guessed unless given
+    /// CSV encoding, such as gb18030; auto-detected by default
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
-    /// Let the file count in all its columns, also where people have written something since the last one, and where it
-    /// is empty
+    /// Overwrite all imported columns, even with empty cells and even if edited since the last import
     #[arg(long)]
     pub overwrite: bool,
 }
@@ -75,11 +74,11 @@ impl Doubts {
 
     fn tell(&self) {
         for CustomerReject { line, reason } in &self.first {
-            eprintln!("line {line} was taken, but {}", clean(reason));
+            eprintln!("line {line} imported with a warning: {}", clean(reason));
         }
         let more = self.count - self.first.len();
         if more > 0 {
-            eprintln!("the same is true for {more} more lines");
+            eprintln!("same warning for {more} more lines");
         }
     }
 }
@@ -98,7 +97,7 @@ pub fn run(session: &Session, kind: &Kind, asked: &ImportArgs) -> Result<Exit, F
     let id = identity(path, &kind.name)?;
     let mut rows = Rows::open(path, asked.encoding.as_deref(), kind)?;
     if let Some(encoding) = rows.table.encoding() {
-        eprintln!("the file is read as {encoding}; --encoding names another one");
+        eprintln!("reading the file as {encoding}; override with --encoding");
     }
     let place = match kind.name.as_str() {
         CUSTOMER => "/v1/customers/import".to_owned(),
@@ -124,7 +123,7 @@ pub fn run(session: &Session, kind: &Kind, asked: &ImportArgs) -> Result<Exit, F
         rows.next()?;
     }
     if from > 0 {
-        eprintln!("going on after {from} rows");
+        eprintln!("resuming after {from} rows");
     }
     let begun = Instant::now();
     let mut shown = begun;
@@ -217,10 +216,10 @@ fn finish(
         let report = rejected::write(session, table, &refused)?;
         let count = progress.rejected;
         if let Some(CustomerReject { line, reason }) = refused.first() {
-            eprintln!("line {line} was refused: {}", clean(reason));
+            eprintln!("line {line} rejected: {}", clean(reason));
         }
         eprintln!(
-            "{count} lines refused, see {}: correct them there, and import that file",
+            "{count} lines rejected, see {}: correct and import that file",
             report.display()
         );
     } else {
@@ -228,7 +227,7 @@ fn finish(
         if report.exists() {
             // This file is from an earlier run and says nothing about this one.
             std::fs::remove_file(&report).map_err(|error| Failure::CustomerFile {
-                what: format!("cannot remove the refused lines of before: {error}"),
+                what: format!("cannot remove the previous file of rejected rows: {error}"),
                 place: report.display().to_string(),
             })?;
         }
@@ -262,7 +261,7 @@ fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> 
 
 fn unreadable(path: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::CustomerFile {
-        what: format!("cannot read the table: {why}"),
+        what: format!("cannot read the file: {why}"),
         place: path.display().to_string(),
     }
 }
@@ -326,7 +325,7 @@ impl Rows {
         let header = table.next().map_err(|why| unreadable(path, why))?;
         let header = match header {
             Some((_, header)) => header.map_err(|why| unreadable(path, why))?,
-            None => return Err(unreadable(path, "it is empty")),
+            None => return Err(unreadable(path, "file is empty")),
         };
         let width = rejected::width(header);
         let header = header.iter().take(width);
@@ -381,7 +380,7 @@ impl Rows {
             return Ok(row);
         }
         let id: String = id.chars().take(40).collect();
-        Err(format!("the id {id} is there twice, first in line {first}"))
+        Err(format!("duplicate id {id}, first seen on line {first}"))
     }
 }
 
@@ -449,7 +448,7 @@ mod tests {
         assert!(first.fields.is_empty(), "{first:?}");
         let twice = rows[2].as_ref().expect_err("the id is known");
         assert_eq!(twice.line, 4);
-        assert!(twice.reason.contains("1 is there twice, first in line 2"));
+        assert!(twice.reason.contains("duplicate id 1, first seen on line 2"));
     }
 
     #[test]

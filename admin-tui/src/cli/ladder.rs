@@ -18,15 +18,15 @@ use crate::text;
 /// The call, and the form of its ladder.
 #[derive(Debug, clap::Args)]
 pub struct LadderArgs {
-    /// The call, also after its end
+    /// ID of an active or ended call
     pub id: String,
-    /// Show whole messages
+    /// Show full SIP messages
     #[arg(long)]
     pub full: bool,
-    /// Write the messages into a file for Wireshark instead. It is replaced if it exists
+    /// Write a pcap file for Wireshark instead; overwritten if it exists
     #[arg(long, value_name = "FILE", conflicts_with = "full")]
     pub pcap: Option<PathBuf>,
-    /// Show only the last four digits of numbers outside, before you send the ladder to somebody
+    /// Mask all but the last four digits of external numbers, for sharing the trace
     #[arg(long)]
     pub hide_numbers: bool,
 }
@@ -44,12 +44,12 @@ pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
     let ladder: Ladder = session.client.get(&path)?;
     for node in &ladder.silent_nodes {
         let node = text::clean(node);
-        eprintln!("{node} does not answer, and its messages are missing");
+        eprintln!("{node} is not responding; its SIP messages are missing");
     }
     if !ladder.steps.iter().any(|step| step.text.is_some()) {
         eprintln!(
-            "no node has messages of this call: they are kept for the last calls, unless the node file says \
-             ladder = false"
+            "no SIP trace for this call: nodes retain only recent calls, and none with ladder = \
+             false in the node file"
         );
     }
     if let Some(file) = &asked.pcap {
@@ -110,7 +110,7 @@ fn write(session: &Session, ladder: &Ladder, file: &Path) -> Result<Exit, Failur
     std::fs::write(file, captured(&ladder.steps)).map_err(|why| Failure::Unwritten {
         what: name.clone(),
         why: why.to_string(),
-        next: "name a file in a folder of yours".to_owned(),
+        next: "choose a writable directory".to_owned(),
     })?;
     session.print(&format!("{}\n", text::clean(&name)))
 }

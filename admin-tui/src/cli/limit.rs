@@ -14,11 +14,11 @@ use crate::text;
 /// Verbs of limits.
 #[derive(Debug, Subcommand)]
 pub enum LimitVerb {
-    /// List those that are written in the site or in use, with what is used
+    /// List configured and active limits with current usage
     List(AnyList),
-    /// Show those of one extension, client company or trunk, with the calls that they have refused or ended
+    /// Show the limits of an extension, client or trunk, and the calls they rejected or ended
     Show {
-        /// The extension, client:NAME or trunk:NAME
+        /// Extension, client:NAME or trunk:NAME
         name: String,
     },
 }
@@ -26,22 +26,23 @@ pub enum LimitVerb {
 /// Verbs of sources that are held back.
 #[derive(Debug, Subcommand)]
 pub enum BanVerb {
-    /// List them, with the reason and the end
+    /// List bans with their reason and expiry
     List(AnyList),
-    /// Take nothing from an address or network for a while; phones that are registered from there go on
+    /// Temporarily ban an IP address or network; phones already registered from it are exempt
     Add {
-        /// The address, or a network such as 198.51.100.0/24
+        /// IP address or network, such as 198.51.100.0/24
         source: String,
-        /// How long, such as 90s, 30m, 2h or 1d
+        /// Duration, such as 90s, 30m, 2h or 1d
         #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s, default_value = "1d")]
         for_s: u64,
-        /// Why, for everybody who sees the list
+        /// Reason shown in the ban list
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
     },
-    /// Let a source in again; if it goes on as before, it is held back again
+    /// Lift a ban; further abuse triggers a new one
+    #[command(visible_alias = "remove")]
     Lift {
-        /// Its address or network, as the list has it
+        /// IP address or network, as shown by `ban list`
         source: String,
     },
 }
@@ -79,7 +80,7 @@ pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
             match made["phones"].as_u64().unwrap_or_default() {
                 0 => session.print("done\n"),
                 phones => session.print(&format!(
-                    "done; phones that are registered from there go on: {phones}\n"
+                    "done; phones already registered from this source are exempt: {phones}\n"
                 )),
             }
         }

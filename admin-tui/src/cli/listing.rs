@@ -17,10 +17,10 @@ use crate::text::clean;
 /// The order of a list, and how long it is shown.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Order {
-    /// Sort by this column, such as STATE; -STATE begins with the last ones
+    /// Sort by a column, such as STATE; -STATE sorts in descending order
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub sort: Option<String>,
-    /// Show it again every two seconds, until you press Ctrl-C
+    /// Refresh every two seconds until Ctrl-C
     #[arg(long)]
     pub watch: bool,
 }
@@ -28,7 +28,7 @@ pub struct Order {
 /// Selects the rows of a list that has no filters of its own.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct AnyList {
-    /// Only rows in which this text stands
+    /// Only rows containing this text
     #[arg(long, value_name = "TEXT")]
     pub find: Option<String>,
     /// Order and time.
@@ -39,18 +39,18 @@ pub struct AnyList {
 /// Verbs of queues.
 #[derive(Debug, clap::Subcommand)]
 pub enum QueueVerb {
-    /// List all, or some
+    /// List queues
     List {
-        /// Only queues in which somebody waits
+        /// Only queues with waiting calls
         #[arg(long)]
         waiting: bool,
         /// Order and time.
         #[command(flatten)]
         order: Order,
     },
-    /// Show one
+    /// Show a queue
     Show {
-        /// Its name
+        /// Queue name
         name: String,
     },
 }
@@ -63,10 +63,10 @@ pub struct States(Vec<&'static str>);
 const OF_AGENTS: [(&str, &str); 8] = [
     ("ready", "free"),
     ("offered", "ringing"),
-    ("talking", ""),
+    ("talking", "on_call"),
     ("held", ""),
     ("wrap_up", ""),
-    ("paused", ""),
+    ("paused", "not_ready"),
     ("no_phone", ""),
     ("signed_out", ""),
 ];
@@ -121,10 +121,10 @@ impl States {
 /// Selects agents.
 #[derive(Debug, clap::Args)]
 pub struct AgentList {
-    /// Agents who serve this queue, by its name or the beginning of it
+    /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
-    /// Agents in this state, such as ready or talking
+    /// Filter by state, such as ready or talking
     #[arg(long, value_name = "STATE", value_parser = agent_state)]
     pub state: Option<States>,
     /// Order and time.
@@ -135,19 +135,19 @@ pub struct AgentList {
 /// Selects live calls.
 #[derive(Debug, clap::Args)]
 pub struct CallList {
-    /// Calls in this queue, by its name or the beginning of it
+    /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
-    /// Calls of this agent, by id, name or the beginning of one
+    /// Filter by agent ID, name or prefix
     #[arg(long, value_name = "AGENT")]
     pub agent: Option<String>,
-    /// Calls in this state, such as queued or bridged
+    /// Filter by state, such as queued or bridged
     #[arg(long, value_name = "STATE", value_parser = call_state)]
     pub state: Option<States>,
-    /// Calls from or to this number
+    /// Filter by calling or called number
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
-    /// Calls answered for this client company
+    /// Filter by client
     #[arg(long, value_name = "NAME")]
     pub client: Option<String>,
     /// Order and time.
@@ -257,7 +257,7 @@ pub fn paged(session: &Session, list: Paged<'_>, shape: &Shape) -> Result<Exit, 
     let exit = session.print(&render::list(session.output, shape, &rows));
     if let Some(next) = next {
         let next = format!(
-            "the next ones: --after {}; more at once: --limit N",
+            "next page: --after {}; use --limit N for more",
             clean(&next)
         );
         tell_of_cut(session.output, list.limit, &next);
@@ -271,7 +271,7 @@ pub fn tell_of_cut(output: render::Output, limit: Option<usize>, next: &str) {
     let most = limit.unwrap_or(limits::RECORDS_USUAL);
     match (output, limit) {
         (render::Output::Table, _) | (render::Output::Csv, None) => {
-            eprintln!("only the first {most}; {next}");
+            eprintln!("showing the first {most}; {next}");
         }
         (render::Output::Json, None) => {
             let more = json!({ "more": { "listed": most, "next": next } });
@@ -326,8 +326,7 @@ fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value
     let text = render::list(output, shape, items);
     if path == "/v1/phones" && items.is_empty() && output == render::Output::Table {
         return format!(
-            "{text}only phones that set themselves up are listed here; `strowger registration \
-             list` has all that are registered\n"
+            "{text}only provisioned phones are listed; `strowger registration list` shows all registered phones\n"
         );
     }
     text
@@ -370,7 +369,7 @@ impl Order {
             Some(wanted) => (wanted, true),
             None => (wanted, false),
         };
-        let mut columns = shape.table.iter();
+        let mut columns = shape.table.iter().chain(shape.sort_aliases);
         let column = columns.find(|(head, _)| head.eq_ignore_ascii_case(wanted));
         let mut fields = shape.csv.iter();
         let field = column.map(|(_, field)| *field);
@@ -388,7 +387,7 @@ impl Order {
         };
         let heads: Vec<&str> = shape.table.iter().map(|(head, _)| *head).collect();
         Err(Failure::Usage {
-            what: "there is no such column to sort by".to_owned(),
+            what: format!("unknown sort column \"{}\"", self.sort.as_deref().unwrap_or_default()),
             next: format!("use one of {}", heads.join(", ")),
         })
     }
@@ -457,6 +456,17 @@ mod tests {
     }
 
     #[test]
+    fn sort_accepts_heading_aliases() {
+        for sort in ["POSITION", "PLACE"] {
+            let order = Order {
+                sort: Some(sort.to_owned()),
+                watch: false,
+            };
+            assert_eq!(order.field(&shape::CALL), Some((Some("position"), false)));
+        }
+    }
+
+    #[test]
     fn empty_list_of_phones_names_that_of_registrations() {
         let text = |output, items: &[Value]| text_of(output, ("/v1/phones", &shape::PHONE), items);
         let none = text(render::Output::Table, &[]);
@@ -474,6 +484,8 @@ mod tests {
             ("signed-out", "signed_out"),
             ("Wrap-up", "wrap_up"),
             ("ringing", "offered"),
+            ("Not ready", "paused"),
+            ("on-call", "talking"),
         ] {
             assert_eq!(found(agent_state(typed)).as_deref(), Ok(wanted), "{typed}");
         }

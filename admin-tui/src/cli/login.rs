@@ -47,7 +47,7 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
     let folder = folder.display();
     let answer = match output {
         Output::Table => {
-            let line = format!("from now on commands ask {}; see {folder}", urls.join(", "));
+            let line = format!("logged in to {}; credentials saved in {folder}", urls.join(", "));
             format!("{}\n", text::clean(&line))
         }
         Output::Json | Output::Csv => {
@@ -56,7 +56,7 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
     };
     let printed = render::print(&answer);
     printed.map_err(|error| Failure::Terminal {
-        why: format!("stdout takes nothing: {error}"),
+        why: format!("cannot write to stdout: {error}"),
     })?;
     Ok(Exit::Done)
 }
@@ -70,8 +70,8 @@ fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'s
         None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
         None => {
             return Err(Failure::Usage {
-                what: format!("nobody can compare the fingerprint of {endpoint}, {found}"),
-                next: "give the right one with --fingerprint, or ca.pem with --ca-file".to_owned(),
+                what: format!("cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"),
+                next: "pass the expected value with --fingerprint, or ca.pem with --ca-file".to_owned(),
             });
         }
     };
@@ -98,10 +98,11 @@ fn digits(fingerprint: &str) -> String {
 
 fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
     eprintln!(
-        "The CA of {endpoint} has the fingerprint\n  {found}\nThe first line of ca.pem in the data \
-         folder of each node says which is right."
+        "The CA of {endpoint} has the fingerprint\n  \
+         {found}\n\
+         Compare it with the first line of ca.pem in any node's data directory."
     );
-    eprint!("Is it the same? [yes/no] ");
+    eprint!("Does it match? [yes/no] ");
     let mut answer = String::new();
     let stdin = io::stdin().lock();
     let read = stdin
@@ -113,7 +114,7 @@ fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
 
 fn unanswered(error: &io::Error) -> Failure {
     Failure::Terminal {
-        why: format!("no answer: {error}"),
+        why: format!("cannot read input: {error}"),
     }
 }
 
@@ -122,7 +123,7 @@ fn ask_token() -> Result<Token, Failure> {
     let mut text = String::new();
     let stdin = io::stdin();
     let read = if stdin.is_terminal() {
-        eprint!("Access token (admin.token in the data folder of each node): ");
+        eprint!("Access token (admin.token in any node's data directory): ");
         typed().map(|typed| text = typed)
     } else {
         let mut piped = stdin.lock().take(limits::SECRET_BYTES_MAX);
@@ -130,8 +131,8 @@ fn ask_token() -> Result<Token, Failure> {
     };
     read.map_err(|error| unanswered(&error))?;
     Token::parse(&text).map_err(|why| Failure::Usage {
-        what: format!("what was given as token cannot be used: {why}"),
-        next: "give the content of admin.token, or the file itself with --token-file".to_owned(),
+        what: format!("invalid token: {why}"),
+        next: "enter the contents of admin.token, or use --token-file".to_owned(),
     })
 }
 

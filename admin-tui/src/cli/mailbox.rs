@@ -16,38 +16,38 @@ use crate::render::shape;
 /// Verbs of mailboxes.
 #[derive(Debug, Subcommand)]
 pub enum MailboxVerb {
-    /// List them, with the number of their messages
+    /// List voicemail boxes with message counts
     List(AnyList),
-    /// List the messages of one, oldest first
+    /// List the messages in a voicemail box, oldest first
     Show {
-        /// The extension or queue that has it
+        /// Extension or queue that owns the voicemail box
         name: String,
     },
-    /// Play a message at a phone; there 4 goes ten seconds back, and 6 ten seconds on
+    /// Play a message on a phone; press 4 to rewind or 6 to skip ten seconds
     Play {
-        /// The message, or a greeting
+        /// Message or greeting ID
         id: String,
-        /// The extension of the phone
+        /// Extension to ring
         #[arg(long, value_name = "EXTENSION")]
         at: String,
     },
-    /// Write the sound of a message into a WAV file
+    /// Export a message as a WAV file
     Export {
-        /// The message, or a greeting
+        /// Message or greeting ID
         id: String,
-        /// The file; rec_….wav unless given. It is replaced if it exists
+        /// Output file (default rec_….wav); overwritten if it exists
         file: Option<PathBuf>,
     },
-    /// Put a message into another mailbox
+    /// Forward a message to another voicemail box
     Forward {
-        /// The message
+        /// Message ID
         id: String,
-        /// The extension or queue that is to get it
+        /// Destination extension or queue
         to: String,
     },
-    /// Delete a message, or a greeting: then callers hear that of the site again
+    /// Delete a message, or delete a greeting to restore the default
     Delete {
-        /// The message, or the greeting
+        /// Message or greeting ID
         id: String,
     },
 }

@@ -13,14 +13,14 @@ use crate::text;
 /// The two customers.
 #[derive(Debug, clap::Args)]
 pub struct MergeArgs {
-    /// The customer who goes
+    /// Duplicate customer to merge and remove
     pub from: String,
-    /// The customer who stays, and gets everything of the other one
+    /// Customer to keep, who receives the duplicate's data
     pub into: String,
-    /// Only show what would happen
+    /// Preview the merge without changing anything
     #[arg(long)]
     pub dry_run: bool,
-    /// Ask nothing. Without a terminal nothing is asked anyway
+    /// Skip confirmation; implied without a terminal
     #[arg(long, conflicts_with = "dry_run")]
     pub yes: bool,
 }
@@ -36,7 +36,7 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
         let from = people(session, Some(&preview.customer), None)?;
         let into = people(session, Some(&preview.into), None)?;
         let all = render::one(Output::Table, &shape::MERGE, &row(&preview));
-        let question = format!("{from}\n{into}\n\n{all}\nMake one customer of these two?");
+        let question = format!("{from}\n{into}\n\n{all}\nMerge these customers?");
         if !agreed(&question)? {
             session.print("nothing was merged\n")?;
             return Ok(Exit::Refused);
@@ -45,7 +45,7 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
     let done = merge(session, asked, false)?;
     if session.output == Output::Table {
         let [from, into] = [&done.customer, &done.into].map(|id| text::clean(id));
-        return session.print(&format!("{from} is {into} now\n"));
+        return session.print(&format!("merged {from} into {into}\n"));
     }
     session.one(&shape::MERGE, &row(&done))
 }
@@ -70,7 +70,7 @@ fn row(merge: &CustomerMerge) -> Value {
     let left = merge.left_out.iter();
     let told = |one: &LeftOutText| {
         let LeftOutText { name, stays, goes } = one;
-        format!("{name}: {goes} goes, {stays} stays")
+        format!("{name}: discard {goes}, keep {stays}")
     };
     let left: Vec<String> = left.map(told).collect();
     if !left.is_empty() {
@@ -94,6 +94,6 @@ mod tests {
             ..CustomerMerge::default()
         };
         let text = render::one(Output::Table, &shape::MERGE, &row(&merge));
-        assert!(text.contains("city: Bonn goes, Berlin stays"), "{text}");
+        assert!(text.contains("city: discard Bonn, keep Berlin"), "{text}");
     }
 }

@@ -299,7 +299,7 @@ impl Session {
         if self.output == Output::Table {
             let is_later = outcome["later"] == true;
             return self.print(if is_later {
-                "done: it begins when the agent's call or wrap-up is over\n"
+                "done: takes effect after the agent's current call or wrap-up\n"
             } else {
                 "done\n"
             });
@@ -317,7 +317,7 @@ fn print(text: &str) -> Result<Exit, Failure> {
     render::print(text)
         .map(|()| Exit::Done)
         .map_err(|error| Failure::Terminal {
-            why: format!("stdout takes nothing: {error}"),
+            why: format!("cannot write to stdout: {error}"),
         })
 }
 
@@ -368,7 +368,7 @@ fn misused(error: &clap::Error) -> Failure {
     } else {
         // The subcommand is missing; clap would print its help.
         Failure::Usage {
-            what: "the command is not complete".to_owned(),
+            what: "missing subcommand".to_owned(),
             next,
         }
     }

@@ -68,7 +68,7 @@ fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
     let node: Node = session.client.get(&format!("/v1/nodes/{}", segment(id)))?;
     if !force && node.state == "up" && node.calls > 0 {
         return Err(Failure::Usage {
-            what: format!("{id} is up and owns {} calls", node.calls),
+            what: format!("{id} is up and has {} active calls", node.calls),
             next: "drain it first, or add --force".to_owned(),
         });
     }

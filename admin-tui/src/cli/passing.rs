@@ -28,7 +28,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         .enable_all()
         .build()
         .map_err(|error| Failure::Terminal {
-            why: format!("no runtime: {error}"),
+            why: format!("cannot start the async runtime: {error}"),
         })?;
     let client = &session.client;
     let node = client.endpoint(client.attached());
@@ -47,10 +47,10 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
     let (word, text) = match known {
         Known::Ended(Ending::Failed(why)) => return Err(failed(why)),
         Known::Ended(Ending::Taken) => ("taken", "done\n"),
-        Known::Rings => ("rings", "begun: nobody has answered yet\n"),
+        Known::Rings => ("rings", "transfer started: no answer yet\n"),
         Known::Nothing => (
             "unknown",
-            "begun: the outcome is unknown; see `strowger call list`\n",
+            "transfer started: result unknown; see `strowger call list`\n",
         ),
     };
     if session.output == Output::Table {
@@ -90,9 +90,9 @@ fn failed(why: &str) -> Failure {
         status: None,
         problem: Problem {
             code: "SW0604".to_owned(),
-            what: format!("the transfer has failed: {why}"),
+            what: format!("transfer failed: {why}"),
             place: None,
-            next: Some("see who is in the call now with `strowger call list`".to_owned()),
+            next: Some("check the call's current parties with `strowger call list`".to_owned()),
         },
     }
 }

@@ -80,16 +80,15 @@ fn import(session: &Session, file: &Path, dry_run: bool) -> Result<Exit, Failure
     if dry_run {
         return session.print(&format!("dry run, nothing changed; {counts}"));
     }
-    let where_to = "the phones, or into DHCP option 66";
+    let where_to = "the phones or DHCP option 66";
     session.print(&format!("{counts}{}", to_enter(where_to, &answer)))
 }
 
 /// The address from which phones fetch their settings, or why there is none yet.
 fn to_enter(where_to: &str, answer: &Value) -> String {
     match answer.get("url").and_then(Value::as_str) {
-        Some(url) => format!("enter at {where_to}: {}\n", clean(url)),
-        None => "phones get no settings yet: name their networks in the site, under \
-                 [provisioning]\n"
+        Some(url) => format!("provisioning URL for {where_to}: {}\n", clean(url)),
+        None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n"
             .to_owned(),
     }
 }

@@ -18,72 +18,73 @@ use crate::text::clean;
 /// Verbs of records.
 #[derive(Debug, clap::Subcommand)]
 pub enum RecordVerb {
-    /// List the kinds of record with their fields
+    /// List record types and their fields
+    #[command(visible_alias = "types")]
     Kinds,
-    /// List records of a kind
+    /// List records of one type
     List {
-        /// The kind, such as purchase
+        /// Record type, such as purchase
         kind: String,
-        /// Records of this customer, newest first
+        /// Only this customer's records, newest first
         #[arg(long, value_name = "ID")]
         customer: Option<String>,
-        /// Id of the last record already read
+        /// Start after this record ID
         #[arg(long, value_name = "ID")]
         after: Option<String>,
-        /// At most this many (100 by default)
+        /// Maximum rows (default 100)
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Show one
+    /// Show a record
     Show {
-        /// The kind
+        /// Record type
         kind: String,
-        /// The record
+        /// Record ID
         id: String,
     },
-    /// Change a record, or make it if it is not there: customer, client and the fields of its kind
+    /// Create or update a record: customer, client and the fields of its type
     Set {
-        /// The kind
+        /// Record type
         kind: String,
-        /// The record
+        /// Record ID
         id: String,
-        /// Change it only if it has this version; 0 for a new one
+        /// Update only if the current version matches; 0 to create only
         #[arg(long, value_name = "N")]
         version: Option<u64>,
         /// Fields to set; an empty value removes a field
         #[arg(value_name = "KEY=VALUE", required = true)]
         changes: Vec<String>,
     },
-    /// Delete a record with its history
+    /// Delete a record and its history
     Delete {
-        /// The kind
+        /// Record type
         kind: String,
-        /// The record
+        /// Record ID
         id: String,
     },
-    /// Show what was changed about a record, when and by whom
+    /// Show a record's change history
     History {
-        /// The kind
+        /// Record type
         kind: String,
-        /// The record
+        /// Record ID
         id: String,
-        /// The record as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        /// Show the record as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
     },
-    /// Import a table with the column id; further ones are customer, client and the fields of the kind, by
-    /// name or title. Exit code 1 if rows were refused; the others are taken
+    /// Import records from a file with the columns id, customer, client and the type's fields, by name or title.
+    /// Rejected rows are skipped and cause exit code 1
     Import {
-        /// The kind; contact for the past contacts of customers, with the columns id, customer, date, direction,
-        /// channel, disposition, seconds, agent, outcome, note
+        /// Record type, or `contact` for contact history with the columns id, customer, date, direction, channel,
+        /// disposition, seconds, agent, outcome, note
         kind: String,
         /// The file.
         #[command(flatten)]
         asked: ImportArgs,
     },
-    /// Write all records of a kind into a file for Excel (.xlsx or .csv), which can be imported again
+    /// Export all records of one type to a re-importable .xlsx or .csv file
     Export {
-        /// The kind, or `contact` for the contacts of all customers
+        /// Record type, or `contact` for all customers' contact history
         kind: String,
         /// The file.
         #[command(flatten)]
@@ -196,8 +197,8 @@ fn set(
     for change in changes {
         let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
             return Err(Failure::Usage {
-                what: format!("\"{change}\" is no change"),
-                next: "write KEY=VALUE, such as price=499; KEY= takes a value away".to_owned(),
+                what: format!("invalid assignment \"{change}\""),
+                next: "use KEY=VALUE, such as price=499; KEY= clears a value".to_owned(),
             });
         };
         let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
@@ -238,7 +239,7 @@ fn tell_doubt(session: &Session, record: &Record) {
     };
     let today = jiff::Timestamp::now().to_zoned(zone).date().to_string();
     if let Some(doubt) = record_doubt(kind, customer.as_deref(), fields, &today) {
-        eprintln!("it was taken, but {}", clean(&doubt));
+        eprintln!("saved with a warning: {}", clean(&doubt));
     }
 }
 

@@ -20,74 +20,74 @@ use crate::text::clean;
 /// Verbs of recordings.
 #[derive(Debug, Subcommand)]
 pub enum RecordingVerb {
-    /// List them, newest first
+    /// List recordings, newest first
     List {
-        /// At most this many (100 by default, 1,000 at most)
+        /// Maximum rows (default 100, up to 1,000)
         #[arg(long, value_name = "N")]
         last: Option<usize>,
-        /// Go on with older ones: cursor of the last one read
+        /// Page back to recordings older than this cursor
         #[arg(long, value_name = "CURSOR")]
         before: Option<String>,
-        /// Those in which a talk of this queue is heard, by its name or the beginning of it
+        /// Filter by queue name or prefix
         #[arg(long, value_name = "NAME")]
         queue: Option<String>,
-        /// Those in which this agent talks: by id, name or the beginning of one
+        /// Filter by agent ID, name or prefix
         #[arg(long, value_name = "AGENT")]
         agent: Option<String>,
         /// Order and time.
         #[command(flatten)]
         order: Order,
     },
-    /// Show one with its length, its gaps, and what a supervisor has left on it
+    /// Show a recording's duration, gaps and review
     Show {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
     },
-    /// Write its sound into a file: WAV, or the much smaller Opus
+    /// Export the audio as WAV or compressed Opus
     Export {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
-        /// The file; rec_….wav or call_….wav unless given. One whose name ends in .opus or .ogg gets Opus. It is
-        /// replaced if it exists
+        /// Output file (default rec_….wav or call_….wav); .opus or .ogg selects Opus. Overwritten if it exists
         file: Option<PathBuf>,
     },
-    /// Play it at a phone; there 4 goes ten seconds back, and 6 ten seconds on
+    /// Play a recording on a phone; press 4 to rewind or 6 to skip ten seconds
     Play {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
-        /// The extension of the phone
+        /// Extension to ring
         #[arg(long, value_name = "EXTENSION")]
         at: String,
     },
-    /// Print a link with which a browser plays it for an hour, without a token
+    /// Print a browser playback link, valid for one hour without a token
     Link {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
     },
-    /// Leave a mark and a sentence on it, which its agents can read
+    /// Score a recording and add a comment, visible to its agents
+    #[command(visible_alias = "score")]
     Mark {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
-        /// From 1, the worst, to 5
+        /// Score from 1 (worst) to 5
         #[arg(value_parser = clap::value_parser!(u8).range(1..=5))]
         mark: u8,
-        /// The sentence
+        /// Comment
         #[arg(default_value = "", allow_hyphen_values = true)]
         text: String,
     },
-    /// Keep it until it is released, however old it gets
+    /// Place a legal hold, exempting the recording from retention until released
     Hold {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
     },
-    /// Let it go when its days are over
+    /// Release a legal hold; normal retention applies again
     Release {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
     },
-    /// Delete it
+    /// Delete a recording
     Remove {
-        /// The recording, or its call
+        /// Recording or call ID
         id: String,
     },
 }
@@ -122,7 +122,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                     .min(limits::RECORDS_PAGE);
                 let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
                 if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
-                    let next = format!("older ones, if there are any: --before {}", clean(cursor));
+                    let next = format!("for older recordings, use --before {}", clean(cursor));
                     listing::tell_of_cut(session.output, last.map(|_| most), &next);
                 }
                 order.apply(&shape::RECORDING, &mut rows);
@@ -185,7 +185,7 @@ pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Resul
     let unwritten = |error: std::io::Error| Failure::Unwritten {
         what: file.display().to_string(),
         why: error.to_string(),
-        next: "name a file in a folder of yours".to_owned(),
+        next: "choose a writable directory".to_owned(),
     };
     let mut part = file.as_os_str().to_owned();
     part.push(".part");

@@ -38,7 +38,7 @@ pub fn write(
     refused: &[CustomerReject],
 ) -> Result<PathBuf, Failure> {
     let unreadable = |why: String| Failure::CustomerFile {
-        what: format!("cannot read the table again: {why}"),
+        what: format!("cannot reread the file: {why}"),
         place: path.display().to_string(),
     };
     let reasons = refused.iter().map(|one| (one.line, one.reason.clone()));

@@ -35,12 +35,12 @@ pub fn erase(
     if !sure {
         if !is_somebody_there() {
             return Err(Failure::Usage {
-                what: "nobody can take this back, and nobody is here to be asked".to_owned(),
-                next: "look at the person with `strowger customer show`, and add --yes".to_owned(),
+                what: "erasure is irreversible and cannot be confirmed without a terminal".to_owned(),
+                next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
             });
         }
         let people = people(session, customer.as_deref(), number.as_deref())?;
-        let question = format!("{people}\nForget this person for good? Nobody can take that back.");
+        let question = format!("{people}\nPermanently erase this person? This cannot be undone.");
         if !agreed(&question)? {
             session.print("nothing was erased\n")?;
             return Ok(Exit::Refused);
@@ -59,7 +59,7 @@ pub fn erase(
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     let rows: Vec<Value> = session.client.get("/v1/erasures")?;
     if rows.len() >= limits::RECORDS_USUAL {
-        let next = "older ones that all nodes have confirmed are not listed";
+        let next = "older, fully confirmed erasures are not listed";
         tell_of_cut(session.output, None, next);
     }
     if session.output == Output::Table {
@@ -79,7 +79,7 @@ fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
     let all = all.into_iter().map(serde_json::from_value::<Erasure>);
     let told: Vec<String> = all.filter_map(|one| Some(words(&one.ok()?))).collect();
     match told.is_empty() {
-        true => session.print("nobody was erased\n"),
+        true => session.print("no erasures\n"),
         false => session.print(&clean_lines(&told.join("\n"))),
     }
 }
@@ -93,30 +93,30 @@ fn clean_lines(text: &str) -> String {
 
 /// An erasure in words, one line for each thing that somebody may have to answer or to do.
 fn words(one: &Erasure) -> String {
-    let mut lines = vec![format!("{}, wanted {} by {}", one.id, one.asked_at, one.by)];
+    let mut lines = vec![format!("{}, requested {} by {}", one.id, one.asked_at, one.by)];
     let gone = one.gone_at.as_deref().unwrap_or_default();
     lines.push(match one.state.as_str() {
-        "waits" => "  rows: this begins when the call with the person is over".to_owned(),
-        "goes_on" => "  rows: going on; `strowger customer erasures` shows how far it is".to_owned(),
+        "waits" => "  database: pending until the person's call ends".to_owned(),
+        "goes_on" => "  database: in progress; see `strowger customer erasures`".to_owned(),
         _ => format!(
-            "  rows: gone {gone}; {} recordings and {} messages are deleted, {} calls stay without the person",
+            "  database: erased {gone}; {} recordings and {} voicemail messages deleted, {} CDRs anonymised",
             one.recordings, one.messages, one.calls
         ),
     });
     match &one.confirmed_at {
-        Some(at) => lines.push(format!("  logs and disks: gone from all nodes {at}")),
+        Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
         None => lines.push(format!("  logs and disks: {}", disks(one))),
     }
     if !one.held.is_empty() {
         let held = one.held.join(", ");
         lines.push(format!(
-            "  kept, because somebody has to keep it until it is released: {held}"
+            "  retained under legal hold: {held}"
         ));
     }
     for backup in &one.backups {
         let end = match &backup.gone_at {
-            Some(at) => format!("gone about {at}"),
-            None => "taken by hand, so delete it by hand".to_owned(),
+            Some(at) => format!("expires around {at}"),
+            None => "manual backup, delete it yourself".to_owned(),
         };
         let (node, place, taken) = (&backup.node, &backup.place, &backup.taken_at);
         lines.push(format!("  backup of {taken} on {node}, {place}: {end}"));
@@ -124,7 +124,7 @@ fn words(one: &Erasure) -> String {
     let elsewhere = one
         .elsewhere
         .iter()
-        .map(|what| format!("  see to it yourself: {what}"));
+        .map(|what| format!("  manual action required: {what}"));
     lines.extend(elsewhere);
     lines.join("\n") + "\n"
 }
@@ -135,13 +135,13 @@ fn disks(one: &Erasure) -> String {
     let mut text = format!("{clean} of {} nodes", one.nodes.len());
     let left = || one.nodes.iter().filter(|node| !node.clean);
     if left().any(|node| node.down_since_at.is_none()) {
-        text.push_str("; the others within a day");
+        text.push_str("; remaining nodes within a day");
     }
     for node in left() {
         if let Some(since) = &node.down_since_at {
             let node = &node.node;
             text.push_str(&format!(
-                "; {node} is down since {since}, and does it when it is back"
+                "; {node} has been down since {since} and will purge when it rejoins"
             ));
         }
     }
@@ -182,12 +182,12 @@ mod tests {
         };
         let text = words(&one);
         for wanted in [
-            "gone noon",
-            "3 calls stay without the person",
-            "1 of 2 nodes; node_3 is down since sunday",
-            "released: rec_1",
-            "/a: gone about friday",
-            "/b: taken by hand",
+            "erased noon",
+            "3 CDRs anonymised",
+            "1 of 2 nodes; node_3 has been down since sunday",
+            "legal hold: rec_1",
+            "/a: expires around friday",
+            "/b: manual backup",
         ] {
             assert!(text.contains(wanted), "{wanted}: {text}");
         }

@@ -14,15 +14,15 @@ const FILE: &str = "say.wav";
 /// A text, and where it is to be heard.
 #[derive(Debug, clap::Args)]
 pub struct SayArgs {
-    /// The text
+    /// Text to speak
     pub text: String,
-    /// The voice, such as en-gb; by default that of the site
+    /// TTS voice, such as en-gb; defaults to the site's voice
     #[arg(long, value_name = "VOICE")]
     pub voice: Option<String>,
-    /// Write it into this file, as WAV; say.wav unless --at is given. It is replaced if it exists
+    /// Output WAV file (default say.wav, unless --at is used); overwritten if it exists
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Ring the phone of this extension, and speak there
+    /// Ring this extension and play the speech
     #[arg(long, value_name = "EXTENSION")]
     pub at: Option<String>,
 }
@@ -59,7 +59,7 @@ fn save(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
     std::fs::write(file, &sound).map_err(|error| Failure::Unwritten {
         what: file.display().to_string(),
         why: error.to_string(),
-        next: "name a file in a folder of yours".to_owned(),
+        next: "choose a writable directory".to_owned(),
     })?;
     session.print(&format!("{}\n", file.display()))
 }

@@ -16,25 +16,25 @@ use crate::text;
 /// Verbs of segments.
 #[derive(Debug, Subcommand)]
 pub enum SegmentVerb {
-    /// List them with the numbers of their customers, and how far sorting has come
+    /// List segments with customer counts and segmentation progress
     List,
-    /// Show one
+    /// Show a segment
     Show {
-        /// Its name in the site
+        /// Segment name
         name: String,
     },
-    /// List the values that are worked out for each customer, with their formulas
+    /// List computed customer values and their formulas
     Values,
-    /// Count the customers whom a formula picks, and say why it picks the first ones; nothing is saved
+    /// Count the customers matching a formula and explain the first matches, without saving
     #[command(visible_alias = "count")]
     Try {
-        /// A formula in single quotes, such as 'money > 500'; or the name of a segment
+        /// Segment name or single-quoted formula, such as 'money > 500'
         #[arg(value_name = "FORMULA")]
         what: String,
-        /// Only customers of this client company
+        /// Filter by client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
-        /// Show so many of them, at most 100
+        /// Number of matches to show, up to 100
         #[arg(long, value_name = "N", default_value_t = 20)]
         show: usize,
     },
@@ -51,8 +51,8 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
             match segments.find(|one| one["name"] == name) {
                 Some(one) => session.one(&shape::CUSTOMER_SEGMENT, one),
                 None => Err(Failure::Usage {
-                    what: format!("there is no segment {name}"),
-                    next: "strowger segment list names them".to_owned(),
+                    what: format!("unknown segment {name}"),
+                    next: "see `strowger segment list`".to_owned(),
                 }),
             }
         }
@@ -90,12 +90,12 @@ fn list(session: &Session) -> Result<Exit, Failure> {
 fn progress(sorting: &Sorting, customers: u64) -> String {
     let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
     match sorting.state.as_str() {
-        "running" => format!("sorted {looked} of {}", grouped(customers)),
+        "running" => format!("segmented {looked} of {}", grouped(customers)),
         "waiting" => {
-            "customers are not sorted by these rules yet; that begins within seconds, so look again"
+            "segmentation with these rules starts in a few seconds; check again shortly"
                 .to_owned()
         }
-        _ => format!("all {looked} were sorted, for {changed} something has changed"),
+        _ => format!("segmented all {looked} customers, {changed} changed"),
     }
 }
 
@@ -168,7 +168,7 @@ fn tried(sum: &SegmentTry) -> String {
     let shown = u64::try_from(sum.customers.len()).unwrap_or(u64::MAX);
     let more = sum.found.saturating_sub(shown);
     if more > 0 {
-        out.push_str(&format!("\n{} more: see --show\n", grouped(more)));
+        out.push_str(&format!("\n{} more: use --show\n", grouped(more)));
     }
     out
 }
@@ -184,22 +184,22 @@ pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure>
     let missing =
         missing.map(|one| format!("{} is missing for {}", one.title, grouped(one.customers)));
     let known = steps.unconfirmed.iter().take(3);
-    let known = known.map(|one| format!("{} is old for {}", one.title, grouped(one.customers)));
+    let known = known.map(|one| format!("{} is stale for {}", one.title, grouped(one.customers)));
     let missing: Vec<String> = missing.chain(known).collect();
     let answers = format!(
-        "taken {} times, declined {} times",
+        "accepted {} times, declined {} times",
         grouped(steps.taken),
         grouped(steps.declined)
     );
     let lines = [
         ("all customers", steps.customers, String::new()),
         (
-            "1 all key fields known",
+            "1 key fields complete",
             steps.effective,
             missing.join(", "),
         ),
         ("2 in a segment", steps.in_segments, String::new()),
-        ("3 worth something", steps.valued, String::new()),
+        ("3 with a value", steps.valued, String::new()),
         ("4 with an offer", steps.with_offer, answers),
     ];
     let lines = lines.map(|(step, customers, remark)| {
@@ -249,10 +249,10 @@ mod tests {
     #[test]
     fn progress_is_told_in_numbers_that_people_read() {
         for (state, wanted) in [
-            ("running", "sorted 3,400,000 of 10,000,000"),
+            ("running", "segmented 3,400,000 of 10,000,000"),
             (
                 "ended",
-                "all 3,400,000 were sorted, for 12 something has changed",
+                "segmented all 3,400,000 customers, 12 changed",
             ),
         ] {
             let sorting = Sorting {
@@ -282,6 +282,6 @@ mod tests {
         let text = "1 of 2,000 customers\n\nC1  Ann\n  money 998 > 500: yes\n";
         assert_eq!(tried(&sum), text);
         let many = SegmentTry { found: 28, ..sum };
-        assert!(tried(&many).ends_with("\n27 more: see --show\n"));
+        assert!(tried(&many).ends_with("\n27 more: use --show\n"));
     }
 }

@@ -142,7 +142,7 @@ fn report_text(report: &SiteReport) -> String {
         .map(|topic| (topic.title.as_str(), topic.lines.as_slice()))
         .collect();
     if !report.missing.is_empty() {
-        parts.push(("Missing, if you need it", &report.missing));
+        parts.push(("Not configured (optional)", &report.missing));
     }
     // Last, where people look first when a long text has run past.
     if !report.warnings.is_empty() {
@@ -171,7 +171,7 @@ enum Missing {
 fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Failure> {
     let file = path.display().to_string();
     let text = read_limited(path, limits::SITE_BYTES_MAX)
-        .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "it is not UTF-8".to_owned()))
+        .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned()))
         .map_err(|why| Failure::Site {
             what: format!("cannot read the site file: {why}"),
             place: file.clone(),
@@ -301,7 +301,7 @@ pub(super) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
         .read_to_end(&mut bytes)
         .map_err(|error| error::unread(&error))?;
     if bytes.len() as u64 > limit {
-        return Err(format!("it is larger than {limit} bytes"));
+        return Err(format!("file exceeds {limit} bytes"));
     }
     Ok(bytes)
 }
@@ -339,17 +339,17 @@ fn change_text(change: &SiteChange) -> String {
         .map(|line| format!("{}\n", text::clean(line)))
         .collect();
     let what = match (change.dry_run, change.diff.is_empty()) {
-        (true, true) => "no difference; still in force:",
-        (true, false) => "dry run, nothing changed; in force:",
-        (false, true) => "only the text of the file differs; in force:",
-        (false, false) => "in force:",
+        (true, true) => "no changes; active:",
+        (true, false) => "dry run, nothing changed; active:",
+        (false, true) => "text changes only; active:",
+        (false, false) => "active:",
     };
     out.push_str(&format!(
         "{what} version {}; {} calls, {} agents affected\n",
         change.version, change.calls_affected, change.agents_affected
     ));
     if !change.generated.is_empty() {
-        out.push_str("\npasswords made, shown only now\n");
+        out.push_str("\ngenerated passwords (shown only once)\n");
         let secrets: Vec<Value> = change
             .generated
             .iter()

@@ -35,7 +35,7 @@ pub(super) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     let unwritten = |error: std::io::Error| Failure::Unwritten {
         what: folder.display().to_string(),
         why: error.to_string(),
-        next: "name a folder that does not exist yet".to_owned(),
+        next: "choose a directory that does not exist yet".to_owned(),
     };
     std::fs::create_dir(folder).map_err(unwritten)?;
     let known: BTreeSet<&String> = shown.files.iter().collect();
@@ -63,7 +63,7 @@ pub(super) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     put(&file, moved(&site, &named, &places).as_bytes()).map_err(unwritten)?;
     for path in &missing {
         let path = text::clean(path);
-        eprintln!("the exchange has no copy of {path}: put it into the folder yourself");
+        eprintln!("{path} is not stored in the cluster: copy it into the directory manually");
     }
     session.print(&format!("{}\n", file.display()))
 }

@@ -30,46 +30,43 @@ use crate::text::clean;
 /// Facts for a new site file.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct NewSite {
-    /// The file to write
+    /// Output file
     #[arg(default_value = "site.toml")]
     pub file: PathBuf,
-    /// Name of the company
+    /// Company name
     #[arg(long)]
     pub name: Option<String>,
-    /// Its country, such as DE, CN or 49: for emergency numbers, the way numbers are written, and
-    /// the time zone
+    /// Country, such as DE, CN or 49; sets emergency numbers, number format and time zone
     #[arg(long)]
     pub country: Option<String>,
-    /// Its SIP domain, which phones may be given as server
+    /// SIP domain, which phones can use as their server
     #[arg(long)]
     pub domain: Option<String>,
-    /// Extensions, such as 1001-1020, whose passwords are made when the site is applied; or a table
-    /// such as phones.csv, as with --extensions-file
+    /// Extension ranges, such as 1001-1020, with passwords generated on apply; or a CSV file, as for
+    /// --extensions-file
     #[arg(long, value_name = "RANGE,…", value_delimiter = ',')]
     pub extensions: Vec<String>,
-    /// CSV table with the columns extension, name and secret, such as the export of FreePBX:
-    /// phones keep their passwords
-    #[arg(long, value_name = "TABLE", conflicts_with = "extensions")]
+    /// CSV file with the columns extension, name and secret, such as a FreePBX export; existing passwords are
+    /// preserved
+    #[arg(long, value_name = "FILE", conflicts_with = "extensions")]
     pub extensions_file: Option<PathBuf>,
-    /// The number that customers call, as the carrier sends it
+    /// Main DID, in the format the carrier sends
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
-    /// The queue in which they wait
+    /// Queue for inbound calls
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
-    /// How the company has counted its service level so far: calls answered in time, divided by these
-    #[arg(long, value_enum, value_name = "CALLERS")]
+    /// Service level formula: the denominator for calls answered within target
+    #[arg(long, value_enum, value_name = "CALLS")]
     pub service_level: Option<ServiceLevel>,
-    /// Address or name of the carrier's SIP server, with a port unless it is 5060, and with USER@
-    /// before it if the carrier wants a registration. Give it again for a further carrier, which is
-    /// taken when those before it fail
+    /// Carrier's SIP server as HOST or HOST:PORT (default 5060); prefix USER@ if it requires registration. Repeat
+    /// to add failover trunks
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     pub trunk: Vec<String>,
-    /// Addresses at which phones find the exchange: free ones of your network, which the nodes hold
-    /// in turn; the nodes' own unless given
+    /// Service addresses (floating IPs): unused addresses on your network; defaults to the nodes' own addresses
     #[arg(long, value_name = "IP,…", value_delimiter = ',')]
     pub address: Vec<String>,
-    /// Replace files that exist
+    /// Overwrite existing files
     #[arg(long)]
     pub force: bool,
 }
@@ -127,7 +124,7 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     let plan = Plan::of(&wanted, &known)?;
     if plan.name != plan.company {
         let name = &plan.name;
-        eprintln!("the site names it {name}: only letters, digits and . - _ + * # are allowed");
+        eprintln!("using the name {name}: only letters, digits and . - _ + * # are allowed");
     }
     let table = plan.people.table()?;
     let table = table.map(|text| (beside(&wanted.file, &plan.people_file()), text));
@@ -149,18 +146,19 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     }
     if let Some(serving) = known.tenant("name").filter(|name| *name != plan.name) {
         let serving = clean(serving);
-        eprintln!("this cluster serves {serving} and takes no site with another name");
+        eprintln!("this cluster serves {serving} and rejects a site file with another tenant name");
     }
     let file = clean(&file);
     for (name, carrier) in carrier::named(&plan.trunks) {
         if let Some(account) = &carrier.account {
             let (account, secret) = (clean(account), carrier::secret(&name));
-            eprintln!("write the password of {account} alone into {secret}, beside the site file");
+            eprintln!("save the password for {account} as the only content of {secret}, next to the site file");
         }
     }
     print(&format!(
-        "{file} is written\n  strowger site check {file}   says what it does\n  \
-         strowger site apply {file}   puts it in force\n"
+        "created {file}\n  \
+         strowger site check {file}   validate and summarise it\n  \
+         strowger site apply {file}   activate it\n"
     ))
 }
 
@@ -249,8 +247,8 @@ impl NewSite {
     /// Asks for everything.
     fn ask(&mut self, known: &Known, input: &mut dyn BufRead) -> Result<(), Failure> {
         let mut terminal = Questions { input };
-        eprintln!("A few questions; Enter takes what stands in brackets.");
-        let question = "Name of the company, which cannot be changed later";
+        eprintln!("Press Enter to accept the default in brackets.");
+        let question = "Company name (cannot be changed later)";
         let name = terminal.ask(question, &usual_name(known), site_name)?;
         let domain = known.domain(&site_name(&name)?);
         self.name = Some(name);
@@ -261,23 +259,23 @@ impl NewSite {
         let extensions = terminal.ask(question, USUAL_EXTENSIONS, People::of)?;
         let people = People::of(&extensions)?;
         self.extensions = parts(&extensions);
-        let question = "Number that customers call, as the carrier sends it";
+        let question = "Main DID, in the format the carrier sends";
         self.number = terminal.ask_for_one(question, |answer| number(Some(answer), &people))?;
         let queue = |answer: &str| named("queue", answer);
-        self.queue = Some(terminal.ask("Queue in which they wait", USUAL_QUEUE, queue)?);
+        self.queue = Some(terminal.ask("Queue for inbound calls", USUAL_QUEUE, queue)?);
         eprintln!(
-            "Service level: calls answered in time, divided by all who called (offered), by those who were \
-             answered, or by all who called but those who gave up at once (patient)."
+            "Service level is calls answered within target, divided by all calls (offered), \
+             answered calls (answered), or all calls except short abandons (patient)."
         );
-        let question = "Service level that the company has reported so far";
+        let question = "Service level formula";
         let usual = ServiceLevel::default().as_str();
         let level = terminal.ask(question, usual, ServiceLevel::of)?;
         self.service_level = Some(ServiceLevel::of(&level)?);
-        let question = "The carrier's SIP server, or USER@SERVER if it wants a registration";
+        let question = "Carrier's SIP server (USER@SERVER if it requires registration)";
         let trunks = terminal.ask_for_one(question, |answer| Carrier::all(&parts(answer)))?;
         self.trunk = trunks.map_or_else(Vec::new, |hosts| parts(&hosts));
         let usual = known.place().addresses.join(",");
-        let question = "Addresses at which phones find the exchange";
+        let question = "Service addresses (floating IPs)";
         let addresses = terminal.ask(question, &usual, |answer| place(&parts(answer), known))?;
         if addresses != usual {
             self.address = parts(&addresses);
@@ -305,8 +303,8 @@ impl Questions<'_> {
             let read = self.input.read_line(&mut answer);
             if !matches!(read, Ok(length) if length > 0) {
                 return Err(misused(
-                    "the questions were not answered",
-                    "give the facts as flags",
+                    "input ended before setup was complete",
+                    "pass the values as flags",
                 ));
             }
             let answer = answer.trim();
@@ -402,7 +400,7 @@ fn named(what: &str, name: &str) -> Result<String, Failure> {
     if !name.is_empty() && name.chars().count() <= 64 && name.chars().all(is_of_names) {
         return Ok(name.to_owned());
     }
-    let what = format!("\"{name}\" cannot be a {what}");
+    let what = format!("invalid {what} \"{name}\"");
     Err(misused(what, "use letters, digits and . - _ + * #"))
 }
 
@@ -418,8 +416,8 @@ fn site_name(company: &str) -> Result<String, Failure> {
 fn checked_domain(domain: &str) -> Result<(), Failure> {
     let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     if domain.is_empty() || !domain.bytes().all(letters) {
-        let what = format!("\"{domain}\" is no domain");
-        return Err(misused(what, "write such as example.com"));
+        let what = format!("invalid domain \"{domain}\"");
+        return Err(misused(what, "use a domain such as example.com"));
     }
     Ok(())
 }
@@ -450,7 +448,7 @@ fn number(wanted: Option<&str>, people: &People) -> Result<String, Failure> {
         let free = free.next().copied();
         return free.map(str::to_owned).ok_or_else(|| {
             misused(
-                "every usual number is an extension",
+                "all default main numbers are in use as extensions",
                 "choose one with --number",
             )
         });
@@ -462,11 +460,11 @@ fn number(wanted: Option<&str>, people: &People) -> Result<String, Failure> {
     let digits = number.strip_prefix('+').unwrap_or(&number);
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
     if digits.is_empty() || digits.len() > 32 || !is_number {
-        let what = format!("\"{wanted}\" is no number");
-        return Err(misused(what, "write such as +4930123450"));
+        let what = format!("invalid number \"{wanted}\"");
+        return Err(misused(what, "use a number such as +4930123450"));
     }
     if people.has(&number) {
-        let what = format!("{number} is an extension as well");
+        let what = format!("{number} is already an extension");
         return Err(misused(what, "choose another number or other extensions"));
     }
     Ok(number)
@@ -479,10 +477,10 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
     let mut addresses = Vec::new();
     for address in wanted {
         let Ok(parsed) = address.trim().parse::<std::net::Ipv4Addr>() else {
-            let what = format!("\"{address}\" is no IPv4 address");
+            let what = format!("invalid IPv4 address \"{address}\"");
             return Err(misused(
                 what,
-                "write such as --address 192.0.2.10,192.0.2.20",
+                "use the form --address 192.0.2.10,192.0.2.20",
             ));
         };
         addresses.push(parsed);
@@ -504,9 +502,9 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
 
 fn exists(file: &Path) -> Failure {
     Failure::Unwritten {
-        what: format!("{} is there already", file.display()),
+        what: format!("{} already exists", file.display()),
         why: "nothing was written".to_owned(),
-        next: "name another file, or add --force to replace it".to_owned(),
+        next: "choose another file, or add --force to overwrite it".to_owned(),
     }
 }
 
@@ -526,7 +524,7 @@ fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure>
         _ => Failure::Unwritten {
             what: format!("cannot write {}", path.display()),
             why: error.to_string(),
-            next: "name a file in a folder that you may write to".to_owned(),
+            next: "choose a writable directory".to_owned(),
         },
     })
 }

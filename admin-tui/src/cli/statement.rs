@@ -18,22 +18,22 @@ use crate::{limits, text};
 /// Verbs of monthly statements.
 #[derive(Debug, Subcommand)]
 pub enum StatementVerb {
-    /// Show the calls, the service, the outcomes and the money of a month
+    /// Show a month's call volume, service level, outcomes and charges
     Show(ShowArgs),
-    /// Write it into a file for the client company: a page to print (.html) or a sheet for Excel (.xlsx)
+    /// Export a statement for the client as printable .html or .xlsx
     Export(ExportArgs),
 }
 
 /// Selects a statement, or the calls behind one of its figures.
 #[derive(Debug, clap::Args)]
 pub struct ShowArgs {
-    /// The client company
+    /// Client name
     pub client: String,
-    /// The month, such as 2026-11; the present one unless given
+    /// Month, such as 2026-11; defaults to the current month
     #[arg(long, value_name = "MONTH", default_value = "now")]
     pub month: String,
-    /// List the calls behind a figure, such as contacts or answered_late
-    #[arg(long, value_name = "FIGURE")]
+    /// List the calls counted in a statistic, such as `contacts` or `answered_late`
+    #[arg(long, value_name = "STATISTIC")]
     pub calls: Option<String>,
     /// List the calls with this outcome
     #[arg(long, value_name = "NAME", conflicts_with = "calls")]
@@ -43,17 +43,17 @@ pub struct ShowArgs {
 /// Selects a statement for a file.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
-    /// The client company
+    /// Client name
     pub client: String,
-    /// The file: its name ends in .html or .xlsx. It is replaced if it exists
+    /// Output file (.html or .xlsx); overwritten if it exists
     pub file: PathBuf,
-    /// The month, such as 2026-11; the present one unless given
+    /// Month, such as 2026-11; defaults to the current month
     #[arg(long, value_name = "MONTH", default_value = "now")]
     pub month: String,
-    /// en or zh; by default the language of the site's country
+    /// en or zh; defaults to the language of the site's country
     #[arg(long, value_name = "LANGUAGE")]
     pub language: Option<String>,
-    /// Tell also what the calls cost the house: the file is then not for the client company
+    /// Include internal costs; do not send this version to the client
     #[arg(long)]
     pub costs: bool,
 }
@@ -124,8 +124,8 @@ fn format_of(file: &Path) -> Result<&'static str, Failure> {
     let mut formats = ["html", "xlsx"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
     format.ok_or_else(|| Failure::Usage {
-        what: format!("{} is no name of such a file", file.display()),
-        next: "let it end in .html or .xlsx".to_owned(),
+        what: format!("unsupported file type {}", file.display()),
+        next: "use .html or .xlsx".to_owned(),
     })
 }
 
@@ -180,7 +180,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
         &statement.prices,
         [paid, each[0]],
     ));
-    let house = "cost of the house";
+    let house = "internal cost";
     text.push_str(&money(statement, house, &statement.costs, [spent, each[1]]));
     if !statement.prices.is_empty() || !statement.costs.is_empty() {
         text.push_str(&format!("{}\n", text::clean(&statement.rounding)));
@@ -190,7 +190,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
         let table = render::list(Output::Table, &shape::STATEMENT_CHANGE, &changes);
         text.push_str(&format!("\nchanged since it was sent\n{table}"));
     }
-    text.push_str("\ncalls behind a figure: --calls NAME, or --outcome NAME\n");
+    text.push_str("\nto list the underlying calls, use --calls NAME or --outcome NAME\n");
     text
 }
 
@@ -198,18 +198,18 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
 fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     let mut text = format!("{}, {}", text::clean(&statement.title), statement.month);
     if !statement.is_over {
-        text.push_str(", so far");
+        text.push_str(", month to date");
     }
     if !statement.made_at.is_empty() {
-        text.push_str(&format!("\nmade {}", clock(&statement.made_at)));
+        text.push_str(&format!("\ngenerated {}", clock(&statement.made_at)));
     }
     if let Some(sent_at) = &statement.sent_at {
-        text.push_str(&format!("\nsent with the numbers of {}", clock(sent_at)));
+        text.push_str(&format!("\nsent with data as of {}", clock(sent_at)));
     }
     if let Some(deleted_to) = &statement.deleted_to_at {
         let until = clock(deleted_to);
         text.push_str(&format!(
-            "\ncall records up to {until} were deleted because of their age, so it cannot be counted again"
+            "\nCDRs up to {until} have expired, so the statement cannot be recalculated"
         ));
     }
     text.push('\n');
@@ -231,7 +231,7 @@ fn money(
     let total = format!("{total} {}", text::clean(&statement.currency));
     let each = each.as_deref().unwrap_or("-");
     format!(
-        "\n{title}\n{table}total {}, for each contact {each}\n",
+        "\n{title}\n{table}total {}, per contact {each}\n",
         total.trim_end()
     )
 }
@@ -265,10 +265,10 @@ mod tests {
     fn people_read_the_month_with_the_names_that_lead_on() {
         let told = in_words(&statement(), str::to_owned);
         for wanted in [
-            "Acme, 2026-11, so far",
+            "Acme, 2026-11, month to date",
             "79.3%",
             "1:01",
-            "total 9.60 CNY, for each contact 0.80",
+            "total 9.60 CNY, per contact 0.80",
             "changed since it was sent",
         ] {
             assert!(told.contains(wanted), "{wanted}: {told}");
@@ -278,7 +278,7 @@ mod tests {
             answered.is_some_and(|line| line.ends_with("answered")),
             "{told}"
         );
-        assert!(!told.contains("cost of the house"), "{told}");
+        assert!(!told.contains("internal cost"), "{told}");
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub fn agreed(question: &str) -> Result<bool, Failure> {
     let mut typed = io::stdin().lock().take(limits::ANSWER_LETTERS_MAX);
     let read = typed.read_line(&mut answer);
     read.map_err(|error| Failure::Terminal {
-        why: format!("no answer: {error}"),
+        why: format!("cannot read input: {error}"),
     })?;
     Ok(matches!(answer.trim(), "yes" | "y"))
 }

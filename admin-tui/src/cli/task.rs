@@ -25,46 +25,47 @@ use crate::text;
 /// Verbs of tasks.
 #[derive(Debug, Subcommand)]
 pub enum TaskVerb {
-    /// List tasks, the newest first
+    /// List tasks, newest first
     List(Selection),
-    /// Let an agent take the next one: the agent's phone rings, and then the customer is called
+    /// Dial an agent's next task: ring the agent, then call the customer
     Next {
-        /// The agent
+        /// Agent ID
         agent: String,
         /// Only from this campaign
         #[arg(long, value_name = "NAME")]
         campaign: Option<String>,
     },
-    /// Show a task with all calls that were made for it, and their recordings
+    /// Show a task with its call attempts and recordings
     Show {
-        /// The task
+        /// Task ID
         id: String,
     },
-    /// Put somebody on the list of a campaign
+    /// Add a task to a campaign's call list
     Add(AddArgs),
-    /// End a task; what was done for it stays
+    /// Cancel a task, keeping its history
+    #[command(visible_alias = "cancel")]
     Drop {
-        /// The task
+        /// Task ID
         id: String,
-        /// The reason
+        /// Reason
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
     },
-    /// Put the people of a file on the list of a campaign: telephone numbers, or a table with the columns number or
-    /// customer, and if you like due, agent and why. Exit code 1 if rows were refused; the others are taken
+    /// Import a call list: plain phone numbers, or the columns `number` or `customer` and optionally `due`, `agent`
+    /// and `why`. Rejected rows are skipped and cause exit code 1
     Import {
-        /// The campaign
+        /// Campaign name
         campaign: String,
-        /// The file: an Excel workbook (.xlsx), or CSV as Excel saves it
+        /// Excel workbook (.xlsx) or CSV file
         file: PathBuf,
-        /// Encoding of a CSV file, such as gb18030; guessed unless given
+        /// CSV encoding, such as gb18030; auto-detected by default
         #[arg(long, value_name = "NAME")]
         encoding: Option<String>,
     },
-    /// Write what was done into a file for Excel (.xlsx or .csv): each call with number, agent, time and consent. With
-    /// --number or --customer it is the proof for somebody who complains, and also names the recordings
+    /// Export call attempts with number, agent, time and consent to .xlsx or .csv. With --number or --customer,
+    /// also lists recordings, as evidence for a complaint
     Export {
-        /// The file. It is replaced if it exists
+        /// Output file; overwritten if it exists
         file: PathBuf,
         /// The tasks.
         #[command(flatten)]
@@ -75,19 +76,19 @@ pub enum TaskVerb {
 /// Selects tasks.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Selection {
-    /// Tasks of this campaign
+    /// Filter by campaign
     #[arg(required_unless_present_any = ["customer", "number"])]
     pub campaign: Option<String>,
-    /// Tasks in this state: due, dialling, again, done or never
+    /// Filter by state: due, dialling, again, done or never
     #[arg(long, value_name = "STATE", value_parser = ["due", "dialling", "again", "done", "never"])]
     pub state: Option<String>,
-    /// Tasks of this customer
+    /// Filter by customer
     #[arg(long, value_name = "ID")]
     pub customer: Option<String>,
-    /// Tasks with this telephone number
+    /// Filter by phone number
     #[arg(long, value_name = "NUMBER")]
     pub number: Option<String>,
-    /// At most this many; 100 by default, and all in a file
+    /// Maximum rows (default 100; unlimited for exports)
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
 }
@@ -95,21 +96,21 @@ pub struct Selection {
 /// A task to be made.
 #[derive(Debug, clap::Args)]
 pub struct AddArgs {
-    /// The campaign
+    /// Campaign name
     pub campaign: String,
-    /// The customer to be called
+    /// Customer to call
     #[arg(long, value_name = "ID", required_unless_present = "number")]
     pub customer: Option<String>,
-    /// The number to be called; the main one of the customer unless given
+    /// Number to call; defaults to the customer's primary number
     #[arg(long, value_name = "NUMBER")]
     pub number: Option<String>,
-    /// Nobody calls before this time, such as "2026-11-22 09:00"
+    /// Earliest call time, such as "2026-11-22 09:00"
     #[arg(long, value_name = "TIME")]
     pub due: Option<String>,
-    /// The agent who has promised to call
+    /// Agent who promised the call
     #[arg(long, value_name = "ID")]
     pub agent: Option<String>,
-    /// The reason, for the agent
+    /// Reason for the call, shown to the agent
     #[arg(long, value_name = "TEXT")]
     pub why: Option<String>,
 }
@@ -117,37 +118,37 @@ pub struct AddArgs {
 /// Verbs of numbers that nobody may dial for campaigns.
 #[derive(Debug, Subcommand)]
 pub enum OptOutVerb {
-    /// List them
+    /// List numbers on the DNC list
     List {
-        /// Only this one
+        /// Filter by phone number
         #[arg(long, value_name = "NUMBER")]
         number: Option<String>,
-        /// The last number already read
+        /// Start after this number
         #[arg(long, value_name = "NUMBER")]
         after: Option<String>,
-        /// At most this many (100 by default)
+        /// Maximum rows (default 100)
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Add numbers; from now on nobody dials them for campaigns
+    /// Add numbers to the DNC list, excluding them from campaigns
     Add {
-        /// The numbers
+        /// Phone numbers
         #[arg(required = true)]
         numbers: Vec<String>,
-        /// The reason
+        /// Reason
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
     },
-    /// Let a number be dialled again
+    /// Remove a number from the DNC list
     Remove {
-        /// The number
+        /// Phone number
         number: String,
     },
-    /// Add the numbers of a file: one in each row, or in the column number
+    /// Import DNC numbers from a file: one per row, or in a `number` column
     Import {
-        /// The file: an Excel workbook (.xlsx), or CSV as Excel saves it
+        /// Excel workbook (.xlsx) or CSV file
         file: PathBuf,
-        /// The reason
+        /// Reason
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
     },
@@ -171,7 +172,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             session.localise(&shape::TASK, &mut tasks);
             let exit = session.print(&render::list(session.output, &shape::TASK, &tasks));
             if has_more {
-                tell_of_cut(session.output, wanted.limit, "more at once: --limit N");
+                tell_of_cut(session.output, wanted.limit, "use --limit N for more");
             }
             exit
         }
@@ -299,7 +300,7 @@ impl Rows {
         let mut table = Table::open(path, encoding).map_err(|why| unreadable(path, why))?;
         let row = table.next().map_err(|why| unreadable(path, why))?;
         let Some((line, row)) = row else {
-            return Err(unreadable(path, "it is empty".to_owned()));
+            return Err(unreadable(path, "file is empty".to_owned()));
         };
         let row = row.map_err(|why| unreadable(path, why.to_owned()))?;
         let cells: Vec<String> = row.iter().map(cell).collect();
@@ -377,7 +378,7 @@ fn read(line: u64, columns: &[String], cells: &[String]) -> TaskLine {
 
 fn unreadable(path: &Path, why: String) -> Failure {
     Failure::CustomerFile {
-        what: format!("cannot read the table: {why}"),
+        what: format!("cannot read the file: {why}"),
         place: path.display().to_string(),
     }
 }
@@ -414,14 +415,14 @@ fn import(
             eprintln!("line {line}: {}", text::clean(reason));
         }
         let (made, known, count) = (all.made, all.known, all.rejects.len());
-        let what = format!("{made} new tasks, {known} were there already, {count} refused\n");
+        let what = format!("{made} new tasks, {known} duplicates, {count} rejected\n");
         session.print(&what)?;
     } else {
         let all = serde_json::to_value(all).unwrap_or(Value::Null);
         session.one(&shape::TASKS_TAKEN, &all)?;
     }
     if let Some(report) = written {
-        eprintln!("the refused lines are in {}", report?.display());
+        eprintln!("rejected lines saved to {}", report?.display());
     }
     // Scripts are to notice it.
     Ok(if refused { Exit::Refused } else { Exit::Done })
@@ -486,7 +487,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
     sheet.finish()?;
     let name = file.display().to_string();
     if session.output == Output::Table {
-        return session.print(&format!("{count} rows in {}\n", text::clean(&name)));
+        return session.print(&format!("exported {count} rows to {}\n", text::clean(&name)));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
     let done = json!({ "file": name, "records": count, "timezone": zone });

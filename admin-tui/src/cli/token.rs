@@ -82,7 +82,7 @@ fn renew(session: &Session) -> Result<Exit, Failure> {
         Err((file, error)) => {
             let file = file.display().to_string();
             eprintln!(
-                "{} cannot be written ({error}); write this token into it:",
+                "cannot write {} ({error}); save this token there manually:",
                 crate::text::clean(&file)
             );
             session.print(&format!("{}\n", crate::text::clean(&new.token)))
@@ -130,10 +130,10 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     if more && asked.last.is_none() {
         match session.output {
             Output::Json => {
-                super::listing::tell_of_cut(Output::Json, None, "more at once: --last N")
+                super::listing::tell_of_cut(Output::Json, None, "use --last N for more")
             }
             Output::Table | Output::Csv => {
-                eprintln!("only the newest {wanted}; more at once: --last N")
+                eprintln!("showing the latest {wanted}; use --last N for more")
             }
         }
     }

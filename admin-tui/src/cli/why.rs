@@ -39,7 +39,7 @@ fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
         return Ok(of_live(&live));
     }
     let record = found(session.client.get(&format!("/v1/cdrs/{id}")))?;
-    let hidden = "no agent of the queues that your token sees was offered the call";
+    let hidden = "the call was not offered to any agent within your token's scope";
     Ok(record.map_or_else(|| hidden.to_owned(), |record| of_ended(&record)))
 }
 
@@ -58,36 +58,36 @@ fn found(answer: Result<Value, Failure>) -> Result<Option<Value>, Failure> {
 fn of_live(call: &Value) -> String {
     match (call["state"].as_str(), call["queue"].as_str()) {
         (Some("queued"), Some(queue)) => {
-            format!("the caller waits in queue {queue}; no agent was offered the call yet")
+            format!("the call is waiting in queue {queue} and has not been offered to an agent yet")
         }
-        _ => "the call goes on; no agent of a queue was offered it so far".to_owned(),
+        _ => "the call is active and has not been offered to a queue agent".to_owned(),
     }
 }
 
 fn of_ended(record: &Value) -> String {
     let segments: &[Value] = record["segments"].as_array().map_or(&[], Vec::as_slice);
     if record["agent"].is_string() || rang_in_queue(segments) {
-        return "agents were offered the call, but your token does not see why".to_owned();
+        return "agents were offered the call, but the routing decision is outside your token's scope".to_owned();
     }
     let end = end(record, segments);
     let exits = record["exits"].as_array();
     let last = exits.and_then(|exits| exits.last());
     if let Some(queue) = record["queue"].as_str() {
-        format!("no agent of queue {queue} was offered the call: {end}")
+        format!("no agent in queue {queue} was offered the call: {end}")
     } else if let Some(exit) = last {
         let queue = exit["queue"].as_str().unwrap_or_default();
         let why = match exit["cause"].as_str() {
-            Some("max_wait") => "because the wait there is limited",
+            Some("max_wait") => "after the maximum wait time",
             Some("full") => "because it was full",
-            Some("no_agents") => "because nobody was at work there",
-            Some("key") => "by pressing a key",
-            _ => "by a rule of the queue",
+            Some("no_agents") => "because it was unstaffed",
+            Some("key") => "by pressing the exit key",
+            _ => "under an overflow rule",
         };
-        format!("no agent of queue {queue} was offered the call: the caller went on {why}; {end}")
+        format!("no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}")
     } else if record["callback"].is_string() {
-        format!("the exchange called a customer back, and no agent was chosen yet: {end}")
+        format!("this was a callback with no agent assigned yet: {end}")
     } else {
-        format!("the call was in no queue, so no agent was chosen for it: {end}")
+        format!("the call was not queued, so no agent was selected: {end}")
     }
 }
 
@@ -107,7 +107,7 @@ fn rang_in_queue(segments: &[Value]) -> bool {
 /// Says how a call ended.
 fn end(record: &Value, segments: &[Value]) -> String {
     if let Some(other) = record["joined"].as_str() {
-        return format!("it went on in {other}");
+        return format!("it continued as {other}");
     }
     let number = |field: &str| record[field].as_u64().unwrap_or_default();
     let status = cdr::told(number("sip_status"), number("q850"));
@@ -118,24 +118,24 @@ fn end(record: &Value, segments: &[Value]) -> String {
             rung.push(party);
         }
     }
-    let went = (!rung.is_empty()).then(|| format!("it went to {}", rung.join(", ")));
+    let went = (!rung.is_empty()).then(|| format!("it rang {}", rung.join(", ")));
     match (record["disposition"].as_str().unwrap_or_default(), went) {
         ("answered", _) => match answered_by(record, segments) {
             Some(party) => format!("{party} answered it"),
-            None => "the exchange answered it itself".to_owned(),
+            None => "the PBX answered it".to_owned(),
         },
         ("self_service", _) => "the call ended in IVR self-service".to_owned(),
-        ("callback_taken", _) => "the caller asked to be called back".to_owned(),
-        ("node_lost", _) => "its node failed, and no other one could go on with it".to_owned(),
+        ("callback_taken", _) => "the caller requested a callback".to_owned(),
+        ("node_lost", _) => "its node failed and the call could not fail over".to_owned(),
         ("no_answer", _) if number("sip_status") == 487 && record["callback"].is_string() => {
-            "it was given up before the customer answered".to_owned()
+            "it was cancelled before the customer answered".to_owned()
         }
         ("abandoned", None) if number("sip_status") == 487 => "the caller hung up".to_owned(),
         ("abandoned", Some(went)) if number("sip_status") == 487 => {
-            format!("{went}, and the caller hung up before anybody answered")
+            format!("{went}, and the caller hung up before it was answered")
         }
         (_, Some(went)) => format!("{went}, and ended with {status}"),
-        (_, None) => format!("it was not put through ({status})"),
+        (_, None) => format!("it was not connected ({status})"),
     }
 }
 
@@ -182,22 +182,22 @@ mod tests {
             // A feature code.
             (
                 record("answered", 200, json!([])),
-                "the exchange answered it itself",
+                "the PBX answered it",
             ),
             (
                 record("abandoned", 487, json!([ring("1002"), ring("1003")])),
-                "it went to 1002, 1003, and the caller hung up before anybody answered",
+                "it rang 1002, 1003, and the caller hung up before it was answered",
             ),
             (
                 record("busy", 486, json!([ring("1002")])),
-                "it went to 1002, and ended with 486 busy",
+                "it rang 1002, and ended with 486 busy",
             ),
             (
                 record("rejected", 404, json!([])),
-                "it was not put through (404 unknown number)",
+                "it was not connected (404 unknown number)",
             ),
         ] {
-            let words = format!("the call was in no queue, so no agent was chosen for it: {end}");
+            let words = format!("the call was not queued, so no agent was selected: {end}");
             assert_eq!(of_ended(&record), words);
         }
     }
@@ -206,7 +206,7 @@ mod tests {
     fn calls_back_are_not_given_up_by_the_customer() {
         let mut back = record("no_answer", 487, json!([]));
         back["callback"] = "7".into();
-        let words = "the exchange called a customer back, and no agent was chosen yet: it was given up before \
+        let words = "this was a callback with no agent assigned yet: it was cancelled before \
                      the customer answered";
         assert_eq!(of_ended(&back), words);
     }
@@ -217,13 +217,13 @@ mod tests {
             "to": "10:00"}, ring("1005"), {"kind": "talk", "party": "1001", "with": "1005"}]);
         let mut gave_up = record("abandoned", 487, json!([waited[0]]));
         gave_up["queue"] = "main".into();
-        let words = "no agent of queue main was offered the call: the caller hung up";
+        let words = "no agent in queue main was offered the call: the caller hung up";
         assert_eq!(of_ended(&gave_up), words);
 
         let mut went_on = record("answered", 200, waited);
         went_on["exits"] = json!([{"queue": "main", "cause": "no_agents"}]);
-        let words = "no agent of queue main was offered the call: the caller went on because \
-                     nobody was at work there; 1005 answered it";
+        let words = "no agent in queue main was offered the call: the caller left the queue because \
+                     it was unstaffed; 1005 answered it";
         assert_eq!(of_ended(&went_on), words);
 
         // A token for another queue gets no explanation.
@@ -234,9 +234,9 @@ mod tests {
     #[test]
     fn live_calls_may_still_be_offered() {
         let waits = json!({"state": "queued", "queue": "main"});
-        let words = "the caller waits in queue main; no agent was offered the call yet";
+        let words = "the call is waiting in queue main and has not been offered to an agent yet";
         assert_eq!(of_live(&waits), words);
         let talks = json!({"state": "bridged", "queue": null});
-        assert!(of_live(&talks).starts_with("the call goes on"));
+        assert!(of_live(&talks).starts_with("the call is active"));
     }
 }

@@ -20,7 +20,7 @@ use crate::text;
 /// The form of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Output {
-    /// Aligned columns for people.
+    /// Human-readable table.
     Table,
     /// JSON; a list is one array.
     Json,

@@ -7,6 +7,8 @@ pub struct Shape {
     pub table: &'static [(&'static str, &'static str)],
     /// Fields of the CSV, in the order of the interface.
     pub csv: &'static [&'static str],
+    /// Other headings that `--sort` accepts for compatibility, each with its field.
+    pub sort_aliases: &'static [(&'static str, &'static str)],
 }
 
 impl Shape {
@@ -18,13 +20,14 @@ impl Shape {
 
 macro_rules! shapes {
     ($($(#[$doc:meta])* $name:ident: [$($head:literal $field:literal),* $(,)?],
-        csv [$($csv:literal)*];)*) => {
+        csv [$($csv:literal)*] $(, sort_aliases [$($alias:literal $target:literal),*])?;)*) => {
         /// The shapes by name of the object.
         pub mod shape {
             use super::Shape;
             $($(#[$doc])* pub static $name: Shape = Shape {
                 table: &[$(($head, $field)),*],
                 csv: &[$($csv),*],
+                sort_aliases: &[$($(($alias, $target)),*)?],
             };)*
         }
     };
@@ -41,14 +44,16 @@ shapes! {
     /// A node.
     NODE: ["NODE" "id", "ADDRESS" "address", "STATE" "state", "ROLE" "role", "TERM" "term",
         "APPLIED" "applied", "LAG" "lag", "CALLS" "calls", "VERSION" "version",
-        "CERTIFICATE ENDS" "certificate_ends_at", "WITNESS" "witness",
+        "CERTIFICATE EXPIRES" "certificate_ends_at", "WITNESS" "witness",
         "SERVICE ADDRESSES" "service_addresses"],
         csv ["id" "address" "state" "role" "term" "applied" "lag" "calls" "version"
-            "certificate_ends_at" "state_hash" "service_addresses" "witness"];
+            "certificate_ends_at" "state_hash" "service_addresses" "witness"],
+        sort_aliases ["CERTIFICATE ENDS" "certificate_ends_at"];
     /// An alarm.
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",
-        "ACKNOWLEDGED" "acknowledged_by", "WHAT" "what", "WHAT TO DO" "next"],
-        csv ["code" "severity" "what" "since_at" "count" "next" "about" "acknowledged_by"];
+        "ACKNOWLEDGED" "acknowledged_by", "DESCRIPTION" "what", "ACTION" "next"],
+        csv ["code" "severity" "what" "since_at" "count" "next" "about" "acknowledged_by"],
+        sort_aliases ["WHAT" "what", "WHAT TO DO" "next"];
     /// An actor.
     ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
         csv ["kind" "id" "node" "state" "restarts"];
@@ -58,10 +63,11 @@ shapes! {
         csv ["id" "kind" "receiver" "event" "entity" "reason" "rejected_at" "resending"];
     /// An extension.
     EXTENSION: ["EXTENSION" "extension", "NAME" "name", "REGISTERED" "registrations",
-        "AGENTS" "agents", "DND" "do_not_disturb", "FORWARDS" "forwards", "CONTACT" "contact",
-        "REFUSED" "refused"],
+        "AGENTS" "agents", "DND" "do_not_disturb", "FORWARDING" "forwards", "CONTACT" "contact",
+        "REJECTED" "refused"],
         csv ["extension" "name" "contact" "registrations" "agents" "do_not_disturb" "forwards"
-            "no_answer_ms" "refused"];
+            "no_answer_ms" "refused"],
+        sort_aliases ["FORWARDS" "forwards", "REFUSED" "refused"];
     /// A registration.
     REGISTRATION: ["EXTENSION" "extension", "CONTACT" "contact", "TRANSPORT" "transport",
         "NODE" "node", "EXPIRES" "expires_at"],
@@ -76,19 +82,21 @@ shapes! {
         csv ["name" "strategy" "waiting" "longest_wait_ms" "agents_ready" "agents_signed_in"];
     /// Opening hours.
     HOURS: ["HOURS" "name", "STATE" "state", "NEXT CHANGE" "next_change_at",
-        "BY HAND UNTIL" "overridden_until_at", "TIME ZONE" "timezone", "NUMBERS" "numbers"],
-        csv ["name" "state" "next_change_at" "overridden_until_at" "timezone" "numbers"];
+        "OVERRIDE UNTIL" "overridden_until_at", "TIME ZONE" "timezone", "NUMBERS" "numbers"],
+        csv ["name" "state" "next_change_at" "overridden_until_at" "timezone" "numbers"],
+        sort_aliases ["BY HAND UNTIL" "overridden_until_at"];
     /// Opening hours on a day.
     HOURS_DAY: ["HOURS" "name", "DATE" "date", "HOLIDAY" "holiday", "TIME ZONE" "timezone",
         "OPEN" "spans"],
         csv ["name" "date" "holiday" "timezone" "spans"];
     /// A live call.
     CALL: ["CALL" "id", "STATE" "state", "FROM" "from", "NAME" "from_name", "TO" "to",
-        "SINCE" "started_at", "QUEUE" "queue", "AGENT" "agent", "PLACE" "position",
-        "WAIT" "wait_ms", "ENCRYPTED" "encrypted", "MOS" "mos", "NO SOUND FROM" "no_sound_from",
+        "SINCE" "started_at", "QUEUE" "queue", "AGENT" "agent", "POSITION" "position",
+        "WAIT" "wait_ms", "ENCRYPTED" "encrypted", "MOS" "mos", "NO AUDIO FROM" "no_sound_from",
         "NODE" "node"],
         csv ["id" "state" "from" "to" "started_at" "queue" "agent" "position" "wait_ms" "node"
-            "address" "epoch" "customer" "legs" "mos" "no_sound_from" "no_sound_to"];
+            "address" "epoch" "customer" "legs" "mos" "no_sound_from" "no_sound_to"],
+        sort_aliases ["PLACE" "position", "NO SOUND FROM" "no_sound_from"];
     /// A leg, part of a call or record.
     LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STATE" "state",
         "CODEC" "codec", "MEDIA" "media", "REMOTE" "remote", "ANSWERED" "answered_at",
@@ -96,12 +104,12 @@ shapes! {
         csv ["id" "sip_call_id" "direction" "party" "remote" "codec" "media" "state" "started_at"
             "answered_at" "ended_at"];
     /// A message or decision of a call.
-    LADDER: ["TIME" "time", "FAR END" "peer", "" "way", "NODE" "node", "WHAT" "what"],
+    LADDER: ["TIME" "time", "PEER" "peer", "" "way", "NODE" "node", "MESSAGE" "what"],
         csv ["at" "kind" "what" "node" "transport" "from" "to" "is_sent" "fields"];
     /// The sound of a leg in one direction, part of a call or record.
-    QUALITY: ["SOUND" "way", "PARTY" "party", "MOS" "mos", "WORST" "mos_worst",
-        "LOST" "loss_permille", "WORST" "loss_worst_permille", "JITTER" "jitter_ms",
-        "WORST" "jitter_worst_ms", "ROUND TRIP" "round_trip_ms",
+    QUALITY: ["AUDIO" "way", "PARTY" "party", "MOS" "mos", "WORST" "mos_worst",
+        "LOSS" "loss_permille", "WORST" "loss_worst_permille", "JITTER" "jitter_ms",
+        "WORST" "jitter_worst_ms", "RTT" "round_trip_ms",
         "WORST" "round_trip_worst_ms", "SILENT" "silent_ms"],
         csv ["leg" "way" "party" "mos" "mos_worst" "loss_permille" "loss_worst_permille"
             "jitter_ms" "jitter_worst_ms" "round_trip_ms" "round_trip_worst_ms" "silent_ms"];
@@ -117,55 +125,60 @@ shapes! {
             "working" "unfit"];
     /// An agent who could have taken a call, part of an explanation.
     CONSIDERED: ["AGENT" "agent", "IDLE" "idle_ms", "CALLS" "calls", "TALK" "talk_ms",
-        "TURN (LOWEST FIRST)" "last_offer"],
+        "ORDER (LOWEST FIRST)" "last_offer"],
         csv ["agent" "idle_ms" "calls" "talk_ms" "last_offer"];
     /// An agent who could not take a call, part of an explanation.
     EXCLUDED: ["AGENT" "agent", "REASON" "reason"],
         csv ["agent" "reason"];
     /// A customer to be called back.
     CALLBACK: ["CALLBACK" "id", "NUMBER" "number", "NAME" "name", "QUEUE" "queue", "STATE" "state",
-        "TAKEN" "taken_at", "ATTEMPTS" "attempts", "NEXT" "next_at", "CALL" "call",
+        "REQUESTED" "taken_at", "ATTEMPTS" "attempts", "NEXT" "next_at", "CALL" "call",
         "AGENT" "agent"],
         csv ["id" "queue" "number" "to" "state" "taken_at" "since" "attempts" "next_at" "call"
-            "agent" "customer"];
+            "agent" "customer"],
+        sort_aliases ["TAKEN" "taken_at"];
     /// A caller who gave up and was not reached since.
-    UNREACHED: ["CALLER" "id", "NUMBER" "from", "NAME" "name", "QUEUE" "queue", "TIMES" "times",
+    UNREACHED: ["CALLER" "id", "NUMBER" "from", "NAME" "name", "QUEUE" "queue", "CALLS" "times",
         "WAITED" "waited_ms", "LAST" "last_at", "DIAL" "dial", "CALLBACK" "callback"],
         csv ["id" "from" "name" "customer" "queue" "times" "waited_ms" "since_at" "last_at" "dial"
-            "callback" "call" "live"];
+            "callback" "call" "live"],
+        sort_aliases ["TIMES" "times"];
     /// A trunk.
-    TRUNK: ["TRUNK" "name", "STATE" "state", "OFF" "off", "CHANNELS" "channels", "IN USE" "in_use",
-        "PEAK" "peak", "RELEASING" "releasing", "REFUSED" "refused", "DOUBTFUL" "doubtful",
+    TRUNK: ["TRUNK" "name", "STATE" "state", "DISABLED" "off", "CHANNELS" "channels", "IN USE" "in_use",
+        "PEAK" "peak", "RELEASING" "releasing", "REJECTED" "refused", "DOUBTFUL" "doubtful",
         "REGISTRAR" "answer"],
         csv ["name" "channels" "in_use" "peak" "state" "peak_at" "releasing" "cps" "seized"
-            "refused" "doubtful" "answer" "registered" "off"];
+            "refused" "doubtful" "answer" "registered" "off"],
+        sort_aliases ["OFF" "off", "REFUSED" "refused"];
     /// The way that a call would take.
-    ROUTE_TEST: ["FROM" "from", "TO" "to", "LEADS TO" "leads_to", "RULE" "rule",
-        "REFUSED" "refused", "WHAT HAPPENS" "happens"],
+    ROUTE_TEST: ["FROM" "from", "TO" "to", "DESTINATION" "leads_to", "RULE" "rule",
+        "REJECTED" "refused", "RESULT" "happens"],
         csv ["from" "to" "at" "leads_to" "rule" "hours" "refused" "happens" "trunks"];
     /// How far a limit of calls outside is used.
-    LIMIT: ["OF" "of", "LIMIT" "limit", "USED" "used", "MOST" "most", "REACHED" "reached_at"],
-        csv ["of" "limit" "used" "most" "reached_at"];
+    LIMIT: ["SCOPE" "of", "LIMIT" "limit", "USED" "used", "MAX" "most", "REACHED" "reached_at"],
+        csv ["of" "limit" "used" "most" "reached_at"],
+        sort_aliases ["OF" "of", "MOST" "most"];
     /// The limits of an extension, client company or trunk.
-    LIMIT_REPORT: ["OF" "of", "CURRENCY" "currency"],
+    LIMIT_REPORT: ["SCOPE" "of", "CURRENCY" "currency"],
         csv ["of" "currency" "limits" "calls"];
     /// A call that a limit has refused or ended.
     LIMITED_CALL: ["AT" "at", "TO" "to", "LIMIT" "limit", "OUTCOME" "outcome", "CALL" "call"],
         csv ["at" "call" "to" "limit" "outcome"];
     /// A source that is held back.
-    BAN: ["SOURCE" "source", "ACCOUNT" "account", "HOLD" "hold", "WHY" "why", "COUNT" "count",
+    BAN: ["SOURCE" "source", "ACCOUNT" "account", "TYPE" "hold", "CAUSE" "why", "COUNT" "count",
         "SINCE" "since_at", "UNTIL" "until_at", "NODE" "node", "REASON" "reason"],
-        csv ["source" "account" "hold" "why" "count" "node" "since_at" "until_at" "reason"];
+        csv ["source" "account" "hold" "why" "count" "node" "since_at" "until_at" "reason"],
+        sort_aliases ["HOLD" "hold", "WHY" "why"];
     /// A trunk on the way of a call.
     ROUTE_TRUNK: ["TRUNK" "name", "STATE" "state", "FREE" "free", "WEIGHT" "weight",
-        "NUMBER SENT" "number", "CALLER SHOWN" "caller", "ADDRESSES" "addresses"],
+        "NUMBER SENT" "number", "CALLER ID" "caller", "ADDRESSES" "addresses"],
         csv ["name" "state" "free" "weight" "number" "caller" "addresses"];
     /// The way of a caller through a menu or flow.
     FLOW_TEST: ["BEGINS" "begins", "ENDS" "ends"],
         csv ["begins" "ends" "steps"];
     /// A prompt of a menu or flow.
-    FLOW_TEST_STEP: ["PLACE" "place", "HEARS" "hears", "PRESSES" "presses", "WRONG" "wrong",
-        "LOOKS UP" "looked_up"],
+    FLOW_TEST_STEP: ["STEP" "place", "PROMPT" "hears", "DTMF" "presses", "INVALID" "wrong",
+        "LOOKUP" "looked_up"],
         csv ["place" "hears" "presses" "wrong" "looked_up"];
     /// The answer about a key, from a place where flows look something up.
     LOOK_UP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "TOOK" "took_ms",
@@ -179,39 +192,41 @@ shapes! {
         "CUSTOMER" "name", "DISPOSITION" "disposition", "ANSWERED BY" "answered_by", "WAIT" "wait_ms",
         "TALK" "talk_ms", "QUEUE" "queue", "AGENT" "agent",
         "TRUNK" "trunk", "TRANSFERRED" "transfers", "NODE" "node", "SIP" "sip_status",
-        "ENCRYPTED" "encrypted", "MOS" "mos", "NO SOUND FROM" "no_sound_from", "CALL" "call",
+        "ENCRYPTED" "encrypted", "MOS" "mos", "NO AUDIO FROM" "no_sound_from", "CALL" "call",
         "CURSOR" "cursor"],
         csv ["id" "cursor" "call" "from" "to" "started_at" "queued_at" "answered_at" "ended_at"
             "wait_ms" "talk_ms" "queue" "agent" "node" "disposition" "sip_status" "q850"
             "customer" "callback" "transfers" "legs" "trunk" "mos" "no_sound_from"
             "no_sound_to" "survey" "outcome" "note" "client" "counted" "wrap_ms" "offer" "script"
-            "direction" "answered_by"];
+            "direction" "answered_by"],
+        sort_aliases ["NO SOUND FROM" "no_sound_from"];
     /// A part of a call, part of a record.
-    SEGMENT: ["PART" "kind", "PARTY" "party", "WITH" "with", "BEGAN" "from", "ENDED" "to",
-        "ENDED BY" "ended_by", "FORWARDED BY" "forwarded_by", "KEYS" "keys"],
+    SEGMENT: ["SEGMENT" "kind", "PARTY" "party", "WITH" "with", "STARTED" "from", "ENDED" "to",
+        "ENDED BY" "ended_by", "FORWARDED BY" "forwarded_by", "DTMF" "keys"],
         csv ["kind" "party" "with" "from" "to" "ended_by" "forwarded_by" "keys"];
     /// A transfer, part of a record.
     TRANSFER: ["AT" "at", "BY" "by", "TO" "to", "OUTCOME" "status", "TALK" "talk_ms",
-        "QUEUE" "queue", "AGENT" "agent", "ASKED IN" "consult"],
+        "QUEUE" "queue", "AGENT" "agent", "CONSULT CALL" "consult"],
         csv ["by" "to" "at" "status" "talk_ms" "queue" "agent" "consult"];
     /// A forward that a call could not follow, part of a record.
-    NOT_FORWARDED: ["BY" "by", "TO" "to", "WHY" "why"],
+    NOT_FORWARDED: ["BY" "by", "TO" "to", "REASON" "why"],
         csv ["by" "to" "why"];
     /// A queue left by rule, part of a record.
     EXIT: ["AT" "at", "QUEUE" "queue", "CAUSE" "cause", "WAITED" "waited_ms"],
         csv ["queue" "cause" "at" "waited_ms"];
     /// A leg of a call that has ended, part of a record.
-    RECORD_LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "BEGAN" "started_at",
+    RECORD_LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STARTED" "started_at",
         "ANSWERED" "answered_at", "ENDED" "ended_at", "STATE" "state", "CODEC" "codec",
         "MEDIA" "media", "REMOTE" "remote", "SIP CALL-ID" "sip_call_id"],
         csv ["id" "sip_call_id" "direction" "party" "remote" "codec" "media" "state" "started_at"
             "answered_at" "ended_at"];
     /// A recording.
-    RECORDING: ["BEGAN" "began_at", "FROM" "from", "TO" "to", "QUEUE" "queue", "AGENTS" "agents",
-        "ANSWERS" "answers", "KEPT" "held", "NO SOUND" "lost", "RECORDING" "id", "CURSOR" "cursor",
-        "MARK" "review"],
+    RECORDING: ["STARTED" "began_at", "FROM" "from", "TO" "to", "QUEUE" "queue", "AGENTS" "agents",
+        "ANSWERS" "answers", "LEGAL HOLD" "held", "NO AUDIO" "lost", "RECORDING" "id", "CURSOR" "cursor",
+        "SCORE" "review"],
         csv ["id" "cursor" "call" "from" "to" "queue" "agents" "began_at" "ended_at" "held"
-            "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as"];
+            "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as"],
+        sort_aliases ["BEGAN" "began_at", "KEPT" "held", "NO SOUND" "lost", "MARK" "review"];
     /// A place of a recording where sound is missing.
     GAP: ["AT" "at_ms", "MISSING" "missing_ms", "CAUSE" "cause"],
         csv ["at_ms" "missing_ms" "cause"];
@@ -219,12 +234,13 @@ shapes! {
     RECORDING_LINK: ["LINK" "url", "UNTIL" "expires_at"],
         csv ["url" "expires_at"];
     /// A mailbox.
-    MAILBOX: ["MAILBOX" "name", "OF" "of", "NEW" "new", "HEARD" "heard", "NO SOUND" "lost",
+    MAILBOX: ["MAILBOX" "name", "TYPE" "of", "NEW" "new", "OLD" "heard", "NO AUDIO" "lost",
         "GREETING" "greeting"],
-        csv ["name" "of" "new" "heard" "greeting" "lost"];
+        csv ["name" "of" "new" "heard" "greeting" "lost"],
+        sort_aliases ["OF" "of", "HEARD" "heard", "NO SOUND" "lost"];
     /// A message in a mailbox.
-    MESSAGE: ["LEFT" "left_at", "FROM" "from", "LENGTH" "length_ms", "HEARD" "heard_at",
-        "NO SOUND" "lost", "MESSAGE" "id"],
+    MESSAGE: ["RECEIVED" "left_at", "FROM" "from", "LENGTH" "length_ms", "PLAYED" "heard_at",
+        "NO AUDIO" "lost", "MESSAGE" "id"],
         csv ["id" "mailbox" "from" "to" "customer" "call" "left_at" "length_ms" "heard_at" "lost"];
     /// An export of records.
     EXPORTED: ["FILE" "file", "RECORDS" "records", "TIME ZONE" "timezone"],
@@ -241,7 +257,7 @@ shapes! {
         csv ["missing" "served_as" "segments" "values" "offer" "last_answer" "unconfirmed"];
     /// A segment of customers.
     CUSTOMER_SEGMENT: ["SEGMENT" "name", "TITLE" "title", "CUSTOMERS" "customers", "TIER" "tier",
-        "TAKEN" "taken", "DECLINED" "declined", "OFFER" "offer", "RULE" "when"],
+        "ACCEPTED" "taken", "DECLINED" "declined", "OFFER" "offer", "RULE" "when"],
         csv ["name" "title" "when" "top_percent" "by" "least" "tier" "offer" "script" "customers"
             "taken" "declined"];
     /// A value that is worked out for each customer.
@@ -267,23 +283,24 @@ shapes! {
         csv ["crm" "number" "outcome" "why" "took_ms" "answer" "id" "name" "tier" "tags"
             "owner" "client" "numbers" "fields" "doubts"];
     /// A kind of record.
-    KIND: ["KIND" "name", "TITLE" "title", "FIELDS" "fields"],
+    KIND: ["TYPE" "name", "TITLE" "title", "FIELDS" "fields"],
         csv ["name" "title" "fields"];
     /// A record of a kind.
     RECORD: ["RECORD" "id", "CUSTOMER" "customer", "CLIENT" "client", "FIELDS" "fields",
         "VERSION" "version", "CHANGED" "updated_at", "BY" "by"],
         csv ["kind" "id" "customer" "client" "fields" "version" "created_at" "updated_at" "by"];
     /// A case.
-    CASE: ["DUE" "due_at", "OVERDUE" "overdue", "STATE" "state", "KIND" "title",
+    CASE: ["DUE" "due_at", "OVERDUE" "overdue", "STATE" "state", "TYPE" "title",
         "CUSTOMER" "name", "SUBJECT" "subject", "STEP" "step", "OWNER" "owner", "CASE" "id"],
         csv ["id" "kind" "title" "subject" "state" "owner" "due_at" "overdue" "call_back_at" "step"
             "step_due_at" "customer" "name" "number" "client" "queue" "calls" "fields" "opened_at"
-            "updated_at" "closed_at" "reopened" "version" "by"];
+            "updated_at" "closed_at" "reopened" "version" "by"],
+        sort_aliases ["KIND" "title"];
     /// A note on a case.
     CASE_NOTE: ["AT" "at", "BY" "by", "NOTE" "text"],
         csv ["at" "by" "text"];
     /// A kind of case.
-    CASE_KIND: ["KIND" "name", "TITLE" "title", "DUE" "due", "OWNER" "owner", "STEPS" "steps",
+    CASE_KIND: ["TYPE" "name", "TITLE" "title", "DUE" "due", "OWNER" "owner", "STEPS" "steps",
         "FIELDS" "fields"],
         csv ["name" "title" "due" "owner" "steps" "fields"];
     /// The number of cases with one name.
@@ -304,38 +321,39 @@ shapes! {
         csv ["id" "cursor" "at" "channel" "direction" "call" "queue" "agent" "disposition"
             "wait_ms" "talk_ms" "survey" "outcome" "note" "offer" "script" "message" "campaign"];
     /// An erasure of a person.
-    ERASURE: ["ERASURE" "id", "WANTED" "asked_at", "BY" "by", "STATE" "state", "GONE" "gone_at",
+    ERASURE: ["ERASURE" "id", "REQUESTED" "asked_at", "BY" "by", "STATE" "state", "ERASED" "gone_at",
         "CONFIRMED" "confirmed_at"],
         csv ["id" "asked_at" "by" "state" "gone_at" "confirmed_at" "calls" "recordings" "messages"
             "held" "nodes" "backups" "elsewhere"];
     /// An import of customers.
     IMPORT: ["IMPORT" "id", "STATE" "state", "ROWS" "rows", "CREATED" "created",
         "UPDATED" "updated", "UNCHANGED" "unchanged", "REJECTED" "rejected",
-        "BEGAN" "began_at", "ENDED" "ended_at"],
+        "STARTED" "began_at", "ENDED" "ended_at"],
         csv ["id" "state" "rows" "created" "updated" "unchanged" "rejected" "began_at"
             "updated_at" "ended_at"];
     /// A table of customers that the exchange copies by itself.
     COPY: ["NAME" "name", "STATE" "state", "ROWS" "rows", "CREATED" "created",
-        "UPDATED" "updated", "REFUSED" "rejected", "ENDED" "ended_at", "NEXT" "next_at",
-        "WHY" "why"],
+        "UPDATED" "updated", "REJECTED" "rejected", "ENDED" "ended_at", "NEXT" "next_at",
+        "ERROR" "why"],
         csv ["name" "state" "rows" "created" "updated" "rejected" "began_at" "ended_at"
             "next_at" "failures" "why"];
     /// A list of calls that agents make.
     CAMPAIGN: ["CAMPAIGN" "name", "TITLE" "title", "STATE" "state", "DUE" "due",
-        "LATER" "later", "CALLING" "dialling", "AGAIN" "again", "DONE" "done", "NEVER" "never", "ALL" "all",
+        "SCHEDULED" "later", "DIALLING" "dialling", "RETRY" "again", "DONE" "done", "DNC" "never", "TOTAL" "all",
         "REACHED" "reached", "TODAY" "calls_today"],
         csv ["name" "title" "state" "client" "queue" "pace" "when" "due" "dialling" "again" "left"
-            "done" "never" "all" "reached" "calls_today" "calls_per_day" "round" "later"];
+            "done" "never" "all" "reached" "calls_today" "calls_per_day" "round" "later"],
+        sort_aliases ["LATER" "later", "CALLING" "dialling", "AGAIN" "again", "NEVER" "never", "ALL" "all"];
     /// A trial of the rule of a campaign.
     CAMPAIGN_TRIAL: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
         csv ["customers" "found" "callable" "people"];
     /// A customer about whom such a rule is.
     CAMPAIGN_PERSON: ["CUSTOMER" "customer", "NAME" "name", "NUMBER" "number",
-        "NOT CALLED" "hindrance", "WHY" "why"],
+        "EXCLUDED" "hindrance", "REASON" "why"],
         csv ["customer" "name" "number" "hindrance" "why"];
     /// A call that agents have to make.
     TASK: ["TASK" "id", "STATE" "state", "NUMBER" "number", "CUSTOMER" "customer", "DUE" "due_at",
-        "AGENT" "agent", "CALLS" "calls", "WHY" "why", "NOTE" "note"],
+        "AGENT" "agent", "CALLS" "calls", "REASON" "why", "NOTE" "note"],
         csv ["id" "campaign" "state" "customer" "number" "due_at" "agent" "case" "why" "note"
             "consent" "made_at" "made_by" "changed_at" "reached" "attempts"];
     /// A call that was made for it.
@@ -346,13 +364,13 @@ shapes! {
     TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REFUSED" "rejects"],
         csv ["made" "known" "rejects"];
     /// Cases that were opened from a table, and the file with the rows that were not taken.
-    CASES_TAKEN: ["OPENED" "opened", "REFUSED" "refused", "FILE" "file"],
+    CASES_TAKEN: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
         csv ["opened" "refused" "file"];
     /// A number that nobody may dial for campaigns.
-    OPT_OUT: ["NUMBER" "number", "SINCE" "at", "BY" "by", "WHY" "why", "CALL" "call"],
+    OPT_OUT: ["NUMBER" "number", "SINCE" "at", "BY" "by", "REASON" "why", "CALL" "call"],
         csv ["number" "at" "by" "why" "call"];
     /// A usual question with its answer.
-    FAQ: ["OPENED" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords"],
+    FAQ: ["VIEWS" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords"],
         csv ["question" "answer" "keywords" "opened"];
     /// Two customers who become one.
     MERGE: ["CUSTOMER" "customer", "INTO" "into", "DONE" "done", "NUMBERS THEN" "numbers",
@@ -405,7 +423,7 @@ shapes! {
     WORK: ["TENANT" "tenant", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
-        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
+        "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
         csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
             "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
@@ -421,7 +439,7 @@ shapes! {
     WORK_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
-        "PAUSED" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
+        "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
         csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
             "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
@@ -434,28 +452,29 @@ shapes! {
             "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
             "ivr_calls" "self_service" "containment_permille"];
     /// A figure of one queue, agent, team, client or tenant, and how it is counted.
-    FIGURE: ["FIGURE" "figure", "VALUE" "value", "HOW IT IS COUNTED" "words"],
+    FIGURE: ["STATISTIC" "figure", "VALUE" "value", "DEFINITION" "words"],
         csv ["figure" "value" "words"];
     /// The calls with one outcome in an interval.
     OUTCOME_CALLS: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OUTCOME" "outcome", "CALLS" "calls"],
         csv ["tenant" "of" "name" "from_at" "to_at" "outcome" "calls"];
     /// A fact that figures count, part of a record.
-    COUNTED: ["AT" "at", "QUEUE" "queue", "AGENT" "agent", "FIGURES" "figures"],
+    COUNTED: ["AT" "at", "QUEUE" "queue", "AGENT" "agent", "STATISTICS" "figures"],
         csv ["at" "queue" "agent" "figures"];
     /// A report that the exchange writes by itself.
-    REPORT: ["REPORT" "name", "OF" "of", "BY" "by", "EVERY" "every", "CLIENT" "client",
-        "FOLDER" "folder", "E-MAIL" "email", "WRITTEN UNTIL" "written_until_at", "NODE" "node"],
+    REPORT: ["REPORT" "name", "SCOPE" "of", "INTERVAL" "by", "EVERY" "every", "CLIENT" "client",
+        "DIRECTORY" "folder", "E-MAIL" "email", "GENERATED UNTIL" "written_until_at", "NODE" "node"],
         csv ["name" "of" "by" "every" "format" "client" "folder" "email" "written_until_at"
-            "node"];
+            "node"],
+        sort_aliases ["OF" "of", "BY" "by", "FOLDER" "folder", "WRITTEN UNTIL" "written_until_at"];
     /// A figure of a monthly statement. As CSV also the money.
-    STATEMENT: ["PART" "part", "FIGURE" "title", "VALUE" "told", "HOW IT IS COUNTED" "words",
+    STATEMENT: ["SECTION" "part", "STATISTIC" "title", "VALUE" "told", "DEFINITION" "words",
         "CALLS" "calls"],
         csv ["part" "name" "title" "value" "unit" "price" "sum"];
     /// Some units at one price, part of a monthly statement.
-    STATEMENT_CHARGE: ["UNIT" "title", "NUMBER" "units", "PRICE" "price", "SUM" "sum"],
+    STATEMENT_CHARGE: ["UNIT" "title", "QUANTITY" "units", "PRICE" "price", "AMOUNT" "sum"],
         csv ["per" "outcome" "title" "units" "price" "sum"];
     /// A number that differs from the monthly statement that was sent.
-    STATEMENT_CHANGE: ["FIGURE" "title", "SENT" "sent", "NOW" "now"],
+    STATEMENT_CHANGE: ["STATISTIC" "title", "SENT" "sent", "NOW" "now"],
         csv ["title" "sent" "now"];
     /// An event.
     EVENT: ["AT" "at", "TYPE" "type", "ENTITY" "entity"],
@@ -468,8 +487,8 @@ shapes! {
     SITE_FILE: ["FILE" "file", "EXTENSIONS" "extensions_file"],
         csv ["file" "extensions_file"];
     /// A key of the site file.
-    SITE_KEY: ["KEY" "key", "SECTION" "section", "UNLESS WRITTEN" "default", "RANGE" "range",
-        "MEANING" "meaning"],
+    SITE_KEY: ["KEY" "key", "SECTION" "section", "DEFAULT" "default", "RANGE" "range",
+        "DESCRIPTION" "meaning"],
         csv ["key" "section" "meaning" "range" "default" "example" "value"];
     /// A password made for an extension.
     SECRET: ["EXTENSION" "extension", "PASSWORD" "password"],
@@ -480,9 +499,10 @@ shapes! {
         csv ["version" "added" "updated" "unchanged" "removed"];
     /// A phone that sets itself up.
     PHONE: ["PHONE" "mac", "EXTENSIONS" "extensions", "MODEL" "model", "LABEL" "label",
-        "PASSWORD" "password", "FETCHED" "fetched_at", "BY" "fetched_from", "ENTER" "url"],
+        "PASSWORD" "password", "FETCHED" "fetched_at", "BY" "fetched_from", "URL" "url"],
         csv ["mac" "extensions" "model" "label" "lamps" "auto_answer" "password" "fetched_at"
-            "fetched_from" "added_at" "added_by" "url"];
+            "fetched_from" "added_at" "added_by" "url"],
+        sort_aliases ["ENTER" "url"];
     /// The result of an import of phones.
     PHONES_IMPORTED: ["ADDED" "added", "CHANGED" "changed", "UNCHANGED" "unchanged",
         "ENTER" "url"],
@@ -505,7 +525,7 @@ shapes! {
     ADMIN_TOKEN: ["TOKEN" "token"],
         csv ["token" "was_used"];
     /// A command in the audit trail.
-    AUDIT: ["AT" "at", "BY" "by", "WHAT" "what", "ON" "on", "OUTCOME" "outcome",
+    AUDIT: ["AT" "at", "BY" "by", "ACTION" "what", "TARGET" "on", "OUTCOME" "outcome",
         "ERROR" "error"],
         csv ["cursor" "at" "by" "token" "what" "on" "outcome" "error"];
     /// A check of `doctor`.

@@ -124,6 +124,26 @@ fn parts_shape(field: &str) -> Option<&'static Shape> {
 /// A field's name as people read it, without its unit: durations are shown as a clock, and shares
 /// in per cent.
 fn label(field: &str) -> String {
+    let field = match field {
+        "no_sound_from" => "no audio from",
+        "no_sound_to" => "no audio to",
+        "certificate_ends_at" => "certificate expires at",
+        "sip_certificate_ends_at" => "sip certificate expires at",
+        "began_at" => "started at",
+        "made_at" => "created at",
+        "made_by" => "created by",
+        "leads_to" => "destination",
+        "happens" => "result",
+        "refused" => "rejected",
+        "doubts" => "warnings",
+        "lamps" => "blf keys",
+        "left_out" => "discarded",
+        "opted_out" => "do not call",
+        "hindrance" => "wait reason",
+        "unfit" => "ineligible",
+        "took_ms" => "duration",
+        other => other,
+    };
     let bare = ["_ms", "_permille"]
         .iter()
         .find_map(|unit| field.strip_suffix(unit));

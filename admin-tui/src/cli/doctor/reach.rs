@@ -7,7 +7,7 @@ use super::{Check, Outcome, check, with_remedy};
 
 /// Many phones that lose their registration together are told in an alarm, and so are phones whose service address is gone.
 pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
-    let fine = "no large part of them was lost";
+    let fine = "no mass loss of registrations";
     told_in(
         alarms,
         &["SW0645", "SW0647"],
@@ -18,7 +18,7 @@ pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
 /// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are
 /// a warning.
 pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
-    let (name, fine) = ("talks have sound", "nobody is missed in a talk now");
+    let (name, fine) = ("talks have sound", "no calls with missing audio");
     let told = told_in(alarms, &["SW0644", "SW0636"], (name, fine));
     let lacks = |call: &&CallSound| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
     let silent = calls.iter().filter(lacks).count();
@@ -27,7 +27,7 @@ pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
     }
     let all = calls.len();
     let what =
-        format!("sound is missing in {silent} of {all} live calls; see `strowger call list`");
+        format!("one-way or no audio on {silent} of {all} active calls; see `strowger call list`");
     check(name, &[what], String::new()).counts_as(Outcome::Warning)
 }
 
@@ -37,7 +37,7 @@ pub(super) fn callers_get_in(alarms: &[Alarm]) -> Check {
     let codes = [
         "SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126",
     ];
-    let fine = "none was refused lately";
+    let fine = "no recent rejections";
     told_in(alarms, &codes, ("callers reach your numbers", fine))
 }
 

@@ -11,14 +11,14 @@ pub(super) fn recordings_have_sound(cluster: &Cluster) -> Check {
     let mut lost = Vec::new();
     if messages > 0 {
         lost.push(format!(
-            "{messages} messages in mailboxes have lost theirs: `strowger mailbox list` says where; call their callers, \
-             and delete them"
+            "{messages} voicemail messages have lost their audio: find them with `strowger \
+             voicemail list`, return the calls and delete the messages"
         ));
     }
     if calls > 0 {
         lost.push(format!(
-            "{calls} recordings of calls have none: put the folder `recordings` of an old machine back if you have a \
-             copy; otherwise they go when their days are over"
+            "{calls} recordings have lost their audio: restore the old node's `recordings` \
+             directory if you have a copy; otherwise they expire with the retention period"
         ));
     }
     let weight = if messages > 0 {
@@ -26,7 +26,7 @@ pub(super) fn recordings_have_sound(cluster: &Cluster) -> Check {
     } else {
         Outcome::Note
     };
-    let fine = "none has lost it".to_owned();
+    let fine = "no audio files missing".to_owned();
     check("recordings have their sound", &lost, fine).counts_as(weight)
 }
 
@@ -38,9 +38,9 @@ mod tests {
     #[test]
     fn lost_sound_is_told_and_weighs_more_for_a_message() {
         for (calls, messages, outcome, words) in [
-            (0, 0, Outcome::Fine, "none has lost it"),
+            (0, 0, Outcome::Fine, "no audio files missing"),
             (340, 0, Outcome::Note, "340 recordings"),
-            (340, 2, Outcome::Warning, "2 messages"),
+            (340, 2, Outcome::Warning, "2 voicemail messages"),
         ] {
             let mut cluster = cluster(None);
             (cluster.recordings_lost, cluster.messages_lost) = (calls, messages);

@@ -77,10 +77,10 @@ fn certificate_that_ends_soon_is_found() {
     };
     let fine = at("2026-04-01T00:00:00Z", "Asia/Shanghai");
     assert_eq!(fine.outcome, Outcome::Fine);
-    assert_eq!(fine.detail, "none ends before 2027-03-01 08:00:00+08");
+    assert_eq!(fine.detail, "earliest expiry 2027-03-01 08:00:00+08");
     let late = at("2027-02-01T00:00:00Z", "UTC");
     assert_eq!(late.outcome, Outcome::Wrong);
-    assert_eq!(late.detail, "that of node_1 ends 2027-03-01 00:00:00Z");
+    assert_eq!(late.detail, "the certificate of node_1 expires 2027-03-01 00:00:00Z");
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn trunk_that_is_down_is_named_with_the_reason() {
         registered: Some("192.0.2.1".to_owned()),
         ..trunk("up", Some("401 Unauthorized: user or password is wrong"))
     };
-    let detail = "telco is up (until its registration ends; registrar: \
+    let detail = "telco is up (until its registration expires; registrar: \
                       401 Unauthorized: user or password is wrong)";
     assert_eq!(found(still.clone()), (Outcome::Warning, detail.to_owned()));
     let well = Trunk {
@@ -133,7 +133,7 @@ fn trunk_that_is_down_is_named_with_the_reason() {
         ..still
     };
     assert_eq!(found(well).0, Outcome::Fine);
-    let unknown = (Outcome::Unknown, "telco is not known yet".to_owned());
+    let unknown = (Outcome::Unknown, "telco has no status yet".to_owned());
     assert_eq!(found(trunk("unknown", None)), unknown);
     let alarm = Alarm {
         code: "SW0634".to_owned(),
@@ -228,7 +228,7 @@ fn newest_backup_is_told_or_what_hinders_it() {
     };
     assert_eq!(found(None, &[]).0, Outcome::Note);
     let newest = Some("2026-03-01T02:00:00.000Z");
-    let fine = "the newest is of 2026-03-01 02:00:00Z".to_owned();
+    let fine = "latest backup 2026-03-01 02:00:00Z".to_owned();
     assert_eq!(found(newest, &[]), (Outcome::Fine, fine));
     let mut keyless = cluster(newest);
     keyless.key_saved = false;
@@ -272,7 +272,7 @@ fn expiring_sip_certificate_is_found() {
     assert!(
         at("2026-06-01T00:00:00Z")
             .detail
-            .starts_with("none ends before 2026-06-20")
+            .starts_with("earliest expiry 2026-06-20")
     );
     assert_eq!(at("2026-06-10T00:00:00Z").outcome, Outcome::Wrong);
 }

@@ -34,8 +34,8 @@ impl Carrier {
         let is_host = !name.is_empty() && name.bytes().all(letters) && port.parse::<u16>().is_ok();
         let fits = |one: char| !one.is_control() && !"\"\\<> ".contains(one);
         if account.is_empty() || !account.chars().all(fits) || !is_host {
-            let what = format!("\"{text}\" is no account at a carrier");
-            let next = "write USER@SERVER, such as 4930555010@sip.telco.example";
+            let what = format!("invalid trunk account \"{text}\"");
+            let next = "use USER@SERVER, such as 4930555010@sip.telco.example";
             return Err(misused(what, next));
         }
         Ok(Self {
@@ -56,8 +56,8 @@ impl Carrier {
         let mut found: Vec<SocketAddr> = found.filter(SocketAddr::is_ipv4).collect();
         found.dedup();
         if found.is_empty() {
-            let what = format!("the carrier's server \"{host}\" has no IPv4 address");
-            return Err(misused(what, "write its address, such as 192.0.2.50"));
+            let what = format!("cannot resolve the carrier's server \"{host}\" to an IPv4 address");
+            return Err(misused(what, "use its IP address, such as 192.0.2.50"));
         }
         let is_name = host.chars().any(char::is_alphabetic);
         Ok(Self {

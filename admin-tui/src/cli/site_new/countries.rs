@@ -33,8 +33,8 @@ impl Country {
         let is_code = (1..=3).contains(&code.len()) && code.bytes().all(|b| b.is_ascii_digit());
         if !is_code {
             return Err(super::misused(
-                format!("the country \"{text}\" is not known here"),
-                "write its calling code, such as 49",
+                format!("unknown country \"{text}\""),
+                "use its calling code, such as 49",
             ));
         }
         Ok(Self {

@@ -87,8 +87,8 @@ impl People {
     fn ranges(ranges: &[String]) -> Result<Self, Failure> {
         for range in ranges {
             if Run::of(range).is_none() {
-                let what = format!("\"{range}\" is no range of extensions");
-                let next = "write such as 1001-1020, or name a table such as phones.csv";
+                let what = format!("invalid extension range \"{range}\"");
+                let next = "use a range such as 1001-1020, or a file such as phones.csv";
                 return Err(misused(what, next));
             }
         }
@@ -108,8 +108,8 @@ impl People {
             }
         };
         let bytes = read_limited(path, limits::EXTENSIONS_BYTES_MAX)
-            .map_err(|why| wrong(format!("cannot read the table: {why}"), None))?;
-        let not_utf8 = "it is not UTF-8; save the table as CSV UTF-8";
+            .map_err(|why| wrong(format!("cannot read the file: {why}"), None))?;
+        let not_utf8 = "invalid UTF-8; save the file as CSV UTF-8";
         let text = String::from_utf8(bytes).map_err(|_| wrong(not_utf8.into(), None))?;
         let text = text.trim_start_matches('\u{feff}');
         let heading = text.lines().next().unwrap_or_default();
@@ -128,7 +128,7 @@ impl People {
         };
         let (name, secret, password) = (column("name"), column("secret"), column("password"));
         let Some(extension) = column("extension") else {
-            return Err(wrong("the table has no column extension".into(), Some(1)));
+            return Err(wrong("missing column: extension".into(), Some(1)));
         };
         let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
         for row in reader.records() {
@@ -152,7 +152,7 @@ impl People {
             listed.push(person);
         }
         if listed.is_empty() {
-            return Err(wrong("the table has no extensions".into(), None));
+            return Err(wrong("the file has no extensions".into(), None));
         }
         Ok(Self {
             ranges: runs(
@@ -203,7 +203,7 @@ impl People {
             return Ok(None);
         }
         let mut csv = csv::Writer::from_writer(Vec::new());
-        let failed = || misused("the passwords cannot be written", "look at the table");
+        let failed = || misused("cannot write the passwords", "check the extensions file");
         let known = || {
             let people = self.listed.iter();
             people.filter(|person| !person.secret.is_empty())
@@ -228,10 +228,10 @@ fn check(person: &Person, before: &BTreeSet<String>) -> Result<(), String> {
         secret,
     } = person;
     if super::named("extension", extension).is_err() {
-        return Err(format!("\"{extension}\" is no extension"));
+        return Err(format!("invalid extension \"{extension}\""));
     }
     if before.contains(extension) {
-        return Err(format!("extension {extension} comes twice"));
+        return Err(format!("duplicate extension {extension}"));
     }
     if before.len() >= limits::NEW_EXTENSIONS_MAX {
         return Err(format!(
@@ -241,7 +241,7 @@ fn check(person: &Person, before: &BTreeSet<String>) -> Result<(), String> {
     }
     for (what, text) in [("password", secret), ("name", name)] {
         if text.chars().count() > 64 || text.chars().any(char::is_control) {
-            return Err(format!("the {what} of {extension} cannot be used"));
+            return Err(format!("invalid {what} for extension {extension}"));
         }
     }
     Ok(())

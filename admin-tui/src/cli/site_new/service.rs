@@ -7,12 +7,12 @@ use crate::error::Failure;
 /// The callers by whose number those answered in time are divided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum ServiceLevel {
-    /// All who called, without those who gave up at once
+    /// Offered calls, excluding short abandons
     #[default]
     Patient,
-    /// All who called
+    /// All offered calls
     Offered,
-    /// Only those who were answered
+    /// Answered calls only
     Answered,
 }
 
@@ -32,8 +32,8 @@ impl ServiceLevel {
     pub fn of(word: &str) -> Result<Self, Failure> {
         let known = Self::ALL.into_iter().find(|one| one.as_str() == word);
         known.ok_or_else(|| {
-            let what = format!("\"{word}\" says not by which callers it is divided");
-            misused(what, "write patient, offered or answered")
+            let what = format!("unknown service level formula \"{word}\"");
+            misused(what, "use patient, offered or answered")
         })
     }
 
@@ -42,10 +42,10 @@ impl ServiceLevel {
         match self {
             Self::Patient => (
                 "SL-C",
-                "answered in time, of all who called but those who gave up at once",
+                "answered within target / (offered - short abandons)",
             ),
-            Self::Offered => ("SL-D", "answered in time, of all who called"),
-            Self::Answered => ("SL-A", "answered in time, of all who were answered"),
+            Self::Offered => ("SL-D", "answered within target / offered"),
+            Self::Answered => ("SL-A", "answered within target / answered"),
         }
     }
 }

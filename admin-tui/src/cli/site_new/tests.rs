@@ -60,7 +60,7 @@ fn carrier_that_wants_a_registration_gets_one() {
     wanted.trunk = vec!["4930555010@sip.telco.example".to_owned()];
     let text = made(&wanted).expect("possible");
     for part in [
-        "where the exchange registers",
+        "with outbound registration",
         "registrar = \"sip:sip.telco.example\"\nuser = \"4930555010\"\n",
         "password_file = \"carrier.secret\"",
     ] {
@@ -120,16 +120,16 @@ fn a_wrong_table_is_refused_with_its_line() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let table = folder.path().join("bulk.csv");
     for (rows, place, words) in [
-        ("number,name\n1,a\n", "bulk.csv:1", "no column extension"),
+        ("number,name\n1,a\n", "bulk.csv:1", "missing column: extension"),
         (
             "extension,secret\n201,a\n201,b\n",
             "bulk.csv:3",
-            "comes twice",
+            "duplicate extension",
         ),
         (
             "extension;secret\n20 1;a\n",
             "bulk.csv:2",
-            "is no extension",
+            "invalid extension",
         ),
         ("extension,secret\n", "bulk.csv", "no extensions"),
         ("extension,name\n201,J\u{f6}rg\n", "bulk.csv", "CSV UTF-8"),
@@ -160,24 +160,24 @@ fn facts_that_do_not_fit_are_refused() {
     let changes: [(Change, &str); 6] = [
         (
             |site| site.name = Some("\" &".to_owned()),
-            "cannot be a name",
+            "invalid name",
         ),
         (
             |site| site.country = Some("Atlantis".to_owned()),
-            "not known",
+            "unknown country",
         ),
         (
             |site| site.extensions = vec!["1020-1001".to_owned()],
-            "no range",
+            "invalid extension range",
         ),
         (
             |site| site.number = Some("1005".to_owned()),
-            "an extension as well",
+            "already an extension",
         ),
-        (|site| site.number = Some("call me".to_owned()), "no number"),
+        (|site| site.number = Some("call me".to_owned()), "invalid number"),
         (
             |site| site.address = vec!["host".to_owned()],
-            "no IPv4 address",
+            "invalid IPv4 address",
         ),
     ];
     for (change, words) in changes {
@@ -192,7 +192,7 @@ fn facts_that_do_not_fit_are_refused() {
     });
     let usual = usual.expect("possible");
     assert_eq!(usual.name, "Müller-Söhne-GmbH");
-    assert!(text::of(&usual).contains("company Müller & Söhne GmbH."));
+    assert!(text::of(&usual).contains("configuration for Müller & Söhne GmbH."));
     assert_eq!(usual.domain, "mller-shne-gmbh.invalid");
     assert_eq!(usual.number, "4000");
     let country = usual.country.expect("known");
@@ -209,7 +209,7 @@ fn a_wrong_answer_is_asked_for_again() {
     let answers = [
         "&",
         "A. Meyer & Co.",
-        "no domain",
+        "invalid domain",
         "",
         "Atlantis",
         "DE",
@@ -241,7 +241,7 @@ fn a_wrong_answer_is_asked_for_again() {
     for part in [
         "name = \"carrier2\"\ndestinations = [\"sip:192.0.2.60:5060\"]\n",
         "strip = 1\ntrunks = [\"carrier\", \"carrier2\"]",
-        "sl_formula = \"SL-D\"    # service level: answered in time, of all who called\n",
+        "sl_formula = \"SL-D\"    # service level: answered within target / offered\n",
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }

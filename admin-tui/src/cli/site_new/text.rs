@@ -27,14 +27,14 @@ fn head(plan: &Plan) -> String {
     let file = &plan.file;
     format!(
         "\
-# The telephone exchange of the company {name}. Change what does not fit, then:
+# Strowger site configuration for {name}. Edit as needed, then run:
 #
-#   strowger site check {file}             says what this file does, and names all mistakes
-#   strowger site apply {file} --dry-run   shows what would change
-#   strowger site apply {file}             puts it in force on all nodes
+#   strowger site check {file}             validate and summarise this file
+#   strowger site apply {file} --dry-run   preview the changes
+#   strowger site apply {file}             activate it on all nodes
 #
-# `strowger site explain ring_s` says what ring_s means; docs/site.md has every key. Lines such as
-# `# music = …` are suggestions: take the # away to use them.
+# `strowger site explain ring_s` describes a key; docs/reference/site-file.md lists them all.
+# Lines such as `# music = …` are optional settings: uncomment them to use them.
 ",
         name = plan.company
     )
@@ -50,13 +50,13 @@ fn cluster(plan: &Plan) -> String {
     let place = &plan.place;
     let meaning = if place.takeover == "address" {
         "\
-# Phones and trunks find the exchange at these addresses. The nodes hold them in turn, and when one
-# dies another takes its address: no other machine may have them.
+# Service addresses (floating IPs) for phones and trunks. They fail over between nodes, so no other
+# host may use them.
 "
     } else {
         "\
-# Phones and trunks find the exchange at these addresses, which are the nodes' own. Nodes in one
-# network do better with free addresses that move when a node dies: see docs/operating.md.
+# Service addresses for phones and trunks, set to the nodes' own IPs. If the nodes share a subnet,
+# floating IPs give better failover: see docs/operators/high-availability.md.
 "
     };
     let addresses = list(place.addresses.iter().cloned());
@@ -68,7 +68,7 @@ fn tenant(plan: &Plan) -> String {
     let Plan { name, domain, .. } = plan;
     let mut text = format!(
         "\
-# The company. Phones may be given the domain as their server if your network's names lead there.
+# The company. Phones can use the domain as their SIP server if it resolves to a service address.
 [tenant]
 name = \"{name}\"
 domain = \"{domain}\"
@@ -80,7 +80,7 @@ domain = \"{domain}\"
     }
     let Some(country) = &plan.country else {
         text.push_str(
-            "# country = \"49\"    # without it nobody can call emergency numbers, or any with + or 00\n",
+            "# country = \"49\"    # required to dial emergency numbers and numbers starting with + or 00\n",
         );
         return text;
     };
@@ -101,11 +101,11 @@ fn extensions(plan: &Plan) -> String {
     if plan.people.has_passwords() {
         let file = plan.people_file();
         text.push_str(&format!(
-            "# Phones with the passwords they have already.\n[[extension]]\nfile = \"{file}\"\n"
+            "# Extensions with existing passwords.\n[[extension]]\nfile = \"{file}\"\n"
         ));
     }
     if !ranges.is_empty() {
-        text.push_str("# Phones. Their passwords are made and shown when this file is applied.\n");
+        text.push_str("# Extensions. Passwords are generated and shown when this file is applied.\n");
     }
     for range in ranges {
         text.push_str(&format!("[[extension]]\nrange = \"{range}\"\n"));
@@ -120,8 +120,7 @@ fn number(plan: &Plan) -> String {
     let Plan { number, queue, .. } = plan;
     format!(
         "\
-# The number of the company. It must be the one that the carrier sends; with `country` above it may
-# be written in any way.
+# Main DID. It must match the number the carrier sends; with `country` set, any format works.
 [[number]]
 number = \"{number}\"
 target = \"queue:{queue}\"
@@ -138,17 +137,17 @@ fn queue(plan: &Plan) -> String {
     let first = first.first().map(|(extension, _)| extension);
     let (formula, meaning) = plan.service_level.formula();
     let unstaffed = first.map_or_else(String::new, |extension| {
-        format!("no_agents = \"extension:{extension}\"    # rings while nobody is signed in\n")
+        format!("no_agents = \"extension:{extension}\"    # overflow target when no agent is signed in\n")
     });
     format!(
         "\
-# Callers wait here until somebody is free.
+# ACD queue. Calls wait here for the next available agent.
 [[queue]]
 name = \"{queue}\"
 ring_s = 15
-sl_s = 20    # callers should be answered within 20 seconds
+sl_s = 20    # service level target: answer within 20 seconds
 sl_formula = \"{formula}\"    # service level: {meaning}
-{unstaffed}# music = \"hold.wav\"  # a sound file beside this one; without it callers wait in silence
+{unstaffed}# music = \"hold.wav\"  # music on hold, relative to this file; the default is silence
 "
     )
 }
@@ -157,8 +156,7 @@ fn agents(plan: &Plan) -> String {
     let queue = &plan.queue;
     let mut text = String::from(
         "\
-# The people who answer; add a section for each. At their phones *11 signs them in, *12 out, *13
-# pauses them and *14 ends the pause.
+# Agents, one section each. Feature codes: *11 sign in, *12 sign out, *13 Not ready, *14 Ready.
 ",
     );
     for (extension, name) in plan.people.first(AGENTS) {
@@ -177,7 +175,7 @@ fn agents(plan: &Plan) -> String {
 
 fn hours() -> String {
     "\
-# Opening hours. Outside them callers are told that nobody is there.
+# Business hours. After hours, callers hear a closed announcement.
 # [[hours]]
 # name = \"office\"
 # mon = \"09:00-17:00\"
@@ -197,21 +195,20 @@ fn trunk(plan: &Plan) -> String {
         vec![Carrier::example()]
     };
     let lines = match trunks.len() {
-        1 => "line to the carrier",
-        _ => "lines to the carriers",
+        1 => "SIP trunk",
+        _ => "SIP trunks",
     };
     let meaning = if trunks.iter().all(|one| one.account.is_some()) {
         format!(
             "\
-# The {lines}, where the exchange registers. Numbers outside are dialled after a 9, or in
-# full.
+# The {lines}, with outbound registration. Dial external numbers with the prefix 9, or in full.
 "
         )
     } else {
         format!(
             "\
-# The {lines}, which must accept calls from the addresses in [cluster]. Numbers outside
-# are dialled after a 9, or in full.
+# The {lines}. The carrier must accept calls from the addresses in [cluster]. Dial external
+# numbers with the prefix 9, or in full.
 "
         )
     };
@@ -229,7 +226,7 @@ fn trunk(plan: &Plan) -> String {
 [[trunk]]
 name = \"{name}\"
 {way}channels = 30
-{mark}caller_id = \"fixed:{number}\"    # shown to the people you call, so that they can call back
+{mark}caller_id = \"fixed:{number}\"    # outbound caller ID
 
 ",
             way = way_to(&name, carrier)
@@ -239,7 +236,7 @@ name = \"{name}\"
     let way = match names.as_slice() {
         [only] => format!("trunk = \"{only}\""),
         _ => format!(
-            "trunks = {}    # tried in this order",
+            "trunks = {}    # failover order",
             list(names.iter().cloned())
         ),
     };
@@ -269,8 +266,8 @@ fn way_to(name: &str, carrier: &Carrier) -> String {
 auth = \"register\"
 registrar = \"{registrar}\"
 user = \"{account}\"
-password_file = \"{secret}\"    # a file beside this one, with the password alone
-# dial_as = \"e164\"    # if the carrier wants numbers such as +4930123450
+password_file = \"{secret}\"    # relative to this file; contains only the password
+# dial_as = \"e164\"    # if the carrier requires E.164, such as +4930123450
 "
     )
 }
