@@ -23,11 +23,11 @@ const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day"
 
 /// The keys about who is called, and who calls.
 pub(super) const CAMPAIGN: &[CampaignKey] = &[
-    CampaignKey::apart("name", "\"heat-pump-check\"", "its name").needed(),
+    CampaignKey::apart("name", "\"heat-pump-check\"", "campaign name").needed(),
     CampaignKey::text(
         "title",
         "\"Check before winter\"",
-        "what agents read; its name unless written",
+        "title shown to agents; defaults to the name",
         |_, campaign, text| {
             campaign.title = line(text, limits::NAME_LETTERS_MAX)?;
             Ok(())
@@ -37,7 +37,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "client",
         "\"acme\"",
-        "the client company for which the calls are made; that of the queue unless written",
+        "client that the calls are made for; defaults to the queue's client",
         |reading, campaign, text| {
             campaign.client = Some(reading.client_named(&text)?);
             Ok(())
@@ -47,7 +47,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "queue",
         "\"main\"",
-        "its agents make the calls, and go back to its callers when some wait",
+        "queue whose agents make the calls; its waiting callers take priority (call blending)",
         |reading, campaign, text| {
             campaign.queue = Some(reading.queue_named(&text.value, &text.place)?);
             Ok(())
@@ -57,13 +57,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::word(
         "record",
         "\"on-demand\"",
-        "whether its calls are recorded; the default is the rule of its queue, else of its client",
+        "recording policy; defaults to the queue's, then the client's",
         |campaign| &mut campaign.record,
     ),
     CampaignKey::texts(
         "agents",
         "[\"a1\"]",
-        "further agents who make the calls; without `queue` and `agents` all may",
+        "additional agents; without `queue` and `agents`, all agents are eligible",
         |reading, campaign, texts| {
             for text in texts {
                 let known = reading.read.site.agents.keys().map(AgentId::as_str);
@@ -77,7 +77,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "skills",
         "\"lang>=2\"",
-        "what an agent must be able to do, as in `[[queue]]`",
+        "required skills, as in `[[queue]]`",
         |reading, campaign, text| {
             campaign.skills = reading.rule(&text)?;
             Ok(())
@@ -87,8 +87,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "when",
         "'last_purchase < today - 2 years'",
-        "the customers who are to be called: a [formula](formulas.md). Everybody for whom it is true gets on the \
-         list by itself, each day anew. Without it, people come on the list by hand, from files or from cases",
+        "[formula](formulas.md) that selects customers, who are added to the call list daily. \
+         Without it, tasks are added manually, from files or from cases",
         |reading, campaign, text| {
             let check = |formula: &Formula, site: &Site| formula.check_condition(site);
             campaign.when = Some(reading.formula("when", &text, check)?);
@@ -99,7 +99,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "hours",
         "\"office\"",
-        "the [opening hours](hours.md) in which people may be called",
+        "[business hours](../operators/business-hours.md) during which calls are allowed",
         |reading, campaign, text| {
             campaign.hours = reading.hours_named(&text)?;
             Ok(())
@@ -110,13 +110,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::own(
         "abroad",
         "{\"+1\" = \"office\"}",
-        "other hours for numbers that begin like this: it may be night there",
+        "calling hours by number prefix, for other time zones",
         |reading, campaign, part| {
             for (beginning, hours) in part.named_texts("abroad")? {
                 let digits = beginning.value.strip_prefix('+').unwrap_or_default();
                 if digits.is_empty() || !digits.bytes().all(|one| one.is_ascii_digit()) {
-                    let next = "write + and the country code, such as \"+1\"";
-                    return Err(wrong(&beginning, "the beginning of a number", next));
+                    let next = "use + and the country code, such as \"+1\"";
+                    return Err(wrong(&beginning, "a valid number prefix", next));
                 }
                 let hours = reading.hours_named(&hours)?;
                 campaign.abroad.insert(beginning.value, hours);
@@ -132,22 +132,22 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "attempts",
         "3",
         1..=20,
-        "how often somebody is called who does not answer",
+        "maximum attempts when there is no answer",
         |campaign| &mut campaign.attempts,
     ),
     CampaignKey::seconds(
         "pause_s",
         "14400",
         60..=2_592_000,
-        "pause between two such calls",
+        "retry interval",
         |campaign| &mut campaign.pause_ms,
     ),
     CampaignKey::own(
         "retry",
         "{\"complaint/late delivery\" = \"again in 2 days\"}",
-        "what follows a talk with an `[[outcome]]`, or with any of a group of outcomes: `done`, `again in 2 days` \
-         (or minutes, hours), or `never`, which also puts the number among the opt-outs. Unless written, a talk \
-         ends the task",
+        "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
+         hours), or `never`, which also adds the number to the do-not-call (DNC) list. By \
+         default, a connected call completes the task",
         |reading, campaign, part| {
             for (outcome, next) in part.named_texts("retry")? {
                 reading.outcome_or_group(&outcome)?;
@@ -164,27 +164,27 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "calls_per_day",
         "200",
         1..=1_000_000,
-        "calls of the campaign on one day; no limit unless written",
+        "maximum calls per day; unlimited by default",
         |campaign| &mut campaign.calls_per_day,
     ),
     CampaignKey::number(
         "calls_per_customer",
         "2",
         1..=20,
-        "calls that one customer gets on a day at most, from all campaigns together",
+        "maximum calls per customer per day, across all campaigns",
         |campaign| &mut campaign.calls_per_customer,
     ),
     CampaignKey::number(
         "open_max",
         "1000",
         1..=100_000,
-        "`when` puts nobody on the list while so many people are on it",
+        "call list size at which `when` stops adding customers",
         |campaign| &mut campaign.open_max,
     ),
     CampaignKey::own(
         "repeat_days",
         "365",
-        "after so many days, `when` may put the same customer on the list again; never unless written",
+        "days before `when` can add the same customer again; never by default",
         |_, campaign, part| {
             let days = part.number("repeat_days", 1..=3_660)?;
             campaign.repeat_ms = days.map(|days| days.value * DAY_MS);
@@ -196,7 +196,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "trunk",
         "\"carrier\"",
-        "calls go out over this trunk only; otherwise over those of the route",
+        "trunk for all campaign calls; defaults to the outbound route's trunks",
         |reading, campaign, text| {
             let known = reading.read.site.trunks.keys().map(TrunkName::as_str);
             referred("trunk", &text.value, &text.place, known)?;
@@ -208,8 +208,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "caller_id",
         "\"+4930123450\"",
-        "the number that people are shown, such as `+4930123450`: one of yours, so that they can call back. \
-         Unless written, it is the same as in other calls of the agent",
+        "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
+         can call back. Defaults to the agent's normal caller ID",
         |reading, campaign, text| {
             campaign.caller_id = Some(reading.shown_outside(text)?);
             Ok(())
@@ -219,7 +219,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "script",
         "\"order\"",
-        "the `[[script]]` that agents see during the talk",
+        "agent script (`[[script]]`) shown during the call",
         |reading, campaign, text| {
             let known = reading.read.site.workplace.guides.keys();
             let known = known.map(String::as_str);
@@ -232,27 +232,27 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::word(
         "pace",
         "\"preview\"",
-        "`preview`: an agent takes the next call with a key. `progressive`: an agent who is free gets the next one \
-         by itself, one call for one agent",
+        "dialer mode. `preview`: the agent requests each call. `progressive`: one call is dialled \
+         automatically for each Ready agent",
         |campaign| &mut campaign.pace,
     ),
     CampaignKey::word(
         "outcome",
         "\"forced\"",
-        "whether agents may choose an `[[outcome]]` after the talk (`asked`) or must (`forced`), if there are some",
+        "whether an `[[outcome]]` is optional (`asked`) or required (`forced`) after the call, if any are defined",
         |campaign| &mut campaign.outcome,
     ),
     CampaignKey::seconds(
         "wrap_s",
         "30",
         0..=3_600,
-        "after-call work, of agents who have no time of their own",
+        "wrap-up time, unless set on the agent",
         |campaign| &mut campaign.wrap_ms,
     ),
     CampaignKey::text(
         "consent",
         "\"Agreed to on the order form, box 3\"",
-        "the consent on which the calls rely: each task keeps it, for the day on which somebody complains",
+        "consent basis for the calls, stored with each task as proof",
         |_, campaign, text| {
             campaign.consent = line(text, TASK_TEXT_BYTES / 4)?;
             Ok(())
@@ -262,7 +262,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "from",
         "\"2026-09-01\"",
-        "the first day on which people are called: year, month and day",
+        "start date (YYYY-MM-DD)",
         |reading, campaign, text| {
             campaign.from = Some(reading.day(&text)?);
             Ok(())
@@ -272,7 +272,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "until",
         "\"2036-10-31\"",
-        "the last one, written in the same way",
+        "end date, inclusive (YYYY-MM-DD)",
         |reading, campaign, text| {
             campaign.until = Some(reading.day(&text)?.plus(DAY_MS));
             Ok(())
@@ -287,8 +287,8 @@ fn line(text: At<String>, most: usize) -> Result<String, Fault> {
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
-    let wanted = format!("a text of 1 to {most} letters");
-    let next = "write it on one line, without blanks around it";
+    let wanted = format!("1 to {most} printable characters");
+    let next = "use a single line without leading or trailing spaces";
     Err(wrong(&text, &wanted, next))
 }
 
@@ -308,8 +308,8 @@ fn retry(text: &At<String>) -> Result<Retry, Fault> {
         "done" => Ok(Retry::Done),
         "never" => Ok(Retry::Never),
         _ => again().ok_or_else(|| {
-            let next = "write done, never, or such as \"again in 2 days\", a year at most";
-            wrong(text, "something that can follow a talk", next)
+            let next = "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
+            wrong(text, "a valid outcome action", next)
         }),
     }
 }
@@ -341,9 +341,9 @@ impl Reading<'_> {
         if let (Some(from), Some(until)) = (spec.from, spec.until)
             && until <= from
         {
-            let what = format!("the campaign {} ends before it begins", name.value);
+            let what = format!("campaign {} ends before it starts", name.value);
             let place = part.written("until").unwrap_or_else(|| part.place());
-            let next = "write a later day in `until`";
+            let next = "set `until` to a later date";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
         }
         let campaigns = &mut self.read.site.records.campaigns;
@@ -373,7 +373,7 @@ impl Reading<'_> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
         let day = strowger_statistics::moment(&text.value, &zone).filter(|_| is_day);
-        day.ok_or_else(|| wrong(text, "a day", "write such as \"2026-09-01\""))
+        day.ok_or_else(|| wrong(text, "a valid date", "use YYYY-MM-DD, such as \"2026-09-01\""))
     }
 }
 
@@ -388,10 +388,10 @@ pub(super) fn described(site: &Site) -> Vec<String> {
             (None, true) => "all agents".to_owned(),
         };
         let whom = match &spec.when {
-            Some(rule) => format!("customers with {rule}"),
-            None => "people on its list".to_owned(),
+            Some(rule) => format!("customers matching {rule}"),
+            None => "its call list".to_owned(),
         };
-        format!("{name}: {who} call {whom} in the hours {}", spec.hours)
+        format!("{name}: {who} dial {whom} during business hours {}", spec.hours)
     });
     lines.collect()
 }
@@ -402,7 +402,7 @@ pub(super) fn missing(site: &Site) -> Vec<String> {
     let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
     let lines = without.map(|(name, _)| {
         format!(
-            "campaign {name} has no consent: if somebody complains, nothing says why you may call"
+            "campaign {name} has no `consent`: its tasks carry no proof of consent"
         )
     });
     lines.collect()
@@ -451,7 +451,7 @@ mod tests {
             ("when = 'last_purchase <'", "character"),
             ("retry = {sooner = \"done\"}", "unknown outcome"),
             ("retry = {later = \"tomorrow\"}", "again in 2 days"),
-            ("abroad = {1 = \"office\"}", "beginning of a number"),
+            ("abroad = {1 = \"office\"}", "valid number prefix"),
             (
                 "from = \"2026-09-02\"\nuntil = \"2026-09-01\"",
                 "ends before",

@@ -16,14 +16,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::word(
         "auth",
         "\"both\"",
-        "how the far end and we know each other: `ip`, by the addresses of both; `register`, by \
-         our registration; `both`, either suffices",
+        "authentication: `ip` (by IP address), `register` (by outbound registration) or `both` \
+         (either is sufficient)",
         |trunk| &mut trunk.auth,
     ),
     TrunkKey::text(
         "registrar",
         "\"sip:192.0.2.50:5060\"",
-        "where we register: a host name, looked up as RFC 3263 says, or an address",
+        "the carrier's registrar: a host name (resolved per RFC 3263) or an IP address",
         |_, trunk, text| {
             check_host(&text)?;
             trunk.account.get_or_insert_default().registrar = Some(text.value);
@@ -35,7 +35,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::text(
         "user",
         "\"co1\"",
-        "our account number or name at the carrier, which we register",
+        "SIP user name or account number to register",
         |_, trunk, text| {
             trunk.account.get_or_insert_default().user = user_name(text)?;
             Ok(())
@@ -46,8 +46,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::text(
         "login",
         "\"acme-7\"",
-        "the name that belongs to the password, if the carrier gave one besides the account number; \
-         unless written, `user`",
+        "authentication user name; defaults to `user`",
         |_, trunk, text| {
             trunk.account.get_or_insert_default().login = Some(user_name(text)?);
             Ok(())
@@ -58,19 +57,17 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::apart(
         "password_file",
         "\"telco.secret\"",
-        "a file that holds the password for it and nothing else; the exchange keeps the password \
-         sealed and shows it nowhere",
+        "file containing only the password, which is stored encrypted and never displayed",
     )
     .needs("user"),
     TrunkKey::text(
         "realm",
         "\"telco.example\"",
-        "the realm whose challenges are answered; unless written, the registrar's host and the \
-         realm that it names in its first challenge",
+        "digest authentication realm; defaults to the registrar's host and the realm in its first challenge",
         |_, trunk, text| {
             let length = (1..=limits::REALM_LETTERS_MAX).contains(&text.value.chars().count());
             if !length || text.value.chars().any(char::is_control) {
-                return Err(wrong(&text, "a realm", "write it as the challenge does"));
+                return Err(wrong(&text, "a valid realm", "copy the realm from the carrier's challenge"));
             }
             trunk.account.get_or_insert_default().realm = Some(text.value);
             Ok(())
@@ -82,22 +79,20 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "expires_s",
         "300",
         60..=86_400,
-        "lifetime of the registration that we ask for, in seconds; it is refreshed after half \
-         of it",
+        "requested registration expiry; the registration is refreshed at half this interval",
         |trunk| &mut trunk.account.get_or_insert_default().expires_s,
     )
     .needs("registrar"),
     TrunkKey::text(
         "dial_as",
         "\"e164\"",
-        "how numbers are written there: `as-dialled`, `e164` (`+4930123450`) or `national` \
-         (`030123450`, abroad `0033…`)",
+        "number format: `as-dialled`, `e164` (`+4930123450`) or `national` (`030123450`, international `0033…`)",
         |reading, trunk, text| {
             let all = &DialAs::ALL;
-            trunk.dial_as = one_of(&text, "a form of numbers", all, DialAs::as_str)?;
+            trunk.dial_as = one_of(&text, "a valid number format", all, DialAs::as_str)?;
             let country = &reading.read.site.numbering.country;
             if trunk.dial_as != DialAs::AsDialled && country.is_empty() {
-                let what = "`dial_as` needs to know the tenant's country";
+                let what = "`dial_as` requires the tenant's country";
                 let next = "add country = \"49\" to [tenant]";
                 return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place));
             }
@@ -108,13 +103,13 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::text(
         "dial_prefix",
         "\"0\"",
-        "digits put before each number that is dialled there, such as the 0 with which an old exchange \
-         gets a line; emergency numbers stay as they are",
+        "digits prepended to dialled numbers, such as a legacy PBX's outside-line prefix; not \
+         applied to emergency numbers",
         |_, trunk, text| {
             let fits = |one: char| one.is_ascii_digit() || "+*#".contains(one);
             let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
             if !length || !text.value.chars().all(fits) {
-                return Err(wrong(&text, "a prefix", "use digits"));
+                return Err(wrong(&text, "a valid prefix", "use digits only"));
             }
             trunk.dial_prefix = text.value;
             Ok(())
@@ -124,9 +119,9 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     TrunkKey::word(
         "from",
         "\"account\"",
-        "the user in From when we call: `caller`, the caller's number; `account`, our `user`, with \
-         the caller's number in P-Asserted-Identity and P-Preferred-Identity. Unless written, \
-         `account` with `auth = \"register\"`",
+        "From user on outbound calls: `caller` (the caller ID) or `account` (`user`, with the \
+         caller ID in P-Asserted-Identity and P-Preferred-Identity). Defaults to `account` with \
+         `auth = \"register\"`",
         |trunk| &mut trunk.from,
     )
     .needs("user")
@@ -150,11 +145,11 @@ impl Reading<'_> {
             None if registers => {
                 let place = part.written("auth").unwrap_or_else(|| part.place());
                 let next = "add registrar = \"sip:HOST\" with user and password_file";
-                return fault("a trunk that registers lacks `registrar`", next, place);
+                return fault("a registering trunk requires `registrar`", next, place);
             }
             Some(place) if !registers => {
-                let what = "`registrar` says nothing with auth = \"ip\"";
-                return fault(what, "write auth = \"register\" or auth = \"both\"", place);
+                let what = "`registrar` has no effect with auth = \"ip\"";
+                return fault(what, "set auth = \"register\" or auth = \"both\"", place);
             }
             _ => {}
         }
@@ -162,8 +157,8 @@ impl Reading<'_> {
             && !registers
             && part.written("realm").is_none()
         {
-            let what = "without a registrar nobody says which realm may ask for the password";
-            return fault(what, "add realm = \"…\" as the carrier names it", place);
+            let what = "a trunk with a password and no registrar requires `realm`";
+            return fault(what, "add realm = \"…\" with the carrier's realm", place);
         }
         if let Some(path) = part.text("password_file")? {
             let password = password(&path, self.attachment(&path)?)?;
@@ -185,8 +180,8 @@ fn user_name(text: At<String>) -> Result<String, Fault> {
     if length && text.value.chars().all(fits) {
         return Ok(text.value);
     }
-    let next = "write it as the carrier does, without blanks and quotes";
-    Err(wrong(&text, "a user name", next))
+    let next = "use the name given by the carrier, without spaces or quotes";
+    Err(wrong(&text, "a valid user name", next))
 }
 
 /// The password in a file: its only line.
@@ -198,8 +193,8 @@ pub(super) fn password(path: &At<String>, bytes: &[u8]) -> Result<String, Fault>
         length && !text.chars().any(char::is_control)
     };
     text.filter(fits).map(str::to_owned).ok_or_else(|| {
-        let what = format!("the file \"{}\" does not hold a password", path.value);
-        let next = "write the password alone into it, on one line";
+        let what = format!("file \"{}\" does not contain a valid password", path.value);
+        let next = "put only the password in the file, on one line";
         Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
     })
 }
@@ -219,12 +214,12 @@ pub(super) fn check_host(text: &At<String>) -> Result<(), Fault> {
     if let Some(other) = uri.as_ref().and_then(Uri::transport)
         && !protocols.iter().any(|one| other.eq_ignore_ascii_case(one))
     {
-        let next = "write ;transport=tls, ;transport=tcp, ;transport=udp, or none";
-        return Err(wrong(text, "an exchange that can be called", next));
+        let next = "use ;transport=tls, ;transport=tcp or ;transport=udp, or omit it";
+        return Err(wrong(text, "a SIP URI with a supported transport", next));
     }
     if uri.is_some() && text.value.len() <= 255 {
         return Ok(());
     }
-    let next = "write sip:HOST or sip:ADDRESS:PORT, such as sip:192.0.2.50:5060";
-    Err(wrong(text, "the SIP URI of an exchange", next))
+    let next = "use sip:HOST or sip:ADDRESS:PORT, such as sip:192.0.2.50:5060";
+    Err(wrong(text, "a valid SIP server URI", next))
 }

@@ -72,7 +72,7 @@ fn account_stands_in_from_unless_the_site_says_otherwise() {
 #[test]
 fn keys_of_an_account_must_fit_together() {
     for (trunk, words) in [
-        ("auth = \"register\"\n".to_owned(), "lacks `registrar`"),
+        ("auth = \"register\"\n".to_owned(), "requires `registrar`"),
         (ACCOUNT.to_owned(), "auth = \"register\""),
         ("registrar = \"sip:a\"\n".to_owned(), "`user`"),
         ("user = \"co1\"\n".to_owned(), "`password_file`"),
@@ -138,7 +138,7 @@ fn codecs_and_the_way_of_keys_are_read() {
             "codecs = [\"g729\"]\n",
             "use \"alaw\", \"ulaw\", \"g722\" or \"opus\"",
         ),
-        ("codecs = [\"ulaw\", \"ulaw\"]\n", "there already"),
+        ("codecs = [\"ulaw\", \"ulaw\"]\n", "already exists"),
         ("keys = \"tones\"\n", "\"events\", \"info\" or \"sound\""),
     ] {
         let fault = trunk(lines).expect_err(lines).to_string();

@@ -24,14 +24,15 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::apart(
         "name",
         "\"complaint\"",
-        "its name in commands, files and formulas: letters, digits and `_`. `complaint`, `repair`, `appointment` and \
-         `enquiry` are there already; naming one of them changes what is written here, and adds the fields",
+        "name used in commands, files and formulas: letters, digits and `_`. `complaint`, \
+         `repair`, `appointment` and `enquiry` are built in; redeclaring one overrides the keys \
+         you set and adds your fields",
     )
     .needed(),
     CaseKey::text(
         "title",
         "\"Complaint\"",
-        "what people read; the name of the kind unless written",
+        "display title; defaults to the name",
         |_, kind, text| {
             kind.title = title(text)?;
             Ok(())
@@ -41,7 +42,7 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::text(
         "due",
         "\"2 days\"",
-        "how long it may take, in minutes, hours or days. Without it somebody has to give each case its date",
+        "resolution deadline in minutes, hours or days. Without it, each case's due date is set manually",
         |_, kind, text| {
             kind.due = Some(term(&text)?);
             Ok(())
@@ -51,7 +52,7 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::text(
         "remind",
         "\"4 hours\"",
-        "how long before that the owner is reminded, written in the same way",
+        "how long before the deadline to remind the owner, in the same format",
         |_, kind, text| {
             kind.remind = Some(term(&text)?);
             Ok(())
@@ -61,8 +62,8 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::text(
         "hours",
         "\"office\"",
-        "opening hours: only the time in which they are open counts, and a day ends when they close. All time counts \
-         unless written",
+        "business hours for deadlines: only open time counts, and a day ends at closing time. \
+         Defaults to calendar time",
         |reading, kind, text| {
             kind.hours = Some(reading.hours_named(&text)?);
             Ok(())
@@ -72,7 +73,7 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::own(
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
-        "its steps in order, each with a `title` and, if you like, `due`: how long it may take",
+        "ordered steps, each with a `title` and an optional deadline (`due`)",
         |reading, kind, part| {
             let steps = reading.steps_of_case(part)?;
             if !steps.is_empty() {
@@ -85,15 +86,15 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::own(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
-        "its fields, each with the keys of `[[field]]`",
+        "custom fields, each with the keys of `[[field]]`",
         |reading, kind, part| reading.fields_of_case(part, kind),
     )
     .shown(|kind| words::list(kind.fields.iter().map(whole_field))),
     CaseKey::text(
         "owner",
         "\"queue:main\"",
-        "who gets a new one: `agent:ID`, `team:NAME`, `queue:NAME`, or `taker` for the agent who took it. It also \
-         gets the cases of an owner who leaves the site",
+        "owner of new cases: `agent:ID`, `team:NAME`, `queue:NAME`, or `taker` for the agent who \
+         opened the case. Also inherits the cases of owners removed from the site configuration",
         |reading, kind, text| {
             kind.owner = reading.owner_of_case(text)?;
             Ok(())
@@ -106,8 +107,8 @@ pub(super) const CASE: &[CaseKey] = &[
     CaseKey::text(
         "campaign",
         "\"heat-pump-check\"",
-        "the [campaign](campaigns.md) whose agents make a promised call back, its owner first; only the owner is told \
-         of the time unless written",
+        "[campaign](../supervisors/campaigns.md) that dials promised callbacks, preferring the \
+         case owner; by default the owner is only reminded",
         |reading, kind, text| {
             kind.campaign = Some(CampaignName::from(text.value.as_str()));
             reading.named.campaigns.push(text);
@@ -119,7 +120,7 @@ pub(super) const CASE: &[CaseKey] = &[
         "priority",
         "20",
         0..=core_limits::PRIORITY_MAX.unsigned_abs(),
-        "score that a caller with an open one has in queues, beside the weight of the tier",
+        "queue priority added to the tier weight for callers with an open case",
         |kind| &mut kind.priority,
     ),
 ];
@@ -129,7 +130,7 @@ const STEP: &[StepKey] = &[
     StepKey::text(
         "title",
         "\"Answer\"",
-        "what people read",
+        "display title",
         |_, step, text| {
             step.title = title(text)?;
             Ok(())
@@ -139,7 +140,7 @@ const STEP: &[StepKey] = &[
     StepKey::text(
         "due",
         "\"1 day\"",
-        "how long it may take",
+        "deadline for the step",
         |_, step, text| {
             step.due = Some(term(&text)?);
             Ok(())
@@ -157,8 +158,8 @@ fn step_words(step: &CaseStep) -> String {
 fn term(text: &At<String>) -> Result<Term, Fault> {
     Term::read(&text.value).ok_or_else(|| {
         let days = core_limits::CASE_TERM_MS / core_limits::DAY_MS;
-        let wanted = format!("a length of time of up to {days} days");
-        let next = "write such as \"2 days\", \"4 hours\" or \"30 minutes\"";
+        let wanted = format!("a duration of up to {days} days");
+        let next = "use a value such as \"2 days\", \"4 hours\" or \"30 minutes\"";
         wrong(text, &wanted, next)
     })
 }
@@ -172,7 +173,7 @@ impl Reading<'_> {
         fill(&[CASE], self, &mut part, &mut spec)?;
         let name = identifier(&mut part)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
-            return Err(wrong(&name, "short enough", "use a shorter name"));
+            return Err(wrong(&name, "within the length limit", "use a shorter name"));
         }
         few(&spec.fields, &name)?;
         if spec.title.is_empty() {
@@ -183,11 +184,11 @@ impl Reading<'_> {
         let cases = &mut self.read.site.records.cases;
         if cases.len() >= limits::KINDS_MAX {
             let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many kinds of case", next);
+            let fault = Fault::new(code::SITE_VALUE, "too many case types", next);
             return Err(fault.at(name.place));
         }
         let known = cases.insert(kind, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("case", &name)))
+        known.map_or(Ok(()), |_| Err(duplicate("case type", &name)))
     }
 
     /// Refuses a field that has another form in another kind: formulas have the cases of all kinds together.
@@ -204,8 +205,8 @@ impl Reading<'_> {
                 own.any(|field| field.name == known.name && field.form != known.form)
             });
             if let Some(field) = differs {
-                let what = format!("the field {} has another form in {other}", field.name);
-                let next = "give it the same form and choices, or another name";
+                let what = format!("field {} has a different type in {other}", field.name);
+                let next = "use the same `form` and `choices`, or rename the field";
                 return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place.clone()));
             }
         }
@@ -241,8 +242,8 @@ impl Reading<'_> {
         for mut part in part.sections("fields")? {
             let (name, field) = self.field_spec(&mut part, &[])?;
             if case::OWN_FIELDS.contains(&name.value.as_str()) {
-                let next = "use another name: every case has this already";
-                return Err(wrong(&name, "possible as a field of cases", next));
+                let next = "use another name: this field is built in";
+                return Err(wrong(&name, "allowed as a case field name", next));
             }
             if written.contains(&name.value) {
                 return Err(duplicate("field", &name));
@@ -263,8 +264,8 @@ impl Reading<'_> {
             return Ok(None);
         }
         let owner = CaseOwner::read(&text.value).ok_or_else(|| {
-            let next = "write agent:ID, team:NAME, queue:NAME or taker";
-            wrong(&text, "an owner of cases", next)
+            let next = "use agent:ID, team:NAME, queue:NAME or taker";
+            wrong(&text, "a valid case owner", next)
         })?;
         self.named.owners.push((owner.clone(), text.place));
         Ok(Some(owner))
@@ -308,15 +309,15 @@ pub(super) fn described(site: &Site) -> Vec<String> {
     let kinds = site.records.cases.iter();
     let line = |(name, kind): (&KindName, &CaseSpec)| {
         let due = match (kind.due, &kind.hours) {
-            (Some(due), Some(hours)) => format!("may take {due} of the hours {hours}"),
-            (Some(due), None) => format!("may take {due}"),
-            (None, _) => "has the date that somebody gives it".to_owned(),
+            (Some(due), Some(hours)) => format!("due in {due} (business hours {hours})"),
+            (Some(due), None) => format!("due in {due}"),
+            (None, _) => "due date set manually".to_owned(),
         };
         let owner = match &kind.owner {
             Some(owner) => owner.to_string(),
-            None => "the agent who takes it".to_owned(),
+            None => "the agent who opens it".to_owned(),
         };
-        format!("a case of the kind {name} {due}, and goes to {owner}")
+        format!("case type {name}: {due}, assigned to {owner}")
     };
     kinds.map(line).collect()
 }
@@ -355,7 +356,7 @@ mod tests {
         assert_eq!(site.workplace.cases["complaint"].as_str(), "complaint");
         let lines = described(&site);
         assert!(
-            lines[0].contains("4 hours of the hours office"),
+            lines[0].contains("due in 4 hours (business hours office)"),
             "{lines:?}"
         );
     }
@@ -363,10 +364,10 @@ mod tests {
     #[test]
     fn mistakes_about_cases_are_told_with_their_line() {
         for (lines, place, words) in [
-            ("due = \"2\"", 8, "length of time"),
+            ("due = \"2\"", 8, "a duration"),
             ("due = \"9999 days\"", 8, "up to 400 days"),
             ("hours = \"office\"", 8, "unknown hours"),
-            ("owner = \"main\"", 8, "an owner of cases"),
+            ("owner = \"main\"", 8, "a valid case owner"),
             ("owner = \"queue:main\"", 8, "unknown queue"),
             ("owner = \"team:night\"", 8, "unknown team"),
             (
@@ -375,11 +376,11 @@ mod tests {
                 8,
                 "did you mean `check`",
             ),
-            ("fields = [{name = \"owner\"}]", 8, "a field of cases"),
+            ("fields = [{name = \"owner\"}]", 8, "a case field name"),
             (
                 "fields = [{name = \"product\", form = \"date\"}]",
                 7,
-                "another form",
+                "different type",
             ),
             ("steps = [{title = \"a\"}, {title = \"a\"}]", 8, "already"),
             (

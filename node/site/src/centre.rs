@@ -38,64 +38,64 @@ pub(super) struct Named {
 }
 
 /// The name of a skill or team.
-const NAME: &[NameKey] = &[NameKey::apart("name", "\"lang\"", "its name").needed()];
+const NAME: &[NameKey] = &[NameKey::apart("name", "\"lang\"", "unique name").needed()];
 
 pub(super) const SKILL: &[NameKey] = NAME;
 
-pub(super) const TEAM: &[NameKey] = &[NameKey::apart("name", "\"night\"", "its name").needed()];
+pub(super) const TEAM: &[NameKey] = &[NameKey::apart("name", "\"night\"", "unique name").needed()];
 
 pub(super) const PAUSE: &[PauseKey] = &[
-    PauseKey::apart("reason", "\"lunch break\"", "what agents choose").needed(),
+    PauseKey::apart("reason", "\"lunch break\"", "reason code shown to agents").needed(),
     PauseKey::seconds(
         "limit_s",
         "1800",
         1..=86_400,
-        "how long it may last, without limit unless written; more is shown to supervisors",
+        "time limit, unlimited by default; overruns are flagged to supervisors",
         |pause| &mut pause.limit_ms,
     ),
     PauseKey::flag(
         "productive",
         "false",
-        "whether the time counts as work, as training does",
+        "whether the time counts as working time, as for training",
         |pause| &mut pause.productive,
     ),
 ];
 
 /// The choice of agents for the callers of a queue, and of callers for agents.
 pub(super) const QUEUE: &[QueueKey] = &[
-    QueueKey::apart("name", "\"main\"", "its name").needed(),
+    QueueKey::apart("name", "\"main\"", "unique name").needed(),
     QueueKey::word(
         "strategy",
         "\"longest-idle\"",
-        "which agent is asked first, see [strategies](dispatch.md#queues)",
+        "[ring strategy](../supervisors/acd-routing.md#ring-strategies): which agent is offered the call first",
         |queue| &mut queue.strategy,
     ),
     QueueKey::seconds(
         "ring_s",
         "15",
         1..=600,
-        "how long an agent's phone rings before the next agent is asked",
+        "ring timeout before the call is offered to the next agent",
         |queue| &mut queue.ring_ms,
     ),
     QueueKey::seconds(
         "wrap_s",
         "10",
         0..=3_600,
-        "after-call work of agents without a time of their own",
+        "wrap-up time, unless set on the agent",
         |queue| &mut queue.wrap_ms,
     ),
     QueueKey::number(
         "missed_max",
         "3",
         0..=1_000,
-        "offers missed in a row before the agent is paused; 0 = never",
+        "consecutive missed offers before the agent is set to Not ready; 0 = never",
         |queue| &mut queue.missed_max,
     ),
     QueueKey::seconds(
         "hold_max_s",
         "180",
         0..=3_600,
-        "how long an agent may hold a caller; more is shown to supervisors; 0 = without limit",
+        "hold time after which the call is flagged to supervisors; 0 = no limit",
         |queue| &mut queue.hold_max_ms,
     )
     .shown(|queue| {
@@ -106,20 +106,19 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "hold_return_s",
         "600",
         0..=3_600,
-        "after so long on hold a caller goes back to the queue, before those who came later; \
-         0 = never",
+        "hold timeout after which the caller is requeued, ahead of later callers; 0 = never",
         |queue| &mut queue.hold_return_ms,
     ),
     QueueKey::sound(
         "music",
         "\"hold.wav\"",
-        "what callers hear while they wait; nothing unless written",
+        "music on hold for waiting callers; silence by default",
         |queue| &mut queue.music,
     ),
     QueueKey::text(
         "agent_announcement",
         "\"sales.wav\"",
-        "what an agent who answers hears before the caller; at most 10 s",
+        "whisper announcement played to the agent before the caller is connected; at most 10 s",
         |reading, queue, text| {
             let most_ms = limits::AGENT_ANNOUNCEMENT_MS_MAX;
             queue.agent_announcement = Some(reading.short_sound(&text, most_ms)?);
@@ -131,14 +130,14 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "sl_s",
         "20",
         1..=3_600,
-        "target of the service level",
+        "service level threshold",
         |queue| &mut queue.sl_ms,
     ),
     QueueKey::number(
         "sl_percent",
         "80",
         1..=100,
-        "the service level to be reached; the console and the wallboard mark queues that are below it",
+        "service level goal; the console and wallboard highlight queues below it",
         |queue| &mut queue.sl_percent,
     )
     .shown(|queue| {
@@ -149,42 +148,42 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "short_abandon_s",
         "5",
         0..=600,
-        "callers who hang up earlier do not count against the service level",
+        "short abandon threshold: earlier hang-ups do not count against the service level",
         |queue| &mut queue.short_abandon_ms,
     ),
     QueueKey::word(
         "sl_formula",
         "\"SL-C\"",
-        "how the service level is computed, since companies differ: answered within `sl_s`, divided by \
-         all answered (`SL-A`), by all offered (`SL-D`), or by all offered without those who gave up \
-         within `short_abandon_s` (`SL-C`). `SL-B` also counts callers who gave up within `sl_s`",
+        "service level formula: calls answered within `sl_s`, divided by calls answered (`SL-A`), \
+         offered (`SL-D`), or offered minus those abandoned within `short_abandon_s` (`SL-C`). \
+         `SL-B` also counts calls abandoned within `sl_s`",
         |queue| &mut queue.sl_formula,
     ),
     QueueKey::number(
         "weight",
         "0",
         0..=1_000_000,
-        "added to the score of each caller",
+        "base priority added to each caller's score",
         |queue| &mut queue.weight,
     ),
     QueueKey::number(
         "slope",
         "1",
         0..=10_000,
-        "score a caller gains with each second of waiting",
+        "priority gained per second of waiting",
         |queue| &mut queue.slope,
     ),
     QueueKey::seconds(
         "age_max_s",
         "600",
         0..=86_400,
-        "a caller who has waited this long is overtaken by nobody who came later",
+        "wait time after which no later caller can overtake",
         |queue| &mut queue.age_max_ms,
     ),
     QueueKey::text(
         "skills",
         "\"lang>=2\"",
-        "what an agent must be able to do, such as `lang>=2 & (tv | radio)`",
+        "required skills, such as `lang>=2 & (tv | radio)`",
         |reading, queue, text| {
             queue.skills = reading.rule(&text)?;
             Ok(())
@@ -194,7 +193,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
     QueueKey::own(
         "relax",
         "[{after_s = 20, skills = \"\"}]",
-        "steps that let more agents serve as the wait grows, see below",
+        "steps that widen the agent pool as the wait grows; see below",
         |reading, queue, part| {
             queue.relax = reading.steps(part)?;
             Ok(())
@@ -205,14 +204,15 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "sticky_s",
         "0",
         0..=3_600,
-        "how long a caller waits for a certain agent, such as the `owner` of the customer, before any may serve",
+        "how long a caller waits for a preferred agent, such as the customer's `owner`, before \
+         any agent is eligible",
         |queue| &mut queue.sticky_ms,
     ),
     recording::QUEUE,
     QueueKey::text(
         "survey",
         "\"order\"",
-        "the flow that callers hear when the agent has hung up, see [menus](menus.md#after-the-talk)",
+        "IVR flow run as a [post-call survey](../operators/ivr.md#post-call-surveys) after the agent hangs up",
         |reading, queue, text| {
             queue.survey = Some(reading.flow_named(&text)?);
             Ok(())
@@ -231,14 +231,14 @@ pub(super) const STEP: &[StepKey] = &[
         "after_s",
         "20",
         1..=86_400,
-        "how long callers have waited when the step begins to hold",
+        "wait time at which the step takes effect",
         |step| &mut step.after_ms,
     )
     .needed(),
     StepKey::text(
         "skills",
         "\"lang\"",
-        "replaces the `skills` so far; an empty text asks for none",
+        "replaces the required `skills`; an empty string requires none",
         |reading, step, text| {
             step.skills = Some(reading.rule(&text)?);
             Ok(())
@@ -247,7 +247,7 @@ pub(super) const STEP: &[StepKey] = &[
     StepKey::texts(
         "queues",
         "[\"main\"]",
-        "queues whose agents may serve too",
+        "queues whose agents also become eligible",
         |reading, step, texts| {
             step.queues = texts
                 .iter()
@@ -260,7 +260,7 @@ pub(super) const STEP: &[StepKey] = &[
     StepKey::texts(
         "teams",
         "[\"night\"]",
-        "teams whose agents may serve too",
+        "teams whose agents also become eligible",
         |reading, step, texts| {
             step.teams = texts
                 .iter()
@@ -273,12 +273,12 @@ pub(super) const STEP: &[StepKey] = &[
 ];
 
 pub(super) const AGENT: &[AgentKey] = &[
-    AgentKey::apart("id", "\"a1\"", "the agent: any name without blanks"),
-    AgentKey::apart("range", "\"a1-a9\"", "several agents who are alike").instead_of("id"),
+    AgentKey::apart("id", "\"a1\"", "agent ID, without spaces"),
+    AgentKey::apart("range", "\"a1-a9\"", "range of agent IDs with the same settings").instead_of("id"),
     AgentKey::text(
         "extension",
         "\"1001\"",
-        "where the agent works unless signed in elsewhere",
+        "default extension, used unless the agent signs in at another",
         |reading, agent, text| {
             agent.extension = Some(reading.extension_named(&text.value, &text.place)?);
             Ok(())
@@ -288,7 +288,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::text(
         "contact",
         "\"sip:{id}@192.0.2.61:5060\"",
-        "address of a fixed device; `{id}` is the agent",
+        "SIP URI of a static device; `{id}` expands to the agent ID",
         |_, agent, text| {
             agent.contact = Some(text.value);
             Ok(())
@@ -298,7 +298,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::texts(
         "devices",
         "[\"sip:{id}@192.0.2.62:5060\"]",
-        "further fixed devices, rung together with the others",
+        "additional static devices, rung simultaneously",
         |_, agent, texts| {
             if let Some(text) = texts.get(core_limits::FORKS_PER_CALL - 1) {
                 let what = format!("an agent has {} devices", texts.len());
@@ -313,7 +313,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::texts(
         "queues",
         "[\"main\"]",
-        "the queues whose callers the agent gets",
+        "queues that the agent is a member of",
         |reading, agent, texts| {
             let queues = texts.iter();
             let queues = queues.map(|text| reading.queue_named(&text.value, &text.place));
@@ -325,7 +325,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::own(
         "skills",
         "{lang = 3}",
-        "skills with their levels, 1 to 10",
+        "skills and proficiency levels, 1 to 10",
         |reading, agent, part| {
             agent.skills = reading.levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
             Ok(())
@@ -349,26 +349,26 @@ pub(super) const AGENT: &[AgentKey] = &[
         "wrap_s",
         "20",
         0..=3_600,
-        "after-call work, instead of the `wrap_s` of the queue",
+        "wrap-up time; overrides the queue's `wrap_s`",
         |agent| &mut agent.wrap_ms,
     ),
     AgentKey::flag(
         "signed_in",
         "false",
-        "whether the agent is at work as soon as the site is applied",
+        "whether the agent is signed in when the site file is applied",
         |agent| &mut agent.signed_in,
     ),
     AgentKey::number(
         "qualify_s",
         "4",
         0..=3_600,
-        "how often the fixed devices are asked whether they live, in seconds; 0 = never",
+        "qualify (SIP OPTIONS) interval for static devices; 0 = off",
         |agent| &mut agent.qualify_s,
     ),
     AgentKey::flag(
         "auto_answer",
         "false",
-        "whether the agent's phones are asked to answer the calls of queues by themselves",
+        "whether to request auto-answer for queue calls",
         |agent| &mut agent.auto_answer,
     ),
     recording::AGENT,
@@ -417,7 +417,7 @@ impl Reading<'_> {
         let reason = spoken(&mut part, "reason")?;
         let pauses = &mut self.read.site.pauses;
         if pauses.iter().any(|pause| pause.reason == reason.value) {
-            return Err(duplicate("pause", &reason));
+            return Err(duplicate("reason code", &reason));
         }
         spec.reason = reason.value;
         pauses.push(spec);
@@ -459,8 +459,8 @@ impl Reading<'_> {
     /// Reads a rule about skills.
     pub(super) fn rule(&mut self, text: &At<String>) -> Result<SkillRule, Fault> {
         let rule = SkillRule::parse(&text.value).map_err(|why| {
-            let what = format!("the rule \"{}\" cannot be understood: {why}", text.value);
-            let next = "write such as lang>=2 & (tv | radio)";
+            let what = format!("invalid skill expression \"{}\": {why}", text.value);
+            let next = "use an expression such as lang>=2 & (tv | radio)";
             Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
         })?;
         for skill in rule.names() {
@@ -481,11 +481,11 @@ impl Reading<'_> {
         };
         if step.after_ms <= latest {
             let seconds = step.after_ms / 1_000;
-            let what = format!("the step after {seconds} s does not come later");
-            return fault(what, "write the steps in rising order of `after_s`");
+            let what = format!("the `relax` step at {seconds} s is out of order");
+            return fault(what, "list the steps in ascending order of `after_s`");
         }
         if step.skills.is_none() && step.queues.is_empty() && step.teams.is_empty() {
-            let what = "a step of `relax` changes nothing".to_owned();
+            let what = "a `relax` step has no effect".to_owned();
             return fault(what, "add skills, queues or teams");
         }
         Ok(step)

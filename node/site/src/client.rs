@@ -14,12 +14,11 @@ use crate::limits;
 type ClientKey = SiteKey<ClientSpec>;
 
 pub(super) const CLIENT: &[ClientKey] = &[
-    ClientKey::apart("name", "\"acme\"", "its name, for `client` of queues and numbers").needed(),
+    ClientKey::apart("name", "\"acme\"", "client name, referenced by `client` in queues and numbers").needed(),
     ClientKey::text(
         "title",
         "\"Acme\"",
-        "what the phones of agents show before the caller, so that they answer in the right name; the \
-         name of the client unless written",
+        "caller ID name prefix on agents' phones; defaults to the client name",
         |_, client, text| {
             client.title = text.value;
             Ok(())
@@ -29,19 +28,19 @@ pub(super) const CLIENT: &[ClientKey] = &[
     ClientKey::sound(
         "greeting",
         "\"hello.wav\"",
-        "played to callers of its queues when they come, where their number has no `greeting`",
+        "greeting for callers entering the client's queues, unless the number has a `greeting`",
         |client| &mut client.greeting,
     ),
     ClientKey::word(
         "record",
         "\"on-demand\"",
-        "whether its calls are recorded, where queue or number do not say",
+        "recording policy, unless set on the queue or number",
         |client| &mut client.record,
     ),
     ClientKey::text(
         "script",
         "\"order\"",
-        "the `[[script]]` that agents see in talks of its queues, where these have none",
+        "default agent script (`[[script]]`) for the client's queues",
         |reading, client, text| {
             client.guide = Some(reading.guide_named(text)?);
             Ok(())
@@ -51,7 +50,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
     ClientKey::text(
         "pop",
         "\"https://crm.example/?phone={number}\"",
-        "a page of another program that agents' screens open with calls of its queues, where these have none",
+        "default screen pop URL for the client's queues",
         |_, client, text| {
             client.pop = Some(page(text)?);
             Ok(())
@@ -63,13 +62,13 @@ pub(super) const CLIENT: &[ClientKey] = &[
 pub(super) const QUEUE: QueueKey = QueueKey::apart(
     "client",
     "\"acme\"",
-    "the client company whose callers it serves, see [client companies](clients.md)",
+    "[client](../supervisors/clients.md) that the queue belongs to",
 );
 
 pub(super) const NUMBER: NumberKey = NumberKey::apart(
     "client",
     "\"acme\"",
-    "the client company that is called; unless written, that of the queue to which it leads",
+    "client that the number belongs to; defaults to the target queue's client",
 );
 
 impl Reading<'_> {
@@ -84,16 +83,16 @@ impl Reading<'_> {
         let is_long = spec.title.chars().count() > limits::NAME_LETTERS_MAX;
         if is_long || spec.title.chars().any(char::is_control) {
             let next = format!(
-                "use at most {} letters on one line",
+                "use at most {} characters on one line",
                 limits::NAME_LETTERS_MAX
             );
-            let fault = Fault::new(code::SITE_VALUE, "phones cannot show the title", next);
+            let fault = Fault::new(code::SITE_VALUE, "the title cannot be displayed on phones", next);
             return Err(fault.at(name.place));
         }
         let clients = &mut self.read.site.clients;
         if clients.len() >= limits::CLIENTS_MAX {
             let next = format!("use at most {}", limits::CLIENTS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many client companies", next);
+            let fault = Fault::new(code::SITE_VALUE, "too many clients", next);
             return Err(fault.at(name.place));
         }
         let known = clients.insert(ClientName::from(name.value.as_str()), spec);
@@ -145,8 +144,8 @@ impl Reading<'_> {
         if let (Some(text), Some(other)) = (written, &of_queue)
             && own.as_ref() != Some(other)
         {
-            let what = format!("the queue of this number belongs to the client {other}");
-            let next = "name that client here, or leave the key out";
+            let what = format!("this number's queue belongs to client {other}");
+            let next = "use that client, or remove the key";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
         let Some(name) = own.or(of_queue) else {
@@ -234,16 +233,16 @@ client = "acme"
             ),
             (
                 "[[number]]\nnumber = \"1\"\ntarget = \"queue:main\"\nclient = \"zeta\"\n",
-                "belongs to the client acme",
+                "belongs to client acme",
             ),
-            ("[[client]]\nname = \"acme\"\n", "there already"),
+            ("[[client]]\nname = \"acme\"\n", "already exists"),
             (
                 "[[client]]\nname = \"b\"\ntitle = \"a\\nb\"\n",
-                "cannot show the title",
+                "title cannot be displayed",
             ),
             (
                 "[[report]]\nname = \"a\"\nof = \"team\"\nfolder = \"a\"\nclient = \"acme\"\n",
-                "belong to no client",
+                "cannot be filtered by client",
             ),
         ] {
             let told = site(more).map(|_| ()).expect_err(more).to_string();

@@ -30,19 +30,19 @@ macro_rules! codes {
 }
 
 codes! {
-    forward_none "\"*70\"" "ends all forwards of the extension";
-    forward_always "\"*71\"" "before a number to which all calls go; alone it ends this forward";
-    forward_busy "\"*72\"" "the same for calls that find the extension busy";
-    forward_no_answer "\"*73\"" "the same for calls that nobody answers";
-    forward_unreachable "\"*74\"" "the same for calls while no phone can be reached";
-    dnd_on "\"*78\"" "do not disturb: the phones of the extension do not ring";
-    dnd_off "\"*79\"" "they ring again";
-    pickup "\"*8\"" "answers a call that rings in the pickup group, or at the extension behind the code";
-    transfer "\"*2\"" "during a talk: dial a number after it, to ask somebody there before you pass the other party on";
-    join "\"*3\"" "while a party is asked: all three talk with each other";
-    record "\"*4\"" "during a talk: begins its recording, pauses it, and resumes it, where the site lets it";
-    messages "\"*97\"" "plays the messages of the extension, or at another phone those of the one behind the code";
-    next_task "\"*10\"" "the agent at the phone takes the next call of a [campaign](campaigns.md)";
+    forward_none "\"*70\"" "cancel all call forwarding";
+    forward_always "\"*71\"" "unconditional call forwarding: dial the code and a destination, or the code alone to cancel";
+    forward_busy "\"*72\"" "call forwarding on busy";
+    forward_no_answer "\"*73\"" "call forwarding on no answer";
+    forward_unreachable "\"*74\"" "call forwarding when unreachable";
+    dnd_on "\"*78\"" "turn on do not disturb (DND)";
+    dnd_off "\"*79\"" "turn off DND";
+    pickup "\"*8\"" "group call pickup; followed by an extension, directed pickup";
+    transfer "\"*2\"" "attended transfer: during a call, dial the code and the number to consult";
+    join "\"*3\"" "during a consult, start a three-way conference";
+    record "\"*4\"" "during a call, start, pause or resume recording, if the recording policy allows";
+    messages "\"*97\"" "retrieve voicemail; from another phone, follow the code with the extension";
+    next_task "\"*10\"" "dial the agent's next [campaign](../supervisors/campaigns.md) call";
 }
 
 /// The codes that count only in a talk, each with the name of its key.
@@ -64,8 +64,8 @@ pub(super) fn one(text: At<String>) -> Result<String, Fault> {
     if fits && digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(text.value);
     }
-    let next = "write * and at most 7 digits, such as \"*71\", or \"\" for no code";
-    Err(wrong(&text, "a code", next))
+    let next = "use * and up to 7 digits, such as \"*71\", or \"\" to disable the code";
+    Err(wrong(&text, "a valid feature code", next))
 }
 
 impl Reading<'_> {
@@ -91,8 +91,8 @@ impl Reading<'_> {
                 .map(|(_, other)| other)
                 .find(|(_, long)| long.starts_with(short));
             if let Some((other, long)) = longer {
-                let what = format!("{long} ({other}) begins with {short} ({key})");
-                let next = "choose codes of which none begins with another";
+                let what = format!("feature code {long} ({other}) starts with {short} ({key})");
+                let next = "change one so that no code is a prefix of another";
                 let written = part.written(key).or_else(|| part.written(other));
                 let written = written.unwrap_or_else(|| part.place());
                 return Err(Fault::new(code::SITE_VALUE, what, next).at(written));

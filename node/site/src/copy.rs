@@ -16,11 +16,11 @@ use crate::limits;
 type CopyKey = SiteKey<CopySpec>;
 
 pub(super) const COPY: &[CopyKey] = &[
-    CopyKey::apart("name", "\"people\"", "its name in lists and alarms").needed(),
+    CopyKey::apart("name", "\"people\"", "name shown in lists and alarms").needed(),
     CopyKey::text(
         "url",
         "\"https://erp.example/customers.csv\"",
-        "copies the [file of customers](customers.md#files) at this address",
+        "URL of the [customer file](../supervisors/customer-import.md) to sync",
         |_, spec, text| {
             check_url(&text)?;
             spec.from = CopyFrom::Url(text.value);
@@ -34,8 +34,7 @@ pub(super) const COPY: &[CopyKey] = &[
     CopyKey::text(
         "path",
         "\"customers.csv\"",
-        "copies the file of this name in the folder `copies` of the data folder; every machine needs it \
-         there, because any may have to copy it",
+        "file in `copies` under the data directory; required on every node, since any node may run the sync",
         |_, spec, text| {
             check_path(&text)?;
             spec.from = CopyFrom::File(text.value);
@@ -50,8 +49,7 @@ pub(super) const COPY: &[CopyKey] = &[
     CopyKey::text(
         "line",
         "\"192.0.2.70:4780\"",
-        "copies a table from a program at this host and port that speaks the \
-         [line protocol](enquiries.md#the-line-protocol), such as the one for databases",
+        "host and port of a [line protocol](../integrators/line-protocol.md) server, such as the SQL connector",
         |_, spec, text| {
             check_address(&text)?;
             spec.from = CopyFrom::Line(text.value);
@@ -66,15 +64,14 @@ pub(super) const COPY: &[CopyKey] = &[
     CopyKey::apart(
         "secret_file",
         "\"orders.secret\"",
-        "a file that holds a secret and nothing else: the bearer token for `url`, or what proves to \
-         `line` who asks. The exchange keeps it sealed and shows it nowhere",
+        "file containing only the bearer token for `url` or the shared secret for `line`; stored \
+         encrypted and never displayed",
     )
     .shown(|spec| words::secret(spec.has_secret)),
     CopyKey::text(
         "ca_file",
         "\"company-ca.pem\"",
-        "certificates (PEM) of the authorities that vouch for the host, instead of the usual ones; with \
-         `line` it also turns encryption on",
+        "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
         |reading, spec, path| {
             spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
@@ -85,7 +82,7 @@ pub(super) const COPY: &[CopyKey] = &[
         "every_s",
         "900",
         60..=604_800,
-        "the time from the end of one copy to the beginning of the next",
+        "interval from the end of one sync to the start of the next",
         |spec| &mut spec.every_ms,
     ),
 ];
@@ -99,8 +96,8 @@ fn check_url(text: &At<String>) -> Result<(), Fault> {
     if is_plain && ["http", "https"].contains(&uri.scheme_str().unwrap_or_default()) {
         return Ok(());
     }
-    let next = "write such as https://erp.example/customers.csv";
-    Err(wrong(text, "the address of a file", next))
+    let next = "use a URL such as https://erp.example/customers.csv";
+    Err(wrong(text, "a valid URL", next))
 }
 
 /// Checks the name of a file. It must not lead out of the folder for such files: the exchange could be made to
@@ -111,8 +108,8 @@ fn check_path(text: &At<String>) -> Result<(), Fault> {
     if (1..=255).contains(&name.len()) && !leads && !name.contains(char::is_control) {
         return Ok(());
     }
-    let next = "put the file into the folder `copies` of the data folder, and write its name only";
-    Err(wrong(text, "the name of a file", next))
+    let next = "put the file in `copies` under the data directory and give only its name";
+    Err(wrong(text, "a valid file name", next))
 }
 
 impl Reading<'_> {
@@ -129,29 +126,29 @@ impl Reading<'_> {
         if let Some(place) = guarded.into_iter().flatten().next()
             && matches!(spec.from, CopyFrom::File(_))
         {
-            let what = "a file on the machine needs neither secret nor certificate";
+            let what = "`secret_file` and `ca_file` do not apply to a local file";
             return fault(what, "remove it, or use `url` or `line`", place);
         }
         if let Some(path) = part.text("secret_file")? {
             if matches!(&spec.from, CopyFrom::Url(url) if is_open(url)) {
-                let what = "others could read the secret on the way";
-                return fault(what, "write the address with https", path.place);
+                let what = "the secret would be sent unencrypted";
+                return fault(what, "use an https URL", path.place);
             }
             let secret = password(&path, self.attachment(&path)?)?;
             self.read.look_ups.insert(own.secret(), secret);
             spec.has_secret = true;
         } else if let Some(place) = part.written("line") {
-            let what = "the program at `line` has to know who asks";
-            let next = "add secret_file, and give the program the same secret";
+            let what = "`line` requires a shared secret";
+            let next = "add secret_file and configure the same secret on the server";
             return fault(what, next, place);
         }
         let copies = &mut self.read.site.copies;
         if copies.len() >= limits::COPIES_MAX {
             let next = format!("use at most {}", limits::COPIES_MAX);
-            return fault("too many tables to copy", &next, name.place);
+            return fault("too many CRM syncs", &next, name.place);
         }
         let known = copies.insert(own, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("copy", &name)))
+        known.map_or(Ok(()), |_| Err(duplicate("CRM sync", &name)))
     }
 }
 
@@ -203,26 +200,26 @@ mod tests {
     #[test]
     fn mistakes_in_copies_are_told() {
         for (lines, words) in [
-            ("every_s = 900", "needs either `url` or `path` or `line`"),
-            ("path = \"../cluster.key\"", "not the name of a file"),
-            ("path = \"/etc/passwd\"", "not the name of a file"),
+            ("every_s = 900", "requires either `url` or `path` or `line`"),
+            ("path = \"../cluster.key\"", "not a valid file name"),
+            ("path = \"/etc/passwd\"", "not a valid file name"),
             (
                 "path = \"c.csv\"\nsecret_file = \"own.secret\"",
-                "neither secret",
+                "do not apply to a local file",
             ),
             (
                 "url = \"ftp://erp.example/c.csv\"",
-                "not the address of a file",
+                "not a valid URL",
             ),
             (
                 "url = \"https://me:pw@erp.example/c.csv\"",
-                "not the address",
+                "not a valid URL",
             ),
             (
                 "url = \"http://erp.example/c.csv\"\nsecret_file = \"own.secret\"",
-                "read the secret on the way",
+                "secret would be sent unencrypted",
             ),
-            ("line = \"h:4780\"", "has to know who asks"),
+            ("line = \"h:4780\"", "requires a shared secret"),
             ("path = \"c.csv\"\nevery_s = 5", "every_s"),
         ] {
             let told = site(lines).map(|_| ()).expect_err(lines).to_string();

@@ -17,8 +17,7 @@ const UNREAD: &str = "?";
 pub(super) const COUNTRY: WholeKey = WholeKey::text(
     "country",
     "\"86\"",
-    "the country: its calling code, or its two letters such as `DE`. Without it only numbers written \
-     with + are understood",
+    "country calling code or ISO code, such as `DE`. Without it, only E.164 numbers (with +) are recognised",
     |_, site, text| {
         if text.value.is_empty() {
             return Ok(());
@@ -52,12 +51,12 @@ pub(super) const COUNTRY: WholeKey = WholeKey::text(
 pub(super) const AREA: WholeKey = WholeKey::text(
     "area",
     "\"10\"",
-    "area code without the prefix, put before local numbers",
+    "area code without the national prefix, prepended to local numbers",
     |_, site, text| {
         site.numbering.area = digits(&text, "area = \"30\"")?;
         if site.numbering.country.is_empty() && !text.value.is_empty() {
-            let next = "add country = \"86\" or whichever it is";
-            return Err(wrong(&text, "an area of a known country", next));
+            let next = "add your country, such as country = \"86\"";
+            return Err(wrong(&text, "allowed as an area code without `country`", next));
         }
         Ok(())
     },
@@ -67,7 +66,7 @@ pub(super) const AREA: WholeKey = WholeKey::text(
 pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
     "trunk_prefix",
     "\"0\"",
-    "dialled before an area code inside the country; with `country` the usual one there, such as `0`",
+    "national dialling prefix, such as `0`; the default depends on `country`",
     |_, site, text| {
         site.numbering.trunk_prefix = digits(&text, "trunk_prefix = \"0\"")?;
         Ok(())
@@ -78,7 +77,7 @@ pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
 pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
     "international_prefix",
     "\"00\"",
-    "dialled before a country code; with `country` the usual one there, such as `00`",
+    "international dialling prefix, such as `00`; the default depends on `country`",
     |_, site, text| {
         site.numbering.international_prefix = digits(&text, "international_prefix = \"00\"")?;
         Ok(())
@@ -90,12 +89,12 @@ pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
 fn calling_code(text: &At<String>) -> Result<String, Fault> {
     let is_code = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !is_code || text.value.len() > CODE_DIGITS_MAX {
-        let next = "write its calling code or its two letters, such as country = \"49\" or \"DE\"";
-        return Err(wrong(text, "a country that is known here", next));
+        let next = "use a calling code or ISO code, such as country = \"49\" or \"DE\"";
+        return Err(wrong(text, "a known country", next));
     }
     if text.value.starts_with('0') {
-        let next = "write it without prefix, such as country = \"86\"";
-        return Err(wrong(text, "a country code", next));
+        let next = "omit the international prefix, as in country = \"86\"";
+        return Err(wrong(text, "a valid country code", next));
     }
     Ok(text.value.clone())
 }
@@ -105,7 +104,7 @@ fn digits(text: &At<String>, example: &str) -> Result<String, Fault> {
     let plain = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !plain || text.value.len() > CODE_DIGITS_MAX {
         let next = format!("use up to {CODE_DIGITS_MAX} digits, such as {example}");
-        return Err(wrong(text, "a code or prefix", &next));
+        return Err(wrong(text, "a valid dialling code or prefix", &next));
     }
     Ok(text.value.clone())
 }

@@ -36,23 +36,23 @@ pub fn report(site: &Site) -> SiteReport {
                 .map(|group| ring_group(site, group))
                 .collect(),
         ),
-        ("Menus", site.menus.iter().map(menu).collect()),
-        ("Flows", site.flows.iter().map(flow).collect()),
-        ("Mailboxes", mailboxes(site)),
+        ("IVR menus", site.menus.iter().map(menu).collect()),
+        ("IVR flows", site.flows.iter().map(flow).collect()),
+        ("Voicemail", mailboxes(site)),
         ("Phones", phones(site)),
-        ("Opening hours", site.hours.iter().map(open).collect()),
-        ("Calls outside", outside(site)),
+        ("Business hours", site.hours.iter().map(open).collect()),
+        ("External calls", outside(site)),
         (
-            "Client companies",
+            "Clients",
             site.clients.iter().map(client).collect(),
         ),
         ("Customers and records", kinds::described(site)),
-        ("Segments of customers", standing::described(site)),
+        ("Customer segments", standing::described(site)),
         ("Campaigns", campaign::described(site)),
         ("Reports", site.reports.iter().map(sent_report).collect()),
         ("Webhooks", site.webhooks.iter().map(webhook).collect()),
         (
-            "Customers in your own system",
+            "External CRMs",
             site.crms.iter().map(own_crm::described).collect(),
         ),
     ];
@@ -79,28 +79,28 @@ fn client((name, spec): (&ClientName, &ClientSpec)) -> String {
         .map(|(what, names)| format!("{what} {}", names.join(", ")))
         .collect();
     match all.as_slice() {
-        [] => format!("{name} has no queue and no number"),
+        [] => format!("{name}: no queues or numbers"),
         all => format!("{name}: {}", all.join("; ")),
     }
 }
 
 fn sent_report((name, spec): (&ReportName, &ReportSpec)) -> String {
     let folder = spec.folder.as_ref();
-    let folder = folder.map(|folder| format!("the folder {folder}"));
+    let folder = folder.map(|folder| format!("directory {folder}"));
     let readers: Vec<String> = spec.email.iter().cloned().chain(folder).collect();
     let (of, every) = (spec.of.as_str(), spec.every.as_str());
-    format!("{name} ({of}) goes to {} every {every}", readers.join(", "))
+    format!("{name} ({of}): delivered to {} every {every}", readers.join(", "))
 }
 
 fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
     let (events, url) = (spec.events.join(", "), &spec.url);
-    format!("{name}: {events} are sent to {url}")
+    format!("{name}: sends {events} to {url}")
 }
 
 /// A target as a person says it, such as `queue main`.
 fn place(target: &Target) -> String {
     match target {
-        Target::Outside(number) => format!("{number} outside"),
+        Target::Outside(number) => format!("external number {number}"),
         Target::Group(group) => format!("ring group {group}"),
         _ => target.to_string().replacen(':', " ", 1),
     }
@@ -111,21 +111,21 @@ fn numbers(site: &Site) -> Vec<String> {
         spec.hours.is_none() && spec.target == Target::Outside((*number).clone())
     };
     let line = |(number, spec): (&String, &NumberSpec)| {
-        let mut line = format!("{number} leads to {}", place(&spec.target));
+        let mut line = format!("{number} routes to {}", place(&spec.target));
         if spec.greeting.is_some() {
             line.push_str(" after a greeting");
         }
         if let Some((hours, closed)) = &spec.hours {
             let otherwise = match closed {
                 Closed::To(target) => format!("otherwise to {}", place(target)),
-                Closed::Told(_) => "otherwise callers are told that nobody is there".to_owned(),
+                Closed::Told(_) => "otherwise plays the closed announcement".to_owned(),
             };
-            line.push_str(&format!(" during the hours {hours}, {otherwise}"));
+            line.push_str(&format!(" during business hours {hours}, {otherwise}"));
         }
         line.push_str(if spec.public {
-            "; callers from outside reach it"
+            "; public (guest calls allowed)"
         } else {
-            "; phones of the house and callers over trunks reach it"
+            "; reachable from extensions and trunks"
         });
         line
     };
@@ -135,7 +135,7 @@ fn numbers(site: &Site) -> Vec<String> {
     let parking = range::folded(site.parking.keys().map(String::as_str));
     if !parking.is_empty() {
         let places = parking.join(", ");
-        lines.push(format!("{places}: parking places"));
+        lines.push(format!("{places}: parking slots"));
     }
     lines.extend(site.rooms.iter().map(|(number, room)| {
         let others = room.numbers.iter().map(|other| format!(", {other}"));
@@ -149,7 +149,7 @@ fn numbers(site: &Site) -> Vec<String> {
     }));
     if !elsewhere.is_empty() {
         let numbers = elsewhere.join(", ");
-        lines.push(format!("{numbers}: at another exchange, by the routes"));
+        lines.push(format!("{numbers}: on another PBX, via outbound routes"));
     }
     lines
 }
@@ -164,11 +164,11 @@ fn mailboxes(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     if !extensions.is_empty() {
         lines.push(format!(
-            "callers whom {extensions} do not answer leave a message"
+            "extensions {extensions}: voicemail on no answer"
         ));
     }
     lines.extend(owners().filter_map(|owner| match owner {
-        MailboxOwner::Queue(queue) => Some(format!("queue {queue} has one")),
+        MailboxOwner::Queue(queue) => Some(format!("queue {queue}: shared voicemail box")),
         MailboxOwner::Extension(_) => None,
     }));
     lines
@@ -191,23 +191,23 @@ fn queues(site: &Site) -> Vec<String> {
         let more = agents.len().saturating_sub(AGENTS_NAMED);
         let named = &agents[..agents.len() - more];
         let mut line = if named.is_empty() {
-            format!("{name}: nobody serves it")
+            format!("{name}: no agents")
         } else {
-            format!("{name}: served by {}", named.join(", "))
+            format!("{name}: agents {}", named.join(", "))
         };
         if more > 0 {
             line.push_str(&format!(" and {more} more"));
         }
         let seconds = spec.ring_ms / 1_000;
-        line.push_str(&format!("; each phone rings for {seconds} s"));
+        line.push_str(&format!("; ring timeout {seconds} s"));
         let treatment = &spec.treatment;
         if let Some(target) = &treatment.unstaffed {
             let target = place(target);
-            line.push_str(&format!("; while nobody is at work callers go to {target}"));
+            line.push_str(&format!("; routes to {target} when unstaffed"));
         }
         if let Some((ms, target)) = &treatment.max_wait {
             let (seconds, target) = (ms / 1_000, place(target));
-            line.push_str(&format!("; after {seconds} s they go to {target}"));
+            line.push_str(&format!("; overflows to {target} after {seconds} s"));
         }
         line
     };
@@ -221,29 +221,29 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     let numbers = range::folded(numbers.map(|(number, _)| number.as_str())).join(", ");
     // The name may look like a number, and is none that phones dial.
     let dialled = if numbers.is_empty() {
-        "has no number".to_owned()
+        "no number".to_owned()
     } else {
-        format!("is dialled as {numbers}")
+        format!("dial {numbers}")
     };
     let members = range::folded(spec.members.iter().map(Extension::as_str)).join(", ");
     let seconds = spec.ring_ms / 1_000;
     let how = match spec.ring {
-        RingOrder::All => format!("ring at once for {seconds} s"),
-        RingOrder::InTurn => format!("ring in turn for {seconds} s each"),
+        RingOrder::All => format!("ring simultaneously for {seconds} s"),
+        RingOrder::InTurn => format!("ring sequentially for {seconds} s each"),
     };
     let then = spec.otherwise.as_ref().map(place);
-    let then = then.map_or("the call ends".to_owned(), |place| {
-        format!("callers go to {place}")
+    let then = then.map_or("hangs up".to_owned(), |place| {
+        format!("routes to {place}")
     });
-    format!("group {name} {dialled}: {members} {how}; then {then}")
+    format!("group {name} ({dialled}): {members} {how}; on no answer {then}")
 }
 
 fn leads(way: &Onward) -> String {
     match way {
-        Onward::To(target) => format!("leads to {}", place(target)),
-        Onward::Repeat => "repeats it".to_owned(),
-        Onward::Back => "leads back".to_owned(),
-        Onward::HangUp => "ends the call".to_owned(),
+        Onward::To(target) => format!("routes to {}", place(target)),
+        Onward::Repeat => "repeats the prompt".to_owned(),
+        Onward::Back => "goes back".to_owned(),
+        Onward::HangUp => "hangs up".to_owned(),
     }
 }
 
@@ -253,7 +253,7 @@ fn menu((name, spec): (&MenuName, &MenuSpec)) -> String {
     let keys: Vec<String> = keys.collect();
     let (prompt, otherwise) = (&spec.prompt, leads(&spec.otherwise));
     let keys = keys.join(", ");
-    format!("{name}: callers hear {prompt}; {keys}; no key {otherwise}")
+    format!("{name}: plays {prompt}; {keys}; on no input {otherwise}")
 }
 
 fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
@@ -263,20 +263,20 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
         FlowStep::Ask(ask) => {
             let wanted = match &ask.digits {
                 AskedDigits::Any { into, .. } => into.as_str(),
-                AskedDigits::Code(_) => "a secret code",
-                AskedDigits::Checked(_) => "secret digits",
+                AskedDigits::Code(_) => "a PIN",
+                AskedDigits::Checked(_) => "secure DTMF digits",
             };
             let (prompt, otherwise) = (&ask.prompt, leads(&ask.otherwise));
-            format!("asks for {wanted} with {prompt} (no answer {otherwise})")
+            format!("collects {wanted} with {prompt} (on no input {otherwise})")
         }
         FlowStep::When { name, is, go } => format!("{} if {name} is {is}", leads(go)),
-        FlowStep::During { hours, go } => format!("{} during the hours {hours}", leads(go)),
+        FlowStep::During { hours, go } => format!("{} during business hours {hours}", leads(go)),
         FlowStep::Set { name, to } => format!("sets {name} to {to}"),
         FlowStep::LookUp(step) => {
             let (look_up, otherwise) = (&step.look_up, leads(&step.otherwise));
             let unknown = leads(step.if_unknown());
             format!(
-                "looks {} up in {look_up} (unknown {unknown}, no answer {otherwise})",
+                "looks up {} in {look_up} (if not found {unknown}, on failure {otherwise})",
                 step.key
             )
         }
@@ -284,7 +284,7 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             let (into, prompt) = (&step.into, &step.prompt);
             let owner = step.owner.as_ref().map(|owner| format!(" for {owner}"));
             let (owner, otherwise) = (owner.unwrap_or_default(), leads(&step.otherwise));
-            format!("records {into} with {prompt}{owner} (nothing said {otherwise})")
+            format!("records {into} with {prompt}{owner} (on silence {otherwise})")
         }
         FlowStep::Go(go) => leads(go),
     });
@@ -301,30 +301,30 @@ fn phones(site: &Site) -> Vec<String> {
     let registered = of(|spec| spec.contact.is_none());
     if !registered.is_empty() {
         let names = registered.join(", ");
-        lines.push(format!("with passwords: {names}"));
+        lines.push(format!("registering extensions: {names}"));
     }
     let fixed = of(|spec| spec.contact.is_some());
     if !fixed.is_empty() {
         let names = fixed.join(", ");
-        lines.push(format!("devices at fixed addresses: {names}"));
+        lines.push(format!("static devices: {names}"));
     }
     let secure = of(|spec| spec.secure == Secure::Required);
     if !secure.is_empty() {
         let names = secure.join(", ");
-        lines.push(format!("over TLS only: {names}"));
+        lines.push(format!("TLS only: {names}"));
     }
     let addresses = words::list(&site.service_addresses).replace(',', " or ");
-    lines.push(format!("their server: {addresses}"));
+    lines.push(format!("SIP server: {addresses}"));
     if let Some(public) = &site.public {
         let ports = site.public_ports().map(|(_, port)| port);
         let servers = ports.map(|port| format!("{}:{port}", public.address));
         let servers = words::list(servers).replace(',', " or ");
-        lines.push(format!("their server from outside: {servers}"));
+        lines.push(format!("public SIP server: {servers}"));
     }
     let networks = &site.provisioning.networks;
     if !networks.is_empty() {
         let networks = words::list(networks).replace(',', ", ");
-        lines.push(format!("those in {networks} can set themselves up"));
+        lines.push(format!("provisioning allowed from {networks}"));
     }
     lines
 }
@@ -349,8 +349,8 @@ fn open((name, spec): (&HoursName, &HoursSpec)) -> String {
     let mut line = format!("{name} ({}): {}", spec.timezone, days.join(", "));
     match spec.holidays.len() {
         0 => {}
-        1 => line.push_str("; 1 day differs"),
-        count => line.push_str(&format!("; {count} days differ")),
+        1 => line.push_str("; 1 holiday"),
+        count => line.push_str(&format!("; {count} holidays")),
     }
     line
 }
@@ -361,12 +361,12 @@ fn outside(site: &Site) -> Vec<String> {
         let trunks = words::list(route.trunks.iter().map(words::choice)).replace(',', ", then ");
         let stripped = match route.strip {
             0 => String::new(),
-            1 => " without the first digit".to_owned(),
-            count => format!(" without the first {count} digits"),
+            1 => " (strip 1 digit)".to_owned(),
+            count => format!(" (strip {count} digits)"),
         };
         let prefix = &route.prefix;
         lines.push(format!(
-            "numbers that begin with {prefix} go over {trunks}{stripped}"
+            "prefix \"{prefix}\" routes via {trunks}{stripped}"
         ));
     }
     if !site.routes.is_empty() {
@@ -375,7 +375,7 @@ fn outside(site: &Site) -> Vec<String> {
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
         let numbers = words::list(&site.emergency).replace(',', ", ");
-        lines.push(format!("emergency calls to {numbers} go over any trunk"));
+        lines.push(format!("emergency calls to {numbers} use any trunk"));
     }
     for (name, trunk) in &site.trunks {
         let sources = match trunk.registrar() {
@@ -384,12 +384,12 @@ fn outside(site: &Site) -> Vec<String> {
         };
         let channels = trunk.channels;
         let dials = if trunk.may_dial_out {
-            "; its callers may call outside"
+            "; trunk-to-trunk calls allowed"
         } else {
             ""
         };
         lines.push(format!(
-            "{name} takes {channels} calls at once; calls come in from {sources}{dials}"
+            "trunk {name}: channel limit {channels}; inbound calls from {sources}{dials}"
         ));
     }
     let mut shown: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -400,7 +400,7 @@ fn outside(site: &Site) -> Vec<String> {
     }
     lines.extend(shown.into_iter().map(|(number, extensions)| {
         let extensions = range::folded(extensions.into_iter()).join(", ");
-        format!("calls of {extensions} show {number}")
+        format!("caller ID for {extensions}: {number}")
     }));
     lines
 }
@@ -420,29 +420,28 @@ fn missing(site: &Site) -> Vec<String> {
     );
     lacks(
         !has_trunk,
-        "no [[trunk]]: there are no calls to and from outside, not even to emergency numbers",
+        "no [[trunk]]: no inbound or outbound calls, including emergency calls",
     );
     lacks(
         has_trunk && routes.is_empty(),
-        "no [[route]]: only emergency numbers can be called outside",
+        "no [[route]]: outbound calls are limited to emergency numbers",
     );
     lacks(
         has_trunk && site.numbers.is_empty(),
-        "no [[number]]: callers from outside reach extensions only",
+        "no [[number]]: inbound calls can only reach extensions",
     );
     lacks(
         site.numbering.country.is_empty(),
-        "no country in [tenant]: emergency numbers are unknown, and numbers are found only as they \
-         are written",
+        "no country in [tenant]: emergency numbers are unknown and phone numbers are not normalised",
     );
     let writes = |trunk: &TrunkSpec| trunk.dial_as != DialAs::AsDialled;
     lacks(
         !numbering::knows_area(&site.numbering) && site.trunks.values().any(writes),
-        "no area in [tenant]: carriers are told local numbers as they are dialled, without area code",
+        "no area in [tenant]: local numbers are sent to carriers without an area code",
     );
     lacks(
         site.timezone == "UTC",
-        "no timezone in [tenant]: hours, reports and the times in lists go by UTC",
+        "no timezone in [tenant]: business hours, reports and displayed times use UTC",
     );
     missing.extend(limit::missing(site));
     missing.extend(unfinished(site));
@@ -461,17 +460,17 @@ fn unfinished(site: &Site) -> Vec<String> {
             found.push(format!("queue {name} has no agents"));
         }
         if !reached.contains(&format!("queue:{name}")) {
-            found.push(format!("nothing leads to queue {name}"));
+            found.push(format!("nothing routes to queue {name}"));
         }
         if queue.music.is_none() {
             found.push(format!(
-                "queue {name} has no music: callers wait in silence"
+                "queue {name} has no music on hold: callers wait in silence"
             ));
         }
     }
     for script in site.scripts().map(Target::Script) {
         if !reached.contains(&script.to_string()) {
-            found.push(format!("nothing leads to {}", place(&script)));
+            found.push(format!("nothing routes to {}", place(&script)));
         }
     }
     let steps: Vec<&FlowStep> = site.flows.values().flat_map(|flow| &flow.steps).collect();
@@ -494,7 +493,7 @@ fn unfinished(site: &Site) -> Vec<String> {
         let of_cases = cases.any(|kind| kind.hours.as_ref() == Some(name));
         let is_used = of_callbacks || of_limits || of_campaigns || of_cases;
         if !is_used && !used.any(|(hours, _)| hours == name) {
-            found.push(format!("no number follows the hours {name}"));
+            found.push(format!("business hours {name} are unused"));
         }
     }
     // Emergency calls go over any trunk.
@@ -504,14 +503,14 @@ fn unfinished(site: &Site) -> Vec<String> {
     };
     for (name, trunk) in &site.trunks {
         if trunk.sources.is_empty() && trunk.registrar().is_none() {
-            found.push(format!("trunk {name} has no sources: no calls come in"));
+            found.push(format!("trunk {name} has no sources: it accepts no inbound calls"));
         }
         if trunk.destinations.is_empty() {
-            found.push(format!("trunk {name} has no destinations: no calls go out"));
+            found.push(format!("trunk {name} has no destinations: it cannot place outbound calls"));
         } else if trunk.caller_id == CallerId::default() && goes_out(name) {
             found.push(format!(
-                "trunk {name} has no caller_id: the people you call, and emergency services, see \
-                 an extension and cannot call back"
+                "trunk {name} has no caller_id: called parties, including emergency services, see \
+                 an extension number and cannot call back"
             ));
         }
     }
@@ -534,7 +533,7 @@ fn unused_look_ups(site: &Site) -> Vec<String> {
     let secrets = secrets.filter_map(|spec| Some(&spec.check.look_up.as_ref()?.look_up));
     let used: BTreeSet<&LookUpName> = used.chain(cards).chain(secrets).collect();
     let unused = site.look_ups.keys().filter(|name| !used.contains(name));
-    let unused = unused.map(|name| format!("no flow uses the look-up {name}"));
+    let unused = unused.map(|name| format!("lookup {name} is unused"));
     unused.collect()
 }
 
@@ -553,8 +552,8 @@ fn filled_alone(site: &Site) -> Vec<String> {
         if !names.is_empty() {
             let names = names.join(", ");
             found.push(format!(
-                "trunk {name} takes {channels} calls at once, and a single extension may have as \
-                 many ({names}): a lower calls_out leaves room for others"
+                "trunk {name} has {channels} channels, and one extension can use them all \
+                 ({names}): reduce calls_out"
             ));
         }
     }

@@ -38,13 +38,13 @@ fn check_uri(text: &At<String>) -> Result<(), Fault> {
     });
     let is_tls = text.value.to_ascii_lowercase().contains("transport=tls");
     if is_tls || text.value.starts_with("sips:") {
-        let next = "let the device register over TLS, as phones do, and remove `contact`";
-        let wanted = "a device that proves over TLS who it is";
+        let next = "remove `contact` and register the device over TLS";
+        let wanted = "allowed for a static device, which cannot be authenticated over TLS";
         return Err(wrong(text, wanted, next));
     }
     if fits && text.value.len() <= 255 && !text.value.contains(char::is_whitespace) {
         return Ok(());
     }
-    let next = "write sip:NAME@ADDRESS:PORT, such as sip:{id}@192.0.2.60:5060";
-    Err(wrong(text, "such a SIP URI", next))
+    let next = "use sip:NAME@ADDRESS:PORT, such as sip:{id}@192.0.2.60:5060";
+    Err(wrong(text, "a valid device SIP URI", next))
 }

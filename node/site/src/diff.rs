@@ -86,7 +86,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     });
     map(
         all,
-        "parking place",
+        "parking slot",
         &before.parking,
         &new.parking,
         |spec| fields(&[parking::PARK], spec),
@@ -115,11 +115,11 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "flow", &before.flows, &new.flows, |spec| {
         fields(&[script::FLOW], spec)
     });
-    map(all, "look-up", &before.look_ups, &new.look_ups, |spec| {
+    map(all, "lookup", &before.look_ups, &new.look_ups, |spec| {
         fields(&[look_up::LOOK_UP], spec)
     });
     let (own, others) = (&before.own_words, &new.own_words);
-    map(all, "words of language", own, others, |own| {
+    map(all, "prompt language", own, others, |own| {
         vec![("content", words::sound(Some(&language::content(own))))]
     });
     of_workplaces(all, before, new);
@@ -170,7 +170,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         },
     );
     if order_of_agents(before, new) != order_of_agents(new, before) {
-        lines.push("~ agents: other order".to_owned());
+        lines.push("~ agents: reordered".to_owned());
     }
     of_lists(&mut lines, before, new);
     Difference {
@@ -213,7 +213,7 @@ fn of_lists(all: &mut Vec<String>, before: &Site, new: &Site) {
 /// The numbers that a rate is for. Without a beginning they are all that no other rate has.
 fn numbers_of(rate: &RateSpec) -> String {
     if rate.prefix.is_empty() {
-        return "of all other numbers".to_owned();
+        return "(default)".to_owned();
     }
     rate.prefix.clone()
 }
@@ -222,7 +222,7 @@ fn numbers_of(rate: &RateSpec) -> String {
 fn of_workplaces(all: &mut Vec<String>, before: &Site, new: &Site) {
     let (own, others) = (&before.workplace, &new.workplace);
     set(all, "outcome", &own.outcomes, &others.outcomes);
-    map(all, "case of outcome", &own.cases, &others.cases, |kind| {
+    map(all, "case type for outcome", &own.cases, &others.cases, |kind| {
         vec![("kind", kind.to_string())]
     });
     map(all, "script", &own.guides, &others.guides, |spec| {
@@ -252,11 +252,11 @@ fn of_customers(all: &mut Vec<String>, before: &Site, new: &Site) {
         fields(&[kinds::FIELD], field)
     });
     let (own, others) = (&before.records.kinds, &new.records.kinds);
-    map(all, "kind of record", own, others, |kind| {
+    map(all, "record type", own, others, |kind| {
         fields(&[kinds::KIND], kind)
     });
     let (own, others) = (&before.records.cases, &new.records.cases);
-    map(all, "kind of case", own, others, |kind| {
+    map(all, "case type", own, others, |kind| {
         fields(&[cases::CASE], kind)
     });
     of_segments(all, before, new);
@@ -297,7 +297,7 @@ fn of_segments(all: &mut Vec<String>, before: &Site, new: &Site) {
         names.filter(|name| other.contains_key(name)).collect()
     };
     if order(before, &others) != order(new, &own) {
-        all.push("~ segments: other order".to_owned());
+        all.push("~ segments: reordered".to_owned());
     }
 }
 
@@ -337,7 +337,7 @@ pub fn passwords(old: &Site, new: &SiteRead, is_other: impl Fn(&Extension) -> bo
     lines.extend(look_ups.map(|name| {
         // That of a copy, or of a company's own system, has a name that says so.
         let kind = if new.site.look_ups.contains_key(name) {
-            "look-up "
+            "lookup "
         } else {
             ""
         };
@@ -397,9 +397,9 @@ fn usual_questions(old: &WorkplaceSpec, new: &WorkplaceSpec) -> Option<String> {
     let is_same = old.questions == new.questions && old.faq == new.faq;
     match (count(old), count(new)) {
         _ if is_same => None,
-        (0, new) => Some(format!("+ {new} usual questions")),
-        (old, 0) => Some(format!("- {old} usual questions")),
-        (old, new) => Some(format!("~ usual questions: {old} → {new}, or other texts")),
+        (0, new) => Some(format!("+ {new} FAQ entries")),
+        (old, 0) => Some(format!("- {old} FAQ entries")),
+        (old, new) => Some(format!("~ FAQ entries changed: {old} → {new}")),
     }
 }
 

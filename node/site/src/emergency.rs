@@ -94,13 +94,13 @@ pub fn of_country(code: &str) -> &'static [&'static str] {
 pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
     "emergency",
     "[\"116117\"]",
-    "emergency numbers besides those of the country",
+    "emergency numbers in addition to the country's",
     |_, site, texts| {
         for text in texts.into_iter().map(unspaced) {
             let digits = text.value.bytes().all(|byte| byte.is_ascii_digit());
             if !digits || !(2..=DIGITS_MAX).contains(&text.value.len()) {
-                let next = "write it as it is dialled, such as emergency = [\"112\"]";
-                return Err(wrong(&text, "an emergency number", next));
+                let next = "give the number as dialled, such as emergency = [\"112\"]";
+                return Err(wrong(&text, "a valid emergency number", next));
             }
             site.emergency.insert(text.value);
         }
@@ -113,14 +113,14 @@ pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
 pub(super) const HERE: WholeKey = WholeKey::texts(
     "emergency_here",
     "[\"116117\"]",
-    "emergency numbers that a number of the house answers while its hours are open, as in a plant with \
-     a fire brigade of its own. All others reach the emergency service",
+    "emergency numbers answered internally during the number's business hours, for example by an \
+     on-site fire brigade. All others reach emergency services",
     |_, site, texts| {
         for text in texts.into_iter().map(unspaced) {
             if !site.emergency.contains(&text.value) {
                 let numbers = words::list(&site.emergency).replace(',', ", ");
-                let next = format!("write one of these, alone: {numbers}");
-                return Err(wrong(&text, "an emergency number of this site", &next));
+                let next = format!("use one of these, without a prefix: {numbers}");
+                return Err(wrong(&text, "a configured emergency number", &next));
             }
             site.emergency_here.insert(text.value);
         }
@@ -148,13 +148,13 @@ pub(super) fn refuse(site: &Site, number: &At<String>) -> Result<(), Fault> {
         format!("{service} is an emergency number")
     } else {
         format!(
-            "{} is the emergency number {service} behind a prefix",
+            "{} is emergency number {service} with a dialling prefix",
             number.value
         )
     };
-    let what = format!("{which}: phones that dial it reach the emergency service");
-    let next = "choose another one. Where your own people answer it, as in a plant with a fire brigade, \
-                write a [[number]] and name it in `emergency_here` of [tenant]";
+    let what = format!("{which}: calls to it reach emergency services");
+    let next = "choose another number. To answer it internally, for example at an on-site fire brigade, add \
+     a [[number]] and list it in `emergency_here` in [tenant]";
     Err(Fault::new(code::SITE_VALUE, what, next).at(number.place.clone()))
 }
 
@@ -191,7 +191,7 @@ mod tests {
             let fault = with(taken).expect_err(taken).to_string();
             assert!(fault.contains("site.toml:2"), "{taken}: {fault}");
             assert!(
-                fault.contains("reach the emergency service"),
+                fault.contains("reach emergency services"),
                 "{taken}: {fault}"
             );
         }

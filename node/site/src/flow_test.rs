@@ -33,11 +33,11 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::text(
         "begins",
         "\"flow:order\"",
-        "the menu or flow to which the caller comes",
+        "IVR menu or flow where the test starts",
         |reading, test, text| {
             test.begins = match reading.target(&text)? {
                 Target::Script(script) if script.mailbox().is_none() => Some(script),
-                _ => return Err(wrong(&text, "a menu or flow", "write such as \"menu:main\"")),
+                _ => return Err(wrong(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
             };
             Ok(())
         },
@@ -46,11 +46,11 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::text(
         "keys",
         "\"471100,1\"",
-        "the keys that the caller presses, with a comma for each pause; nothing more behind them",
+        "DTMF digits to send, with a comma for each pause; no input follows them",
         |_, test, text| {
             if !are_keys(&text.value) {
-                let next = "write such as \"1,471100\"";
-                return Err(wrong(&text, "a row of telephone keys", next));
+                let next = "use a value such as \"1,471100\"";
+                return Err(wrong(&text, "a valid DTMF sequence", next));
             }
             test.caller.keys = text.value;
             Ok(())
@@ -59,8 +59,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::text(
         "ends",
         "\"queue:main\"",
-        "where the caller has to come: a queue, an extension or another place behind all menus and flows, \
-         or `hang_up`",
+        "expected destination: a queue, an extension or another target outside the IVR, or `hang_up`",
         |reading, test, text| {
             if text.value == "hang_up" {
                 test.ends = text.value;
@@ -68,8 +67,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             }
             test.ends = match reading.target(&text)? {
                 Target::Script(script) if script.mailbox().is_none() => {
-                    let next = "write where the caller goes from there";
-                    return Err(wrong(&text, "a place behind all menus and flows", next));
+                    let next = "use the target at which the call leaves the IVR";
+                    return Err(wrong(&text, "a destination outside the IVR", next));
                 }
                 // A number outside is compared as a route takes it.
                 target => target.to_string(),
@@ -81,7 +80,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::text(
         "from",
         "\"+493012345678\"",
-        "the caller's number, as flows look it up; unknown unless written",
+        "caller ID, as used in lookups; unknown by default",
         |_, test, text| {
             test.caller.number = Some(text.value);
             Ok(())
@@ -90,13 +89,13 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::flag(
         "silent",
         "true",
-        "whether the caller says nothing where a flow records",
+        "whether the caller stays silent in `record` steps",
         |test| &mut test.caller.is_silent,
     ),
     TestKey::texts(
         "open",
         "[\"office\"]",
-        "the opening hours that are open then; all others are closed",
+        "business hours to treat as open; all others are closed",
         |reading, test, texts| {
             for text in &texts {
                 test.open.insert(reading.hours_named(text)?);
@@ -107,8 +106,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::own(
         "found",
         "{state = \"sent\"}",
-        "the values that look-ups find; `{}` stands for an unknown key. Unless written, no look-up has an \
-         answer",
+        "mock lookup results; `{}` means not found. By default, every lookup fails",
         |_, test, part| {
             let is_written = part.written("found").is_some();
             let found = part.named_texts("found")?.into_iter();
@@ -130,7 +128,7 @@ impl Reading<'_> {
             let failed = read.ok().filter(|()| is_sound);
             let failed = failed.and_then(|()| self.failed(test));
             if let Some(what) = failed {
-                let next = "correct the way, or `ends` of this test";
+                let next = "fix the IVR routing or the test's `ends`";
                 let fault = Fault::new(code::SITE_VALUE, what, next).at(part.place());
                 self.noted.add(fault);
             }
@@ -165,7 +163,7 @@ impl Reading<'_> {
         let way: Vec<String> = steps.chain([walked.ends.clone()]).collect();
         let way = way.join(" → ");
         Some(format!(
-            "the caller of this test does not come to {ends}: {way}"
+            "IVR test did not reach {ends}: {way}"
         ))
     }
 }
@@ -245,8 +243,7 @@ steps = [
         let test =
             "begins = 'menu:main'\nkeys = '1,4711'\nfound = {state = 'new'}\nends = 'queue:main'";
         let told_of = told(test);
-        let way = "does not come to queue:main: menu:main 1 → flow:order 4711 → orders 4711: found → \
-                   mailbox:main";
+        let way = "did not reach queue:main: menu:main 1 → flow:order 4711 → orders 4711: found → mailbox:main";
         assert!(told_of.contains("site.toml:37:"), "{told_of}");
         assert!(told_of.contains(way), "{told_of}");
     }
@@ -254,22 +251,22 @@ steps = [
     #[test]
     fn mistakes_in_tests_are_told() {
         for (test, words) in [
-            ("begins = 'menu:main'", "lacks `ends`"),
+            ("begins = 'menu:main'", "is missing `ends`"),
             (
                 "begins = 'menu:man'\nends = 'hang_up'",
                 "did you mean `main`?",
             ),
             (
                 "begins = 'queue:main'\nends = 'hang_up'",
-                "is not a menu or flow",
+                "is not an IVR menu or flow",
             ),
             (
                 "begins = 'menu:main'\nends = 'flow:order'",
-                "is not a place behind",
+                "is not a destination outside",
             ),
             (
                 "begins = 'menu:main'\nends = 'hang_up'\nkeys = '1 then 2'",
-                "is not a row of telephone keys",
+                "is not a valid DTMF sequence",
             ),
         ] {
             let told = told(test);

@@ -21,24 +21,24 @@ use super::words;
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
-    HoursKey::apart("name", "\"office\"", "its name").needed(),
+    HoursKey::apart("name", "\"office\"", "schedule name").needed(),
     HoursKey::text(
         "timezone",
         "\"Asia/Shanghai\"",
-        "time zone of the clock; that of the tenant unless written",
+        "time zone; defaults to the tenant's",
         |_, hours, text| {
             hours.timezone = zone_named(text)?;
             Ok(())
         },
     )
     .shown(|hours| hours.timezone.clone()),
-    day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "open on Mondays"),
-    day_of_week::<1>("tue", "\"09:00-18:00\"", "open on Tuesdays"),
-    day_of_week::<2>("wed", "\"09:00-18:00\"", "open on Wednesdays"),
-    day_of_week::<3>("thu", "\"09:00-18:00\"", "open on Thursdays"),
-    day_of_week::<4>("fri", "\"09:00-18:00\"", "open on Fridays"),
-    day_of_week::<5>("sat", "\"22:00-24:00\"", "open on Saturdays"),
-    day_of_week::<6>("sun", "\"00:00-06:00\"", "open on Sundays"),
+    day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
+    day_of_week::<1>("tue", "\"09:00-18:00\"", "Tuesday hours"),
+    day_of_week::<2>("wed", "\"09:00-18:00\"", "Wednesday hours"),
+    day_of_week::<3>("thu", "\"09:00-18:00\"", "Thursday hours"),
+    day_of_week::<4>("fri", "\"09:00-18:00\"", "Friday hours"),
+    day_of_week::<5>("sat", "\"22:00-24:00\"", "Saturday hours"),
+    day_of_week::<6>("sun", "\"00:00-06:00\"", "Sunday hours"),
 ];
 
 const fn day_of_week<const DAY: usize>(
@@ -54,12 +54,12 @@ const fn day_of_week<const DAY: usize>(
 }
 
 pub(super) const HOLIDAY: &[NameKey] = &[
-    NameKey::apart("hours", "\"office\"", "the `[[hours]]` it concerns").needed(),
-    NameKey::apart("date", "\"2027-01-01\"", "year, month and day").needed(),
+    NameKey::apart("hours", "\"office\"", "the `[[hours]]` schedule it applies to").needed(),
+    NameKey::apart("date", "\"2027-01-01\"", "date (YYYY-MM-DD)").needed(),
     NameKey::apart(
         "open",
         "\"\"",
-        "when it is open on that day, such as `09:00-12:00`; an empty text is closed",
+        "hours on that date, such as `09:00-12:00`; an empty string means closed",
     )
     .needed(),
 ];
@@ -68,7 +68,7 @@ pub(super) const HOLIDAY: &[NameKey] = &[
 pub(super) const LANGUAGE: NumberKey = NumberKey::text(
     "language",
     "\"en\"",
-    "language of the announcement that nobody is there: `en` or `zh`; unless written, `en`",
+    "language of the closed announcement: `en` (default) or `zh`",
     |_, number, text| {
         let told = Closed::Told(language(&text)?);
         number.hours = number.hours.take().map(|(hours, _)| (hours, told));
@@ -81,8 +81,7 @@ pub(super) const LANGUAGE: NumberKey = NumberKey::text(
 pub(super) const CLOSED: NumberKey = NumberKey::text(
     "closed",
     "\"announcement\"",
-    "where the number leads outside its hours: what `target` may be, or `announcement`, as also unless \
-     written: callers are told that nobody is there",
+    "after-hours destination: any number `target`, or `announcement` (default) to play the closed announcement",
     |reading, number, text| {
         if text.value != "announcement" {
             let to = Closed::To(reading.target(&text)?);
@@ -144,7 +143,7 @@ impl Reading<'_> {
             return Err(duplicate("holiday", &date));
         }
         if spec.holidays.len() > limits::HOLIDAYS_MAX {
-            let what = format!("the hours {} have too many holidays", name.value);
+            let what = format!("business hours {} have too many holidays", name.value);
             let next = format!("use at most {}", limits::HOLIDAYS_MAX);
             return Err(Fault::new(code::SITE_VALUE, what, next).at(date.place));
         }
@@ -160,8 +159,8 @@ impl Reading<'_> {
         if days.any(|day| !day.is_empty()) {
             return Ok(());
         }
-        let what = format!("the hours {} never open", name.value);
-        let next = "write such as mon = \"09:00-18:00\"";
+        let what = format!("business hours {} are never open", name.value);
+        let next = "add at least one day, such as mon = \"09:00-18:00\"";
         Err(Fault::new(code::SITE_VALUE, what, next).at(name.place.clone()))
     }
 
@@ -177,8 +176,8 @@ pub(super) fn zone_named(text: At<String>) -> Result<String, Fault> {
     match TimeZone::get(&text.value) {
         Ok(_) => Ok(text.value),
         Err(_) => {
-            let next = "use a name of the IANA database, such as \"Asia/Shanghai\"";
-            Err(wrong(&text, "a time zone", next))
+            let next = "use an IANA time zone name, such as \"Asia/Shanghai\"";
+            Err(wrong(&text, "a known time zone", next))
         }
     }
 }
@@ -189,7 +188,7 @@ fn date_of(text: &At<String>) -> Result<Day, Fault> {
         date.to_string() == text.value
     });
     date.map(day)
-        .ok_or_else(|| wrong(text, "a date", "write such as \"2027-01-01\""))
+        .ok_or_else(|| wrong(text, "a valid date", "use YYYY-MM-DD, such as \"2027-01-01\""))
 }
 
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.
@@ -199,24 +198,24 @@ fn spans(text: &At<String>) -> Result<Vec<Span>, Fault> {
         let times = word.split_once('-');
         let times = times.and_then(|(from, to)| Some((minute(from)?, minute(to)?)));
         let Some((from, to)) = times else {
-            let next = "write such as \"09:00-12:00 13:00-18:00\", or \"\" for closed";
-            return Err(wrong(text, "spans of a day", next));
+            let next = "use a value such as \"09:00-12:00 13:00-18:00\", or \"\" for closed";
+            return Err(wrong(text, "a valid list of time ranges", next));
         };
         let fault = |what: String, next: &str| {
             Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()))
         };
         if to <= from {
-            let what = format!("the span {word} ends before it begins");
-            let next = "write 22:00-24:00, and 00:00-06:00 at the next day";
+            let what = format!("time range {word} ends before it starts");
+            let next = "split it at midnight: 22:00-24:00, then 00:00-06:00 on the next day";
             return fault(what, next);
         }
         if spans.last().is_some_and(|last| from < last.to) {
-            let what = format!("the span {word} begins before the one before has ended");
-            return fault(what, "write the spans in order and apart");
+            let what = format!("time range {word} starts before the previous one ends");
+            return fault(what, "list the ranges in order, without overlaps");
         }
         if spans.len() >= limits::SPANS_PER_DAY_MAX {
             let next = format!("use at most {}", limits::SPANS_PER_DAY_MAX);
-            return fault("a day has too many spans".to_owned(), &next);
+            return fault("too many time ranges in one day".to_owned(), &next);
         }
         spans.push(Span { from, to });
     }

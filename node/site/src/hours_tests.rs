@@ -181,13 +181,13 @@ fn hours_that_make_no_sense_are_refused_with_their_line() {
             "mon = \"09:00-12:00 11:00-13:00\"",
             "site.toml:13",
             "SW0203",
-            "apart",
+            "without overlaps",
         ),
         (
             "mon = \"13:00-18:00 09:00-12:00\"",
             "site.toml:13",
             "SW0203",
-            "apart",
+            "without overlaps",
         ),
         ("mon = \"9-12\"", "site.toml:13", "SW0203", "09:00-12:00"),
         (

@@ -46,7 +46,7 @@ pub fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Im
     for user in users {
         let place = user.place;
         if user.name.is_some() || user.caller_id.is_some() {
-            let next = "leave out the columns `name` and `caller_id`: these stand in the site file";
+            let next = "remove the `name` and `caller_id` columns and set them in the site file";
             return wrong("only passwords can be imported".to_owned(), next, &place);
         }
         if made.passwords.len() >= limits::EXTENSION_IMPORT_ROWS_MAX {
@@ -64,12 +64,12 @@ pub fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Im
         let extension = Extension::from(user.extension.as_str());
         match made.site.extensions.get(&extension) {
             Some(spec) if spec.contact.is_some() => {
-                let what = format!("extension {extension} is a fixed device without a password");
-                return wrong(what, "leave it out", &place);
+                let what = format!("extension {extension} is a static device and has no password");
+                return wrong(what, "remove the line", &place);
             }
             Some(_) => {}
             None if made.site.numbers.contains_key(extension.as_str()) => {
-                let what = format!("{extension} is a number of the site");
+                let what = format!("{extension} is already a number in the site configuration");
                 return wrong(what, "use another extension", &place);
             }
             None => {
@@ -85,7 +85,7 @@ pub fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Im
         }
         let again = made.passwords.insert(extension.clone(), user.password);
         if again.is_some() {
-            let what = format!("extension {extension} comes twice");
+            let what = format!("duplicate extension {extension}");
             return wrong(what, "remove one of the lines", &place);
         }
     }
@@ -104,8 +104,8 @@ impl Import {
             .collect();
         for extension in &rest {
             if let Some(user) = user_of(&self.site, extension) {
-                let what = format!("extension {extension} is left out, but {user} uses it");
-                let next = "keep it in the file, or apply a site that does not name it first";
+                let what = format!("extension {extension} is missing from the file, but {user} uses it");
+                let next = "keep it in the file, or first remove the reference from the site configuration";
                 return Err(Fault::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
             }
             self.site.extensions.remove(extension);
@@ -153,7 +153,7 @@ pub fn carry_over(site: &mut Site, imported: &BTreeSet<Extension>) -> Result<(),
 
 fn number_taken(number: &str) -> Fault {
     let what = format!("number {number} is an imported extension");
-    let next = "use another number, or take it out with `strowger extension import --replace`";
+    let next = "use another number, or remove the extension with `strowger extension import --replace`";
     Fault::new(code::SITE_DUPLICATE, what, next)
 }
 
@@ -204,12 +204,12 @@ mod tests {
     #[test]
     fn each_mistake_names_its_line_and_imports_nothing() {
         let table = [
-            ("5001,a\n5002\n", "u.csv:3", "not two fields"),
+            ("5001,a\n5002\n", "u.csv:3", "expected two fields"),
             ("5001,a\n5002,\n", "u.csv:3", "password is missing"),
-            ("5001,a\n5001,b\n", "u.csv:3", "twice"),
-            ("b1,a\n", "u.csv:2", "fixed device"),
-            ("5001,a\n4008,b\n", "u.csv:3", "number of the site"),
-            ("5 1,a\n", "u.csv:2", "not a name"),
+            ("5001,a\n5001,b\n", "u.csv:3", "duplicate"),
+            ("b1,a\n", "u.csv:2", "static device"),
+            ("5001,a\n4008,b\n", "u.csv:3", "number in the site"),
+            ("5 1,a\n", "u.csv:2", "not a valid name"),
         ];
         for (rows, place, words) in table {
             let csv = format!("extension,password\n{rows}");

@@ -1,6 +1,6 @@
 //! The keys of a site file. Each stands once, in the table of its section: name, example, meaning, and
 //! the field of the site that it sets. From these tables come the reader, the checks that every section
-//! has in common, the list of changes, and `docs/site.md`.
+//! has in common, the list of changes, and `docs/reference/site-file.md`.
 
 use std::ops::RangeInclusive;
 
@@ -322,7 +322,7 @@ impl<S> SiteKey<S> {
             Value::Word(field) => {
                 if let Some(text) = part.text(self.name)? {
                     let field = field(spec);
-                    let wanted = format!("possible for `{}`", self.name);
+                    let wanted = format!("a valid value for `{}`", self.name);
                     let word = one_of(&text, &wanted, &field.all(), |word| word)?;
                     field.set(word);
                 }
@@ -390,11 +390,11 @@ impl<S: Clone> SiteKey<S> {
         // Other values are told by the example: a test reads it, and refuses one of another kind.
         let is_sound = self.example.contains(".wav") || self.example.contains(SITE_SPOKEN);
         let form = match self.example.as_bytes() {
-            [b'"' | b'\'', ..] if !SITE_FILE_KEYS.contains(&self.name) => "text",
-            [b'"' | b'\'', ..] if is_sound => "sound",
+            [b'"' | b'\'', ..] if !SITE_FILE_KEYS.contains(&self.name) => "string",
+            [b'"' | b'\'', ..] if is_sound => "audio",
             [b'"' | b'\'', ..] => "file",
             [b'[', b'{', ..] => "list of tables",
-            [b'[', ..] => "list of texts",
+            [b'[', ..] => "list of strings",
             [b'{', ..] => "table",
             [b't' | b'f', ..] => "true or false",
             _ => unit(self.name),
@@ -502,17 +502,17 @@ fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<Fault> {
         if choices.len() > 1 && chosen.count() != 1 {
             let names: Vec<String> = choices.iter().map(|one| format!("`{one}`")).collect();
             let examples: Vec<String> = choices.iter().map(|one| example(one)).collect();
-            let what = format!("{section} needs either {}", names.join(" or "));
-            let next = format!("write {}", examples.join(" or "));
+            let what = format!("{section} requires either {}", names.join(" or "));
+            let next = format!("set {}", examples.join(" or "));
             fault(what, next, part.place());
         }
         match (written, key.needs) {
             (None, _) if key.needed => {
-                let what = format!("{section} lacks `{name}`");
+                let what = format!("{section} is missing `{name}`");
                 fault(what, format!("add {}", example(name)), part.place());
             }
             (Some(place), Some(other)) if part.written(other).is_none() => {
-                let what = format!("`{name}` in {section} says nothing without `{other}`");
+                let what = format!("`{name}` in {section} requires `{other}`");
                 fault(what, format!("add {}", example(other)), place);
             }
             _ => {}

@@ -35,14 +35,15 @@ pub(super) const FIELD: &[FieldKey] = &[
     FieldKey::apart(
         "name",
         "\"region\"",
-        "its name in files and formulas: letters, digits and `_`. `name`, `number`, `tier`, `owner` and the \
-         others that every customer has may be declared too, to give them a title or make them key fields",
+        "name used in files and formulas: letters, digits and `_`. Built-in fields such as \
+         `name`, `number`, `tier` and `owner` can be declared to set a title or make them key \
+         fields",
     )
     .needed(),
     FieldKey::text(
         "title",
         "\"Region\"",
-        "what people read; the name of the field unless written",
+        "display title; defaults to the name",
         |_, field, text| {
             field.title = title(text)?;
             Ok(())
@@ -52,8 +53,8 @@ pub(super) const FIELD: &[FieldKey] = &[
     FieldKey::text(
         "form",
         "\"choice\"",
-        "what its values are: `text`, `number`, `money`, `date`, `yes` for yes or no, `choice`, `phone`, \
-         `email`, or `link:KIND` for the id of a record of that kind",
+        "field type: `text`, `number`, `money`, `date`, `yes` (boolean), `choice`, `phone`, \
+         `email`, or `link:KIND` for the ID of a record of that type",
         |reading, field, text| {
             // If it cannot be read, `choices` is not to be told as well.
             field.form = FieldForm::Choice(Vec::new());
@@ -65,13 +66,13 @@ pub(super) const FIELD: &[FieldKey] = &[
     FieldKey::texts(
         "choices",
         "[\"north\", \"south\"]",
-        "the words to choose from, for the form `choice`",
+        "allowed values of a `choice` field",
         |_, field, texts| {
             let Some(first) = texts.first() else {
                 return Ok(());
             };
             let FieldForm::Choice(words) = &mut field.form else {
-                let what = "`choices` says nothing without the form `choice`";
+                let what = "`choices` requires field type `choice`";
                 let fault = Fault::new(code::SITE_VALUE, what, "add form = \"choice\"");
                 return Err(fault.at(first.place.clone()));
             };
@@ -83,18 +84,18 @@ pub(super) const FIELD: &[FieldKey] = &[
     FieldKey::flag(
         "key",
         "true",
-        "whether it is a key field: a customer without it is of less use, and agents are asked for it",
+        "whether this is a key field, which agents are prompted to fill in",
         |field| &mut field.key,
     ),
     FieldKey::text(
         "ask",
         "\"In which region do you live?\"",
-        "the question that agents read when it is missing",
+        "question shown to agents when the value is missing",
         |_, field, text| {
             let most = limits::ASK_LETTERS_MAX;
             if text.value.chars().count() > most || text.value.contains(char::is_control) {
-                let wanted = format!("a question of up to {most} letters");
-                return Err(wrong(&text, &wanted, "write it shorter, on one line"));
+                let wanted = format!("a question of up to {most} characters");
+                return Err(wrong(&text, &wanted, "shorten it and use a single line"));
             }
             field.ask = text.value;
             Ok(())
@@ -105,8 +106,8 @@ pub(super) const FIELD: &[FieldKey] = &[
         "confirm_days",
         "365",
         0..=3_650,
-        "for so many days it counts that an agent has confirmed the value with the customer; then agents are asked \
-         to confirm it again. 0 = once is enough; without this key, nobody has to",
+        "days before agents are prompted to reconfirm the value with the customer; 0 = confirm \
+         once. By default, no confirmation is needed",
         |field| &mut field.confirm_days,
     )
     .needs("key"),
@@ -116,14 +117,14 @@ pub(super) const KIND: &[KindKey] = &[
     KindKey::apart(
         "name",
         "\"station\"",
-        "its name in commands, files and formulas: letters, digits and `_`. `product`, `purchase` and `lead` are \
-         there already; naming one of them adds fields to it",
+        "name used in commands, files and formulas: letters, digits and `_`. `product`, \
+         `purchase` and `lead` are built in; redeclaring one adds fields to it",
     )
     .needed(),
     KindKey::text(
         "title",
         "\"Service station\"",
-        "what people read; the name of the kind unless written",
+        "display title; defaults to the name",
         |_, kind, text| {
             kind.title = title(text)?;
             Ok(())
@@ -133,7 +134,7 @@ pub(super) const KIND: &[KindKey] = &[
     KindKey::own(
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
-        "its fields, each with the keys of `[[field]]`. Every record also has `id`, `customer` and `client`",
+        "custom fields, each with the keys of `[[field]]`. Every record also has `id`, `customer` and `client`",
         |reading, kind, part| {
             kind.fields = reading.fields_of_kind(part)?;
             Ok(())
@@ -149,11 +150,11 @@ pub(super) fn title(text: At<String>) -> Result<String, Fault> {
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
-    let wanted = format!("a title of 1 to {most} letters");
+    let wanted = format!("a title of 1 to {most} characters");
     Err(wrong(
         &text,
         &wanted,
-        "write it on one line, without blanks around it",
+        "use a single line without leading or trailing spaces",
     ))
 }
 
@@ -172,7 +173,7 @@ fn form(reading: &mut Reading<'_>, text: &At<String>) -> Result<FieldForm, Fault
     plain.cloned().ok_or_else(|| {
         let words: Vec<&str> = PLAIN.iter().map(FieldForm::as_str).collect();
         let next = format!("use {}, choice or link:KIND", words.join(", "));
-        wrong(text, "a form of values", &next)
+        wrong(text, "a valid field type", &next)
     })
 }
 
@@ -235,14 +236,14 @@ pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<At<String>, Fault> {
     let is_letter = |one: char| one.is_alphanumeric() || one == '_';
     let begins = name.value.starts_with(char::is_alphabetic);
     if !begins || !name.value.chars().all(is_letter) {
-        let next = "use letters, digits and _, with a letter first, such as warranty_months";
-        return Err(wrong(&name, "a name for formulas", next));
+        let next = "use letters, digits and _, starting with a letter, such as warranty_months";
+        return Err(wrong(&name, "a valid identifier", next));
     }
     if is_word(&name.value) {
         return Err(wrong(
             &name,
-            "possible: formulas use this word",
-            "use another one",
+            "allowed: it is a reserved word in formulas",
+            "use another name",
         ));
     }
     Ok(name)
@@ -279,7 +280,7 @@ impl Reading<'_> {
         let meant = customer_column(&name.value);
         if meant != name.value {
             // A file would never fill it.
-            let wanted = format!("possible as a field: in files it is the {meant}");
+            let wanted = format!("allowed as a field name: imports treat it as `{meant}`");
             let next = format!("use name = \"{meant}\", or another name");
             return Err(wrong(&name, &wanted, &next));
         }
@@ -297,7 +298,7 @@ impl Reading<'_> {
         let name = identifier(&mut part)?;
         if THINGS.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
             let next = "use another name, such as repair";
-            return Err(wrong(&name, "possible as a kind of record", next));
+            return Err(wrong(&name, "allowed as a record type name", next));
         }
         let kind = KindName::from(name.value.as_str());
         let mut spec = built_in().get(&kind).cloned().unwrap_or_default();
@@ -320,11 +321,11 @@ impl Reading<'_> {
         let kinds = &mut self.read.site.records.kinds;
         if kinds.len() >= limits::KINDS_MAX {
             let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many kinds of record", next);
+            let fault = Fault::new(code::SITE_VALUE, "too many record types", next);
             return Err(fault.at(name.place));
         }
         let known = kinds.insert(kind, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("kind", &name)))
+        known.map_or(Ok(()), |_| Err(duplicate("record type", &name)))
     }
 
     fn fields_of_kind(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, Fault> {
@@ -354,11 +355,11 @@ impl Reading<'_> {
             Err(Fault::new(code::SITE_VALUE, what, next).at(place))
         };
         if own.contains(&name.value.as_str()) && field.form != FieldForm::Text {
-            let what = format!("`{}` has a form of its own", name.value);
-            return fault(what, "leave `form` out, or give the field another name");
+            let what = format!("`{}` is a built-in field with a fixed type", name.value);
+            return fault(what, "remove `form`, or rename the field");
         }
         if field.form == FieldForm::Choice(Vec::new()) {
-            let what = format!("the field {} has nothing to choose from", name.value);
+            let what = format!("field {} has no choices", name.value);
             return fault(what, "add choices = [\"…\", \"…\"]");
         }
         field.name.clone_from(&name.value);
@@ -385,9 +386,9 @@ pub(super) fn described(site: &Site) -> Vec<String> {
         fields.join(", ")
     };
     let own = Some(&site.records.customer_fields).filter(|fields| !fields.is_empty());
-    let own = own.map(|fields| format!("customers have {}", all(fields)));
+    let own = own.map(|fields| format!("customer fields: {}", all(fields)));
     let kinds = site.records.kinds.iter();
-    let kinds = kinds.map(|(name, kind)| format!("each {name} has {}", all(&kind.fields)));
+    let kinds = kinds.map(|(name, kind)| format!("{name} fields: {}", all(&kind.fields)));
     let cases = super::cases::described(site);
     own.into_iter().chain(kinds).chain(cases).collect()
 }
@@ -430,39 +431,39 @@ mod tests {
         assert!(purchase.field("colour").is_some() && purchase.field("price").is_some());
         assert_eq!(purchase.title, "Purchase");
         let lines = described(&site);
-        assert_eq!(lines[0], "customers have name, region (choice)");
+        assert_eq!(lines[0], "customer fields: name, region (choice)");
     }
 
     #[test]
     fn mistakes_about_fields_are_told_one_by_one() {
         for (lines, place, words) in [
-            ("[[field]]\nname = \"a b\"", 7, "not a name of"),
-            ("[[field]]\nname = \"1a\"", 7, "with a letter first"),
-            ("[[field]]\nname = \"in\"", 7, "formulas use this word"),
+            ("[[field]]\nname = \"a b\"", 7, "not a valid name of"),
+            ("[[field]]\nname = \"1a\"", 7, "starting with a letter"),
+            ("[[field]]\nname = \"in\"", 7, "reserved word in formulas"),
             (
                 "[[field]]\nname = \"phone\"",
                 7,
-                "in files it is the number",
+                "imports treat it as `number`",
             ),
             (
                 "[[field]]\nname = \"a\"\nform = \"tekst\"\nchoices = [\"x\"]",
                 8,
-                "form of values",
+                "valid field type",
             ),
             (
                 "[[field]]\nname = \"a\"\nform = \"choice\"",
                 8,
-                "nothing to choose from",
+                "has no choices",
             ),
             (
                 "[[field]]\nname = \"a\"\nchoices = [\"x\"]",
                 8,
-                "without the form `choice`",
+                "requires field type `choice`",
             ),
             (
                 "[[field]]\nname = \"tier\"\nform = \"date\"",
                 8,
-                "form of its own",
+                "with a fixed type",
             ),
             (
                 "[[field]]\nname = \"a\"\nform = \"link:prodct\"",
@@ -472,9 +473,9 @@ mod tests {
             (
                 "[[field]]\nname = \"a\"\n[[field]]\nname = \"a\"",
                 9,
-                "field a is there already",
+                "field a already exists",
             ),
-            ("[[kind]]\nname = \"customer\"", 7, "not possible as a kind"),
+            ("[[kind]]\nname = \"customer\"", 7, "not allowed as a record type"),
             (
                 "[[kind]]\nname = \"b\"\nfields = [\n{name = \"x\"},\n{nam = \"y\"}]",
                 10,

@@ -25,13 +25,13 @@ pub(super) const LANGUAGE: &[NameKey] = &[
     NameKey::apart(
         "name",
         "\"fr\"",
-        "the language, by the letters with which the names of its voices begin",
+        "language code, matching the prefix of its TTS voice names",
     )
     .needed(),
     NameKey::apart(
         "words",
         "\"french\"",
-        "the folder with its words and rules, beside the site file",
+        "directory with the language's words and rules, relative to the site file",
     )
     .needed(),
 ];
@@ -57,7 +57,7 @@ impl Words {
     /// A mistake in one of its files.
     fn fault(&self, why: &WordsError) -> Fault {
         let WordsError { file, line, what } = why;
-        let path = self.path.as_deref().unwrap_or("the program");
+        let path = self.path.as_deref().unwrap_or("built-in language");
         let next = "correct the file";
         Fault::new(code::SITE_VALUE, what.clone(), next).at(format!("{path}/{file}:{line}"))
     }
@@ -88,15 +88,15 @@ impl Reading<'_> {
         if !(2..=3).contains(&name.value.len()) || !is_code(&name.value) {
             return Err(wrong(
                 &name,
-                "a language",
-                "write two or three letters such as \"fr\"",
+                "a valid language code",
+                "use two or three letters such as \"fr\"",
             ));
         }
         let mut places = Path::new(&folder.value).components().peekable();
         let is_beside = places.peek().is_some();
         if !is_beside || !places.all(|place| matches!(place, Component::Normal(_))) {
-            let next = "put it beside the site file, and write its name";
-            return Err(wrong(&folder, "a folder of words", next));
+            let next = "put the directory next to the site file and give its name";
+            return Err(wrong(&folder, "a valid language directory", next));
         }
         let words = Words {
             rules: self.word_file(&folder, "rules")?,
@@ -132,12 +132,12 @@ impl Reading<'_> {
         };
         let bytes = self.attachment(&path)?;
         if bytes.len() > limits::WORD_FILE_BYTES_MAX {
-            let what = format!("the file \"{}\" has {} bytes", path.value, bytes.len());
+            let what = format!("file \"{}\" is too large ({} bytes)", path.value, bytes.len());
             let next = format!("use at most {}", limits::WORD_FILE_BYTES_MAX);
             return Err(fault(what, &next));
         }
         let text = std::str::from_utf8(bytes).map_err(|_| {
-            let what = format!("the file \"{}\" is no text", path.value);
+            let what = format!("file \"{}\" is not valid UTF-8", path.value);
             fault(what, "save it as UTF-8")
         })?;
         Ok(text.to_owned())
@@ -353,7 +353,7 @@ steps = [
         for (files, words) in [
             (
                 vec![("rules", RULES)],
-                "site.toml:16: the file \"french/words\" is missing",
+                "site.toml:16: file \"french/words\" not found",
             ),
             (
                 vec![("rules", "%number"), ("words", WORDS)],
@@ -379,6 +379,6 @@ steps = [
         let text = format!("{}{outside}", SITE.replace("VOICE", "fr"));
         let told = read("site.toml", &text, &BTreeMap::new()).map(|_| ());
         let told = told.expect_err("it is elsewhere").to_string();
-        assert!(told.contains("is not a folder of words"), "{told}");
+        assert!(told.contains("is not a valid language directory"), "{told}");
     }
 }

@@ -161,7 +161,7 @@ pub fn read_aloud(
     speaks: &dyn Speaks,
 ) -> Result<SiteRead, Mistakes> {
     if text.len() > limits::SITE_TEXT_BYTES_MAX {
-        let what = format!("the text has {} bytes", text.len());
+        let what = format!("the site file is too large ({} bytes)", text.len());
         let next = format!("use at most {}", limits::SITE_TEXT_BYTES_MAX);
         return Err(Fault::new(code::SITE_VALUE, what, next).at(file).into());
     }

@@ -42,7 +42,7 @@ macro_rules! limit_keys {
                 "calls_per_hour",
                 "60",
                 0..=COUNT_MAX,
-                "calls outside that may begin within any hour. See [limits](limits.md)",
+                "maximum outbound calls in any hour. See [toll fraud](../operators/toll-fraud.md)",
                 |spec| &mut spec.limits.calls_per_hour,
             )
             .shown(|spec| most(spec.limits.calls_per_hour)),
@@ -50,8 +50,8 @@ macro_rules! limit_keys {
                 "minutes_per_day",
                 "600",
                 0..=COUNT_MAX,
-                "begun minutes of talks outside in a day of the company's `timezone`; talks end when none is \
-                 left",
+                "maximum outbound minutes per day in the tenant's `timezone`, rounded up per \
+                 call; calls are disconnected at the limit",
                 |spec| &mut spec.limits.minutes_per_day,
             )
             .shown(|spec| most(spec.limits.minutes_per_day)),
@@ -59,14 +59,14 @@ macro_rules! limit_keys {
                 "minutes_per_month",
                 "6000",
                 0..=COUNT_MAX,
-                "the same in a month",
+                "the same limit per month",
                 |spec| &mut spec.limits.minutes_per_month,
             )
             .shown(|spec| most(spec.limits.minutes_per_month)),
             SiteKey::<$spec>::text(
                 "cost_per_day",
                 "\"20.00\"",
-                "what talks outside may cost in a day, in the `currency` of `[tenant]`, by the prices in `[[rate]]`",
+                "daily outbound spending limit in the tenant's `currency`, priced by `[[rate]]`",
                 |_, spec, text| {
                     spec.limits.cost_per_day = Some(money(&text)?);
                     Ok(())
@@ -76,7 +76,7 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::text(
                 "cost_per_month",
                 "\"200.00\"",
-                "the same in a month",
+                "the same limit per month",
                 |_, spec, text| {
                     spec.limits.cost_per_month = Some(money(&text)?);
                     Ok(())
@@ -86,8 +86,8 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::texts(
                 "countries",
                 "[\"JP\", \"82\"]",
-                "countries that may be called, beside the own one and those of `[tenant]`: two letters, a \
-                 calling code, or `all`. Premium numbers stay closed",
+                "allowed countries in addition to the home country and those in `[tenant]`: ISO \
+                 code, calling code or `all`. Premium-rate numbers stay barred",
                 |_, spec, texts| {
                     spec.limits.numbers.extend(countries_open(&texts)?);
                     spec.limits.is_free = false;
@@ -98,7 +98,7 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::texts(
                 "numbers_open",
                 "[\"+8190\"]",
-                "beginnings of numbers that may be called; the longest one that fits a number counts",
+                "allowed number prefixes; the longest match wins",
                 |reading, spec, texts| {
                     let rules = rules(&reading.read.site, &texts, NumberRule::open)?;
                     spec.limits.numbers.extend(rules);
@@ -110,7 +110,7 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::texts(
                 "numbers_closed",
                 "[\"+8610\"]",
-                "beginnings of numbers that may not be called",
+                "barred number prefixes",
                 |reading, spec, texts| {
                     let rules = rules(&reading.read.site, &texts, NumberRule::closed)?;
                     spec.limits.numbers.extend(rules);
@@ -121,7 +121,7 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::text(
                 "hours_out",
                 "\"office\"",
-                "[opening hours](hours.md) outside which no call outside begins",
+                "[business hours](../operators/business-hours.md) outside which new outbound calls are barred",
                 |reading, spec, text| {
                     spec.limits.hours = Some(reading.hours_named(&text)?);
                     Ok(())
@@ -136,7 +136,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = limit_keys!(ExtensionSpec:
     ExtensionKey::text(
         "client",
         "\"acme\"",
-        "the client company for which it calls outside: the limits of that company hold too",
+        "client that its outbound calls are made for; the client's limits also apply",
         |reading, extension, text| {
             extension.client = Some(reading.client_named(&text)?);
             Ok(())
@@ -150,7 +150,7 @@ pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
         "calls_out",
         "10",
         0..=COUNT_MAX,
-        "calls outside at once that are made for it",
+        "maximum concurrent outbound calls for the client",
         |client| &mut client.limits.calls,
     )
     .shown(|client| most(client.limits.calls))
@@ -161,7 +161,7 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
         "calls_out",
         "20",
         0..=COUNT_MAX,
-        "calls outside at once over it; `channels` counts those that come in too",
+        "maximum concurrent outbound calls; `channels` also counts inbound calls",
         |trunk| &mut trunk.limits.calls,
     )
     .shown(|trunk| most(trunk.limits.calls))
@@ -172,11 +172,11 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::text(
         "currency",
         "\"CNY\"",
-        "currency of all prices and limits, three letters",
+        "three-letter currency code for all prices and limits",
         |_, site, text| {
             if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
-                let next = "write its three letters, such as \"EUR\"";
-                return Err(wrong(&text, "a currency", next));
+                let next = "use a three-letter code, such as \"EUR\"";
+                return Err(wrong(&text, "a currency code", next));
             }
             site.tariff.currency = text.value;
             Ok(())
@@ -189,8 +189,9 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::texts(
         "countries",
         "[\"HK\", \"853\"]",
-        "countries that every extension may call, beside the own one: two letters, a calling code, or \
-         `all`. Without `country` all are closed until this is written. See [limits](limits.md)",
+        "countries that all extensions may call in addition to the home country: ISO code, \
+         calling code or `all`. Without `country`, all are barred unless listed here. See [call \
+         barring](../operators/toll-fraud.md#call-barring)",
         |_, site, texts| {
             site.tariff.numbers.extend(countries_open(&texts)?);
             Ok(())
@@ -200,7 +201,7 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::texts(
         "numbers_open",
         "[\"+852900\"]",
-        "beginnings of numbers that every extension may call, although they are closed otherwise",
+        "otherwise barred prefixes that all extensions may call",
         |_, site, texts| {
             let rules = rules(site, &texts, NumberRule::open)?;
             site.tariff.numbers.extend(rules);
@@ -211,7 +212,7 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::texts(
         "numbers_closed",
         "[\"12580\"]",
-        "beginnings of further numbers that no extension may call",
+        "additional prefixes barred for all extensions",
         |_, site, texts| {
             let rules = rules(site, &texts, NumberRule::closed)?;
             site.tariff.numbers.extend(rules);
@@ -225,13 +226,13 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
     SiteKey::<RateSpec>::apart(
         "prefix",
         "\"+86\"",
-        "beginning of the numbers; the longest one that fits counts, and an empty one fits all",
+        "number prefix; the longest match wins, and an empty prefix matches all numbers",
     )
     .needed(),
     SiteKey::<RateSpec>::text(
         "per_minute",
         "\"0.10\"",
-        "price of each minute that begins, in the `currency` of `[tenant]`",
+        "price per minute or part minute, in the tenant's `currency`",
         |_, rate, text| {
             rate.per_minute = money(&text)?;
             Ok(())
@@ -261,7 +262,7 @@ pub(super) fn money(text: &At<String>) -> Result<u64, Fault> {
     let fits = (1..=before).contains(&whole.len()) && rest.len() <= behind;
     let millionths = format!("{whole}{rest:0<behind$}").parse::<u64>().ok();
     let millionths = millionths.filter(|_| fits && is_plain(whole) && is_plain(rest));
-    millionths.ok_or_else(|| wrong(text, "an amount of money", "write such as \"20.00\""))
+    millionths.ok_or_else(|| wrong(text, "a valid amount", "use a value such as \"20.00\""))
 }
 
 /// The ways in which numbers are compared that begin with these digits. Digits without any prefix may belong to
@@ -270,8 +271,8 @@ fn beginnings(site: &Site, text: &At<String>) -> Result<Vec<String>, Fault> {
     let plain = numbering::plain(&text.value);
     let plain = plain.filter(|plain| plain.len() <= BEGINNING_DIGITS_MAX);
     let Some(written) = plain.as_deref() else {
-        let next = "write digits, such as \"+8190\" or \"118\"";
-        return Err(wrong(text, "the beginning of a number", next));
+        let next = "use digits, such as \"+8190\" or \"118\"";
+        return Err(wrong(text, "a valid number prefix", next));
     };
     let rules = &site.numbering;
     let behind = |prefix: &str| {
@@ -320,8 +321,8 @@ fn countries_open(texts: &[At<String>]) -> Result<Vec<NumberRule>, Fault> {
             Some(country) => country.code,
             None if is_code => digits,
             None => {
-                let next = "write its two letters or its calling code, such as \"JP\" or \"81\", or \"all\"";
-                return Err(wrong(text, "a country that is known here", next));
+                let next = "use an ISO code or calling code, such as \"JP\" or \"81\", or \"all\"";
+                return Err(wrong(text, "a known country", next));
             }
         };
         rules.push(NumberRule::open(format!("+{code}")));
@@ -388,29 +389,29 @@ pub(super) fn all(site: &Site) -> impl Iterator<Item = &LimitSpec> {
 /// Numbers that extensions may call outside, in words.
 pub(super) fn described(site: &Site) -> String {
     if site.tariff.numbers.is_empty() {
-        return "all numbers outside are open to extensions, also expensive ones: this version of the site is older \
-                than limits"
+        return "extensions may call any external number, including premium-rate numbers: this site \
+         configuration predates call barring"
             .to_owned();
     }
     let own = own_rules(site);
     let has_country = !site.numbering.country.is_empty();
     if own.contains(&NumberRule::open("+")) {
         return if has_country {
-            "numbers at a premium are closed to extensions".to_owned()
+            "premium-rate numbers are barred for extensions".to_owned()
         } else {
-            "numbers abroad at a premium, and all with 011, are closed to extensions".to_owned()
+            "international premium-rate numbers and all numbers starting with 011 are barred for extensions".to_owned()
         };
     }
-    let unknown = "numbers with +, 00 or 011 are closed to extensions";
+    let unknown = "numbers starting with +, 00 or 011 are barred for extensions";
     match opened(&own) {
         None if has_country => {
-            "numbers abroad and at a premium are closed to extensions".to_owned()
+            "international and premium-rate numbers are barred for extensions".to_owned()
         }
-        None => format!("{unknown}: without country in [tenant] they count as calls abroad"),
-        Some(opened) if !has_country => format!("{unknown}, but for {opened}"),
+        None => format!("{unknown}: without country in [tenant] they count as international"),
+        Some(opened) if !has_country => format!("{unknown}, except {opened}"),
         Some(opened) => format!(
-            "extensions may call the own country and {opened}; other numbers abroad, and those at a premium, are \
-             closed"
+            "extensions may call domestic numbers and {opened}; other international and \
+             premium-rate numbers are barred"
         ),
     }
 }
@@ -446,28 +447,27 @@ pub fn closed_because(site: &Site, number: &str) -> &'static str {
     // Where the house may call it, the site closes it to this party alone.
     let is_open = LimitSpec::default().may_reach(&site.tariff.numbers, &number, true);
     if is_open || closed.any(|rule| begins(&rule.prefix)) {
-        return "it is closed by the site";
+        return "it is barred by the site configuration";
     }
     let home = &site.numbering.country;
     let is_service = premium::services(home).iter().any(|one| begins(one));
     if is_service || premium::rules().any(|rule| rule.fits(&number)) {
-        return "it is at a premium";
+        return "it is a premium-rate number";
     }
     if home.is_empty() {
-        return "it may be abroad, since [tenant] in the site has no country";
+        return "it may be international, since [tenant] has no country";
     }
     if begins("+") && !begins(&format!("+{home}")) {
-        return "it is abroad";
+        return "it is an international number";
     }
-    "it is closed"
+    "it is barred"
 }
 
 /// Parts that limits need and this site lacks.
 pub(super) fn missing(site: &Site) -> Option<String> {
     let has_costs = all(site).any(LimitSpec::has_costs) && site.tariff.rates.is_empty();
     has_costs.then(|| {
-        "no [[rate]]: whoever has a limit of money cannot call outside, since nobody knows what \
-         calls cost"
+        "no [[rate]]: calls cannot be priced, so outbound calls subject to a spending limit are blocked"
             .to_owned()
     })
 }

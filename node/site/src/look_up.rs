@@ -20,11 +20,11 @@ use crate::limits;
 type LookUpKey = SiteKey<LookUpSpec>;
 
 pub(super) const LOOK_UP: &[LookUpKey] = &[
-    LookUpKey::apart("name", "\"orders\"", "its name, for `look_up` in a flow").needed(),
+    LookUpKey::apart("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").needed(),
     LookUpKey::text(
         "url",
         "\"https://crm.example/orders/{key}\"",
-        "asks this address, in which `{key}` is what is looked up; it answers with a JSON object",
+        "URL that returns a JSON object; `{key}` expands to the lookup key",
         |_, spec, text| {
             check_url(&text)?;
             spec.from = AnswersFrom::Url(text.value);
@@ -38,12 +38,11 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     LookUpKey::text(
         "from",
         "\"customers\"",
-        "looks among the customers of the exchange, by id or number; `customers` is all that can be \
-         written here",
+        "searches the built-in CRM by ID or number; the only value is `customers`",
         |_, spec, text| {
             if text.value != "customers" {
-                let next = "write from = \"customers\", or use `url` or `line`";
-                return Err(wrong(&text, "a place to look something up", next));
+                let next = "set from = \"customers\", or use `url` or `line`";
+                return Err(wrong(&text, "a valid lookup source", next));
             }
             spec.from = AnswersFrom::Customers;
             Ok(())
@@ -53,8 +52,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     LookUpKey::text(
         "line",
         "\"192.0.2.70:4780\"",
-        "asks a program at this host and port that speaks the \
-         [line protocol](enquiries.md#the-line-protocol)",
+        "host and port of a [line protocol](../integrators/line-protocol.md) server",
         |_, spec, text| {
             check_address(&text)?;
             spec.from = AnswersFrom::Line(text.value);
@@ -69,8 +67,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     LookUpKey::texts(
         "fields",
         "[\"id\", \"state\", \"total\"]",
-        "the fields of an answer that become values of the flow; `customer.name` is the field `name` \
-         within `customer`",
+        "response fields that become flow variables; `customer.name` is the field `name` nested in `customer`",
         |_, spec, texts| {
             for text in texts {
                 checked(&text)?;
@@ -91,15 +88,14 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
     LookUpKey::apart(
         "secret_file",
         "\"orders.secret\"",
-        "a file that holds a secret and nothing else: the bearer token for `url`, or what proves to \
-         `line` who asks. The exchange keeps it sealed and shows it nowhere",
+        "file containing only the bearer token for `url` or the shared secret for `line`; stored \
+         encrypted and never displayed",
     )
     .shown(|spec| words::secret(spec.has_secret)),
     LookUpKey::text(
         "ca_file",
         "\"company-ca.pem\"",
-        "certificates (PEM) of the authorities that vouch for the host, instead of the usual ones; with \
-         `line` it also turns encryption on",
+        "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
         |reading, spec, path| {
             spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
@@ -110,14 +106,14 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         "at_once",
         "8",
         1..=32,
-        "questions that each node may have under way; further ones wait",
+        "maximum concurrent requests per node; further requests are queued",
         |spec| &mut spec.at_once,
     ),
     LookUpKey::seconds(
         "keep_s",
         "60",
         0..=86_400,
-        "how long an answer is used again for the same key; 0 = not at all",
+        "cache TTL per key; 0 = no caching",
         |spec| &mut spec.keep_ms,
     ),
 ];
@@ -138,8 +134,8 @@ fn check_url(text: &At<String>) -> Result<(), Fault> {
     if ["http", "https"].contains(&scheme) && is_plain && asks && is_uri {
         return Ok(());
     }
-    let next = "write such as https://crm.example/orders/{key}";
-    Err(wrong(text, "an address with {key} behind its host", next))
+    let next = "use a URL such as https://crm.example/orders/{key}";
+    Err(wrong(text, "a URL with {key} after the host", next))
 }
 
 /// Checks `HOST:PORT`.
@@ -162,22 +158,22 @@ pub(super) fn check_address(text: &At<String>) -> Result<(), Fault> {
     }
     Err(wrong(
         text,
-        "a host with its port",
-        "write such as 192.0.2.70:4780",
+        "a valid host:port",
+        "use a value such as 192.0.2.70:4780",
     ))
 }
 
 /// The certificates in a file, as the site keeps them.
 pub(super) fn certificates(path: &At<String>, bytes: &[u8]) -> Result<String, Fault> {
     let fault = |why: &str| {
-        let what = format!("the file \"{}\" cannot be used: {why}", path.value);
-        let next = "put the certificate of the authority into it, in PEM form";
+        let what = format!("invalid CA file \"{}\": {why}", path.value);
+        let next = "provide the CA certificate in PEM format";
         Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
     };
     if bytes.len() > limits::AUTHORITY_BYTES_MAX {
-        return Err(fault("it is too long"));
+        return Err(fault("it is too large"));
     }
-    let text = std::str::from_utf8(bytes).map_err(|_| fault("it is no text"))?;
+    let text = std::str::from_utf8(bytes).map_err(|_| fault("it is not a text file"))?;
     let found = authorities(text).map_err(|why| fault(&why))?;
     let mut roots = rustls::RootCertStore::empty();
     for certificate in found {
@@ -186,7 +182,7 @@ pub(super) fn certificates(path: &At<String>, bytes: &[u8]) -> Result<String, Fa
             .map_err(|why| fault(&why.to_string()))?;
     }
     if roots.is_empty() {
-        return Err(fault("it has no certificate"));
+        return Err(fault("it contains no certificate"));
     }
     Ok(text.to_owned())
 }
@@ -222,33 +218,33 @@ impl Reading<'_> {
         if let Some(place) = own.into_iter().flatten().next()
             && spec.from == AnswersFrom::Customers
         {
-            let what = "the customers of the exchange need neither secret nor certificate";
+            let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
             return fault(what, "remove it, or use `url` or `line`", place);
         }
         if let Some(path) = part.text("secret_file")? {
             if matches!(&spec.from, AnswersFrom::Url(url) if is_open(url)) {
-                let what = "others could read the secret on the way";
-                return fault(what, "write the address with https", path.place);
+                let what = "the secret would be sent unencrypted";
+                return fault(what, "use an https URL", path.place);
             }
             let secret = password(&path, self.attachment(&path)?)?;
             let own = LookUpName::from(name.value.as_str());
             self.read.look_ups.insert(own, secret);
             spec.has_secret = true;
         } else if let Some(place) = part.written("line") {
-            let what = "the program at `line` has to know who asks";
+            let what = "`line` requires a shared secret";
             return fault(
                 what,
-                "add secret_file, and give the program the same secret",
+                "add secret_file and configure the same secret on the server",
                 place,
             );
         }
         let look_ups = &mut self.read.site.look_ups;
         if look_ups.len() >= limits::LOOK_UPS_MAX {
             let next = format!("use at most {}", limits::LOOK_UPS_MAX);
-            return fault("too many look-ups", &next, name.place);
+            return fault("too many lookups", &next, name.place);
         }
         let known = look_ups.insert(LookUpName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("look-up", &name)))
+        known.map_or(Ok(()), |_| Err(duplicate("lookup", &name)))
     }
 }
 
@@ -330,40 +326,40 @@ steps = [
     const MISTAKES: &[(&str, &str)] = &[
         (
             "fields = [\"state\"]",
-            "needs either `url` or `from` or `line`",
+            "requires either `url` or `from` or `line`",
         ),
         (
             "from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]",
-            "needs either `url` or `from` or `line`",
+            "requires either `url` or `from` or `line`",
         ),
         (
             "from = \"orders\"\nfields = [\"state\"]",
-            "not a place to look",
+            "not a valid lookup source",
         ),
-        ("from = \"customers\"", "lacks `fields`"),
+        ("from = \"customers\"", "is missing `fields`"),
         (
             "from = \"customers\"\nfields = [\"stat\"]",
             "did you mean `stat`?",
         ),
         (
             "from = \"customers\"\nfields = [\"state\"]\nca_file = \"ca.pem\"",
-            "neither secret nor certificate",
+            "do not apply to the built-in CRM",
         ),
         (
             "line = \"192.0.2.70\"\nfields = [\"state\"]",
-            "not a host with its port",
+            "not a valid host:port",
         ),
         (
             "line = \"h:4780\"\nfields = [\"state\"]",
-            "has to know who asks",
+            "requires a shared secret",
         ),
         (
             "url = \"https://h/{key}\"\nfields = [\"state\"]\nca_file = \"empty.pem\"",
-            "has no certificate",
+            "contains no certificate",
         ),
         (
             "url = \"http://h/{key}\"\nfields = [\"state\"]\nsecret_file = \"orders.secret\"",
-            "read the secret on the way",
+            "secret would be sent unencrypted",
         ),
     ];
 
@@ -390,7 +386,7 @@ steps = [
         ] {
             let told = site(&format!("url = \"{url}\"\nfields = [\"state\"]"));
             let told = told.map(|_| ()).expect_err(url).to_string();
-            assert!(told.contains("behind its host"), "{told}");
+            assert!(told.contains("after the host"), "{told}");
         }
     }
 }

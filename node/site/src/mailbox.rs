@@ -20,7 +20,7 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
     "mailbox_days",
     "30",
     1..=limits::RECORDS_DAYS_MAX,
-    "how long messages in [mailboxes](mailboxes.md) are kept, in days",
+    "[voicemail](../operators/voicemail.md) retention period",
     |site| &mut site.mailboxes.days,
 );
 
@@ -28,32 +28,31 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     MailboxKey::apart(
         "extension",
         "\"1001\"",
-        "the extension that has it: its callers leave a message if nobody answers. `1001-1020` gives one to \
-         each of several",
+        "extension whose unanswered calls go to this voicemail box. A range such as `1001-1020` \
+         creates one box each",
     ),
     MailboxKey::apart(
         "queue",
         "\"main\"",
-        "the queue that has it: its agents hear the messages and call back. Callers get there where a target \
-         such as `mailbox:main` stands, for example in `no_agents` of the queue",
+        "queue whose agents share this voicemail box and return its calls. Route to it with a \
+         target such as `mailbox:main`, for example in the queue's `no_agents`",
     )
     .instead_of("extension"),
     MailboxKey::sound(
         "greeting",
         "\"hello.wav\"",
-        "what callers hear before the tone, unless the owner has spoken a greeting; without it the \
-         exchange says it",
+        "greeting, unless the owner has recorded one; defaults to the system prompt",
         |mailbox| &mut mailbox.greeting,
     ),
     MailboxKey::text(
         "pin",
         "\"4711\"",
-        "lets the owner hear the messages at other phones, 4 to 12 digits; without it only those of the \
-         extension play them",
+        "PIN for retrieval from other phones, 4 to 12 digits; without it, only the extension's \
+         own phones have access",
         |_, mailbox, text| {
             let fits = PIN_LENGTH.contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(&text, "a PIN", "write 4 to 12 digits, such as \"4711\""));
+                return Err(wrong(&text, "a valid PIN", "use 4 to 12 digits, such as \"4711\""));
             }
             mailbox.pin = Some(text.value);
             Ok(())
@@ -63,18 +62,18 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     MailboxKey::word(
         "language",
         "\"en\"",
-        "language of what the exchange says itself",
+        "system prompt language",
         |mailbox| &mut mailbox.language,
     ),
     MailboxKey::text(
         "email",
         "\"a@example.com\"",
-        "gets each message [by e-mail](mailboxes.md#by-e-mail), with its sound; `{id}` stands for the \
-         extension",
+        "address for [voicemail to e-mail](../operators/voicemail.md#voicemail-to-e-mail), with \
+         the audio attached; `{id}` expands to the extension",
         |_, mailbox, text| {
             if !mail_server::is_address(&text.value) {
-                let next = "write such as \"a@example.com\"";
-                return Err(wrong(&text, "an address for e-mail", next));
+                let next = "use a value such as \"a@example.com\"";
+                return Err(wrong(&text, "a valid e-mail address", next));
             }
             mailbox.email = Some(text.value);
             Ok(())
@@ -111,7 +110,7 @@ impl Reading<'_> {
             };
             let known = self.read.site.mailboxes.all.insert(mailbox, own);
             if known.is_some() {
-                return Err(duplicate("mailbox", &name));
+                return Err(duplicate("voicemail box", &name));
             }
         }
         Ok(())
@@ -181,9 +180,9 @@ mod tests {
         let main = "[[mailbox]]\nqueue = \"main\"\n";
         for (rest, line, words) in [
             ("", 11, "unknown mailbox `main`"),
-            ("pin = \"12\"", 14, "is not a PIN"),
-            ("email = \"anna\"", 14, "is not an address"),
-            ("[[mailbox]]\nqueue = \"main\"", 14, "is there already"),
+            ("pin = \"12\"", 14, "is not a valid PIN"),
+            ("email = \"anna\"", 14, "is not a valid e-mail address"),
+            ("[[mailbox]]\nqueue = \"main\"", 14, "already exists"),
             ("[[mailbox]]\nextension = \"1009\"", 15, "unknown extension"),
         ] {
             let main = if rest.is_empty() { "" } else { main };

@@ -13,8 +13,8 @@ use crate::limits;
 pub(super) fn names(text: &At<String>) -> Result<Vec<String>, Fault> {
     slips::refuse(text)?;
     range::names(&text.value).map_err(|why| {
-        let what = format!("the range \"{}\" cannot be understood: {why}", text.value);
-        let next = "write first-last, such as 1001-1020 or b000-b099";
+        let what = format!("invalid range \"{}\": {why}", text.value);
+        let next = "use first-last, such as 1001-1020 or b000-b099";
         Fault::new(code::SITE_RANGE, what, next).at(text.place.clone())
     })
 }
@@ -44,11 +44,11 @@ pub(super) fn spoken(part: &mut Part<'_, '_>, key: &'static str) -> Result<At<St
     if fits && text.trim() == text && !text.chars().any(char::is_control) {
         return Ok(words);
     }
-    let wanted = format!("a text of 1 to {} letters", limits::NAME_LETTERS_MAX);
+    let wanted = format!("1 to {} printable characters", limits::NAME_LETTERS_MAX);
     Err(wrong(
         &words,
         &wanted,
-        "write it on one line, without blanks around it",
+        "use a single line without leading or trailing spaces",
     ))
 }
 
@@ -70,7 +70,7 @@ pub(super) fn check_name(name: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "\"{name}\" is not a name of 1 to {} letters",
+        "\"{name}\" is not a valid name of 1 to {} characters",
         limits::NAME_LETTERS_MAX
     ))
 }
@@ -78,7 +78,7 @@ pub(super) fn check_name(name: &str) -> Result<(), String> {
 pub(super) fn parsed<T: FromStr>(text: &At<String>, wanted: &str) -> Result<T, Fault> {
     text.value
         .parse()
-        .map_err(|_| wrong(text, wanted, "correct it"))
+        .map_err(|_| wrong(text, wanted, "correct the value"))
 }
 
 pub(super) fn wrong(text: &At<String>, wanted: &str, next: &str) -> Fault {
@@ -87,7 +87,7 @@ pub(super) fn wrong(text: &At<String>, wanted: &str, next: &str) -> Fault {
 }
 
 pub(super) fn duplicate(word: &str, name: &At<String>) -> Fault {
-    let what = format!("{word} {} is there already", name.value);
+    let what = format!("{word} {} already exists", name.value);
     Fault::new(code::SITE_DUPLICATE, what, "remove one of them").at(name.place.clone())
 }
 
@@ -105,8 +105,8 @@ pub(super) fn referred<'k>(
     let next = match meant.or_else(|| nearest(name, known.clone())) {
         Some(near) => format!("did you mean `{near}`?"),
         None => match range::some(known) {
-            Some(there) => format!("add a [[{word}]] of this name, or use one of {there}"),
-            None => format!("add a [[{word}]] of this name"),
+            Some(there) => format!("add a [[{word}]] with this name, or use one of {there}"),
+            None => format!("add a [[{word}]] with this name"),
         },
     };
     Err(Fault::new(

@@ -122,11 +122,11 @@ fn range_takes_what_other_sections_leave() {
     let numbers = &report.topics[0].lines;
     assert_eq!(
         numbers.last().map(String::as_str),
-        Some("1001-1004, 1006-1020, 4001-4009: at another exchange, by the routes")
+        Some("1001-1004, 1006-1020, 4001-4009: on another PBX, via outbound routes")
     );
     let trunks = report.topics.last().map(|topic| topic.lines.join("\n"));
     assert!(
-        trunks.is_some_and(|lines| lines.contains("192.0.2.5/32; its callers may call outside"))
+        trunks.is_some_and(|lines| lines.contains("192.0.2.5/32; trunk-to-trunk calls allowed"))
     );
 }
 
@@ -153,14 +153,14 @@ fn targets_that_lead_nowhere_are_refused_with_their_line() {
             "number = \"9\"\ntarget = \"outside:me\"",
             "unknown route `me`",
         ),
-        ("number = \"9\"\ntarget = \"mobile:0171\"", "not a target"),
+        ("number = \"9\"\ntarget = \"mobile:0171\"", "not a valid target"),
         (
             "number = \"9\"\ntarget = \"sales\"",
-            "write queue:sales; a target",
+            "use queue:sales; a target",
         ),
         (
             "number = \"9\"\ntarget = \"1001\"\n[[extension]]\nrange = \"1001\"",
-            "write extension:1001; a target",
+            "use extension:1001; a target",
         ),
         (
             "range = \"4000-4009\"\ntarget = \"outside:5{id}\"",

@@ -20,12 +20,12 @@ use crate::record_kind::customer_kind;
 type CrmKey = SiteKey<CrmSpec>;
 
 pub(super) const CRM: &[CrmKey] = &[
-    CrmKey::apart("name", "\"own\"", "its name in commands and alarms").needed(),
+    CrmKey::apart("name", "\"own\"", "name used in commands and alarms").needed(),
     CrmKey::text(
         "card",
         "\"orders\"",
-        "the `[[look_up]]` that is asked who calls, with the caller's number such as +861062345678 as key. \
-         Its fields are those of the customer, named as in a [file of customers](customers.md#files)",
+        "`[[look_up]]` that identifies the caller, keyed by caller ID such as +861062345678. Its \
+         fields are named as in a [customer file](../supervisors/customer-import.md)",
         |reading, crm, text| {
             let known = reading.read.site.look_ups.keys();
             let known = known.map(LookUpName::as_str);
@@ -38,7 +38,7 @@ pub(super) const CRM: &[CrmKey] = &[
     CrmKey::own(
         "fields",
         "{tier = \"state\"}",
-        "fields that your system names otherwise: here the tier of a customer is its field `state`",
+        "field mapping; the example reads the customer's tier from the CRM field `state`",
         |_, crm, part| {
             let fields = part.named_texts("fields")?.into_iter();
             crm.fields = fields.map(|(here, there)| (here.value, there.value)).collect();
@@ -54,23 +54,22 @@ pub(super) const CRM: &[CrmKey] = &[
         "cache_s",
         "3600",
         0..=2_592_000,
-        "how long the copy of a card counts as new: so long your system is not asked about this customer \
-         again",
+        "cache TTL for customer records from the CRM",
         |crm| &mut crm.cache_ms,
     ),
     CrmKey::number(
         "wait_ms",
         "300",
         0..=2_000,
-        "how long the phones of agents wait for the card of a caller who is not known here, so that tier and \
-         owner count from the first ring; the caller hears ringing or music meanwhile. 0 = not at all",
+        "how long routing waits for the lookup of an unknown caller, so that tier and owner apply \
+         to the first offer; the caller hears ringback or music. 0 = do not wait",
         |crm| &mut crm.wait_ms,
     ),
     CrmKey::text(
         "calls",
         "\"https://crm.example/calls\"",
-        "where each call is written when it is over and wrapped up: an address, or host and port of a program \
-         that speaks the [line protocol](enquiries.md#the-line-protocol)",
+        "write-back endpoint that receives each call after wrap-up: a URL, or the host and port \
+         of a [line protocol](../integrators/line-protocol.md) server",
         |_, crm, text| {
             crm.calls = Some(if text.value.contains("://") {
                 check_url(&text)?;
@@ -86,15 +85,15 @@ pub(super) const CRM: &[CrmKey] = &[
     CrmKey::apart(
         "secret_file",
         "\"shop.secret\"",
-        "a file that holds a secret and nothing else. By it the place in `calls` knows who writes; the \
-         exchange keeps it sealed and shows it nowhere",
+        "file containing only the shared secret that authenticates write-back to `calls`; stored \
+         encrypted and never displayed",
     )
     .needs("calls")
     .shown(|crm| words::secret(crm.has_secret)),
     CrmKey::text(
         "ca_file",
         "\"company-ca.pem\"",
-        "certificates (PEM) of the authorities that vouch for the host in `calls`, instead of the usual ones",
+        "CA certificates (PEM) for the host in `calls`, replacing the default trust store",
         |reading, crm, path| {
             crm.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
@@ -105,15 +104,14 @@ pub(super) const CRM: &[CrmKey] = &[
     CrmKey::flag(
         "inside",
         "false",
-        "whether an address in `calls` may be one of the node's own machine or of a private network, and may \
-         begin with `http:`",
+        "whether the URL in `calls` may use a loopback or private address, and `http:`",
         |crm| &mut crm.inside,
     ),
     CrmKey::text(
         "links",
         "\"https://pbx.example:8080\"",
-        "where people who use your system reach the exchange: links to recordings begin with it. Without it \
-         they are told the id of a recording only",
+        "base URL at which CRM users reach Strowger, for recording links. Without it, only the \
+         recording ID is sent",
         |_, crm, text| {
             check_url(&text)?;
             crm.links = Some(text.value.trim_end_matches('/').to_owned());
@@ -126,13 +124,13 @@ pub(super) const CRM: &[CrmKey] = &[
         "link_days",
         "30",
         1..=3_650,
-        "how long such a link works, for everybody who has it",
+        "lifetime of a recording link; anyone with the link can use it",
         |crm| &mut crm.link_days,
     ),
     CrmKey::text(
         "client",
         "\"acme\"",
-        "only for callers of this client company",
+        "restricts this CRM to one client's calls",
         |reading, crm, text| {
             crm.client = Some(reading.client_named(&text)?);
             Ok(())
@@ -142,8 +140,8 @@ pub(super) const CRM: &[CrmKey] = &[
     CrmKey::texts(
         "queues",
         "[\"main\"]",
-        "only for callers of these queues. A queue counts before its client company, and that before a \
-         system for everybody",
+        "restricts this CRM to these queues. A queue match takes precedence over a client match, \
+         then an unrestricted CRM",
         |reading, crm, texts| {
             let queues = texts.iter();
             let queues = queues.map(|text| reading.queue_named(&text.value, &text.place));
@@ -157,9 +155,9 @@ pub(super) const CRM: &[CrmKey] = &[
 /// A company's own system in words.
 pub(super) fn described((name, spec): (&CrmName, &CrmSpec)) -> String {
     let card = spec.card.as_ref();
-    let card = card.map(|card| format!("the look-up {card} tells who calls"));
+    let card = card.map(|card| format!("caller identification via lookup {card}"));
     let calls = spec.calls.as_ref().map(CallsTo::address);
-    let calls = calls.map(|place| format!("calls are written to {place}"));
+    let calls = calls.map(|place| format!("write-back to {place}"));
     let both: Vec<String> = card.into_iter().chain(calls).collect();
     let client = spec.client.iter().map(|client| format!("client {client}"));
     let queues = spec.queues.iter().map(|queue| format!("queue {queue}"));
@@ -185,7 +183,7 @@ impl Reading<'_> {
         if spec.card.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
             return Err(fault(
-                "the system is asked nothing and told nothing",
+                "the external CRM has neither a lookup nor write-back",
                 next,
                 name.place,
             ));
@@ -200,13 +198,13 @@ impl Reading<'_> {
             is_clients || is_queues || (!spec.is_for_some() && !other.is_for_some())
         };
         if let Some((other, _)) = crms.iter().find(|one| is_same(one.1) && *one.0 != own) {
-            let what = format!("the same calls belong to {other} already");
-            let next = "name other queues, or another client";
+            let what = format!("these calls are already assigned to CRM {other}");
+            let next = "use different queues or a different client";
             return Err(fault(what, next, name.place));
         }
         if crms.len() >= limits::CRMS_MAX {
             let next = format!("use at most {}", limits::CRMS_MAX);
-            return Err(fault("too many systems with customers", next, name.place));
+            return Err(fault("too many external CRMs", next, name.place));
         }
         let known = crms.insert(own, spec);
         known.map_or(Ok(()), |_| Err(duplicate("crm", &name)))
@@ -221,16 +219,16 @@ impl Reading<'_> {
         };
         let place = part.written("card").unwrap_or_else(|| part.place());
         if look_up.from == AnswersFrom::Customers {
-            let what = "this look-up asks the customers of the exchange itself";
-            return Err(fault(what, "name one with `url` or `line`", place));
+            let what = "this lookup queries the built-in CRM";
+            return Err(fault(what, "use a lookup with `url` or `line`", place));
         }
         for (_, At { value, place }) in part.named_texts("fields")? {
             if !look_up.fields.contains(&value) {
-                let what = format!("the look-up has no field `{value}`");
+                let what = format!("the lookup has no field `{value}`");
                 let known = look_up.fields.iter().map(String::as_str);
                 let next = match nearest(&value, known) {
                     Some(near) => format!("did you mean `{near}`?"),
-                    None => format!("it has {}", look_up.fields.join(", ")),
+                    None => format!("available fields: {}", look_up.fields.join(", ")),
                 };
                 return Err(fault(what, next, place));
             }
@@ -241,9 +239,9 @@ impl Reading<'_> {
         CustomerColumns::of(columns, &headings)
             .map(drop)
             .map_err(|why| {
-                let what = format!("the answer is no customer: {why}");
+                let what = format!("the lookup fields do not map to a customer: {why}");
                 let next =
-                    "name the fields as a customer has them, such as fields = {id = \"number\"}";
+                    "map them to customer fields, such as fields = {id = \"number\"}";
                 fault(what, next, place)
             })
     }
@@ -264,14 +262,14 @@ impl Reading<'_> {
             return Err(fault(what, next, place));
         }
         let Some(path) = part.text("secret_file")? else {
-            let what = "the place in `calls` has to know who writes";
-            let next = "add secret_file, and give your system the same secret";
+            let what = "`calls` requires a shared secret";
+            let next = "add secret_file and configure the same secret in the CRM";
             return Err(fault(what, next, place));
         };
         let secret = password(&path, self.attachment(&path)?)?;
         if is_url && signing_key(&secret).is_none() {
-            let what = format!("the secret in \"{}\" is not complete", path.value);
-            let next = "copy it again: after whsec_ comes base64";
+            let what = format!("the secret in \"{}\" is incomplete", path.value);
+            let next = "copy it again: whsec_ must be followed by base64";
             return Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }
         self.read.look_ups.insert(name.secret(), secret);
@@ -321,9 +319,9 @@ mod tests {
     #[test]
     fn a_card_that_is_no_customer_is_refused_when_the_site_is() {
         for (lines, words) in [
-            ("", "asked nothing"),
+            ("", "neither a lookup nor write-back"),
             ("card = \"poeple\"", "did you mean `people`"),
-            ("card = \"here\"", "the exchange itself"),
+            ("card = \"here\"", "the built-in CRM"),
             ("card = \"people\"", "no column is named id"),
             (
                 "card = \"people\"\nfields = {id = \"numbr\"}",
@@ -335,20 +333,20 @@ mod tests {
             ),
             (
                 "calls = \"https://crm.example/calls\"",
-                "has to know who writes",
+                "requires a shared secret",
             ),
             (
                 "calls = \"http://crm.example/calls\"\nsecret_file = \"s\"",
-                "on the way",
+                "unencrypted",
             ),
             (
                 "calls = \"https://10.0.0.4/calls\"\nsecret_file = \"s\"",
                 "inside = true",
             ),
-            ("calls = \"crm.example\"", "not a host with its port"),
+            ("calls = \"crm.example\"", "not a valid host:port"),
             (
                 "card = \"people\"\nlinks = \"https://pbx\"",
-                "without `calls`",
+                "requires `calls`",
             ),
         ] {
             let told = site(lines).map(|_| ()).expect_err(lines).to_string();
@@ -363,6 +361,6 @@ mod tests {
         assert!(site(&other("queues = [\"main\"]")).is_ok());
         let told = site(&other("client = \"acme\"")).map(|_| ());
         let told = told.expect_err("twice").to_string();
-        assert!(told.contains("belong to own already"), "{told}");
+        assert!(told.contains("already assigned to CRM own"), "{told}");
     }
 }

@@ -14,14 +14,14 @@ pub(super) const PARK: &[ParkKey] = &[
     ParkKey::apart(
         "range",
         "\"701-720\"",
-        "one parking place or several: numbers that are dialled",
+        "parking slot number or range",
     )
     .needed(),
     ParkKey::seconds(
         "return_s",
         "120",
         10..=3_600,
-        "how long a party stays there before it comes back to the phone that parked it",
+        "parking timeout, after which the call returns to the phone that parked it",
         |park| &mut park.return_ms,
     ),
 ];
@@ -48,7 +48,7 @@ impl Reading<'_> {
             }
             if site.parking.len() >= limits::PARKING_PLACES_MAX {
                 let next = format!("use at most {}", limits::PARKING_PLACES_MAX);
-                let fault = Fault::new(code::SITE_VALUE, "too many parking places", next);
+                let fault = Fault::new(code::SITE_VALUE, "too many parking slots", next);
                 return Err(fault.at(place.place));
             }
             if site
@@ -56,7 +56,7 @@ impl Reading<'_> {
                 .insert(place.value.clone(), spec.clone())
                 .is_some()
             {
-                return Err(duplicate("parking place", &place));
+                return Err(duplicate("parking slot", &place));
             }
         }
         Ok(())

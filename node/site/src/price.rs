@@ -26,27 +26,27 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "sl_s",
         "20",
         1..=3_600,
-        "a caller who is answered within this is served in time, in its \
-         [monthly statement](statements.md). Its queues have targets of their own",
+        "service level threshold for the client's [monthly \
+         statement](../supervisors/statements.md); its queues have their own thresholds",
         |client| &mut client.agreed.sl_ms,
     ),
     ClientKey::number(
         "sl_percent",
         "80",
         1..=100,
-        "the share of callers to be served in time that was agreed on",
+        "contracted service level goal",
         |client| &mut client.agreed.sl_percent,
     ),
     ClientKey::word(
         "sl_formula",
         "\"SL-C\"",
-        "how that share is computed: see `sl_formula` of a queue",
+        "service level formula; see a queue's `sl_formula`",
         |client| &mut client.agreed.sl_formula,
     ),
     ClientKey::own(
         "price",
         "[{per = \"call\", amount = \"0.80\"}, {per = \"month\", amount = \"500\"}]",
-        "the prices that it pays, see below",
+        "prices billed to the client; see below",
         |reading, client, part| {
             client.prices = reading.prices(part)?;
             Ok(())
@@ -56,8 +56,8 @@ pub(super) const CLIENT: &[ClientKey] = &[
     ClientKey::text(
         "agent_minute",
         "\"0.40\"",
-        "what a minute of an agent costs the house, in the `currency` of `[tenant]`: talk, hold and wrap-up. The \
-         client company does not see it",
+        "internal cost per agent minute (talk, hold and wrap-up), in the tenant's `currency`; \
+         hidden from the client",
         |_, client, text| {
             client.agent_minute = Some(money(&text)?);
             Ok(())
@@ -71,8 +71,7 @@ pub(super) const PRICE: &[PriceKey] = &[
     PriceKey::text(
         "per",
         "\"call\"",
-        "the unit: each `call` in which somebody talked, each begun `minute` of such talks, each `outcome`, or \
-         the `month`",
+        "billing unit: handled `call`, `minute` of talk time (rounded up), `outcome` or `month`",
         |_, price, text| {
             price.unit = Some(match text.value.as_str() {
                 "call" => PricedUnit::Call,
@@ -81,18 +80,18 @@ pub(super) const PRICE: &[PriceKey] = &[
                 "month" => PricedUnit::Month,
                 _ => {
                     let next = "use \"call\", \"minute\", \"outcome\" or \"month\"";
-                    return Err(wrong(&text, "a unit that can be paid for", next));
+                    return Err(wrong(&text, "a valid billing unit", next));
                 }
             });
             Ok(())
         },
     )
     .needed(),
-    PriceKey::apart("name", "\"order\"", "the `[[outcome]]` that is paid for"),
+    PriceKey::apart("name", "\"order\"", "the billable `[[outcome]]`"),
     PriceKey::text(
         "amount",
         "\"0.80\"",
-        "the price of one, in the `currency` of `[tenant]`",
+        "unit price, in the tenant's `currency`",
         |_, price, text| {
             price.amount = money(&text)?;
             Ok(())
@@ -115,7 +114,7 @@ impl Reading<'_> {
     fn prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, Fault> {
         let written = part.sections("price")?;
         if written.len() > limits::PRICES_MAX {
-            let what = format!("a client company has {} prices", written.len());
+            let what = format!("a client has {} prices", written.len());
             let next = format!("use at most {}", limits::PRICES_MAX);
             return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
         }
@@ -124,7 +123,7 @@ impl Reading<'_> {
             let place = one.place();
             let price = self.price(one)?;
             if prices.iter().any(|other| other.per == price.per) {
-                let what = format!("there are two prices for {}", price_words(&price));
+                let what = format!("duplicate price for {}", price_words(&price));
                 let fault = Fault::new(code::SITE_DUPLICATE, what, "remove one of them");
                 return Err(fault.at(place));
             }
@@ -143,7 +142,7 @@ impl Reading<'_> {
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {
-                return fault("a price for an outcome names none", "add name = \"order\"");
+                return fault("a per-outcome price requires `name`", "add name = \"order\"");
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.
@@ -154,8 +153,8 @@ impl Reading<'_> {
                 PricedUnit::Outcome(name)
             }
             (_, Some(_)) => {
-                let next = "write per = \"outcome\", or leave the key out";
-                return fault("only the price for an outcome has a name", next);
+                let next = "set per = \"outcome\", or remove `name`";
+                return fault("`name` only applies to a per-outcome price", next);
             }
             (unit, None) => unit,
         };
@@ -240,9 +239,9 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
             (
                 "price = [{ per = \"call\", amount = \"x\" }]",
                 "",
-                "amount of money",
+                "valid amount",
             ),
-            ("price = [{ per = \"call\" }]", "", "lacks `amount`"),
+            ("price = [{ per = \"call\" }]", "", "is missing `amount`"),
             (
                 "price = [{ per = \"outcome\", amount = \"1\" }]",
                 "",
@@ -256,11 +255,11 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
             (
                 "price = [{ per = \"month\", amount = \"1\" }, { per = \"month\", amount = \"2\" }]",
                 "",
-                "two prices",
+                "duplicate price",
             ),
-            ("", statement, "names no client company"),
-            ("", daily.as_str(), "tells of a month"),
-            ("", table.as_str(), "always a page and a sheet"),
+            ("", statement, "requires `client`"),
+            ("", daily.as_str(), "always monthly"),
+            ("", table.as_str(), "have a fixed format"),
         ] {
             let told = site(keys, more).map(|_| ()).expect_err(words).to_string();
             assert!(told.contains(words), "{keys}{more}: {told}");

@@ -12,20 +12,20 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
     PrivacyKey::word(
         "supervisor",
         "\"full\"",
-        "what supervisors are shown of people outside: `full`; `last 4` for the last four digits of numbers; \
-         `none` for neither numbers nor names",
+        "what supervisors see of external parties: `full`, `last 4` (last four digits) or `none` \
+         (no numbers or names)",
         |privacy| &mut privacy.supervisor,
     ),
     PrivacyKey::word(
         "agent",
         "\"full\"",
-        "the same for agents: at their screens, and at their phones when a queue calls",
+        "number masking for agents, on screen and on their phones for queue calls",
         |privacy| &mut privacy.agent,
     ),
     PrivacyKey::word(
         "reader",
         "\"last 4\"",
-        "the same for readers, such as wallboards and reports",
+        "number masking for the reader role, such as wallboards and reports",
         |privacy| &mut privacy.reader,
     ),
 ];

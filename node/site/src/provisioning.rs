@@ -19,13 +19,13 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
     ProvisioningKey::texts(
         "networks",
         "[\"192.0.2.0/24\"]",
-        "networks whose devices may fetch settings of phones, once with the password; none may unless written",
+        "networks allowed to fetch phone configurations; the password is served only once. None by default",
         |_, phones, texts| {
             for text in &texts {
                 let network = network(text)?;
                 if network.prefix_len() == 0 {
-                    let next = "write the networks that the phones are in";
-                    return Err(wrong(text, "a network of phones, but every address", next));
+                    let next = "list only the networks that contain phones";
+                    return Err(wrong(text, "allowed: it matches every address", next));
                 }
                 phones.networks.push(network);
             }
@@ -36,11 +36,11 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
     ProvisioningKey::texts(
         "lamps",
         "[\"extension:1001\", \"queue:main\"]",
-        "what the keys with lamps stand for, on phones that have no others",
+        "default BLF keys, for phones without their own",
         |reading, phones, texts| {
             if let Some(text) = texts.get(PHONE_LAMPS) {
-                let what = format!("more than {PHONE_LAMPS} lamps");
-                let fault = Fault::new(code::SITE_VALUE, what, "no phone has so many keys");
+                let what = format!("more than {PHONE_LAMPS} BLF keys");
+                let fault = Fault::new(code::SITE_VALUE, what, "remove some: no phone has that many keys");
                 return Err(fault.at(text.place.clone()));
             }
             for text in &texts {
@@ -54,17 +54,17 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
 
 /// Keys of a model of phones with a template of the site's own.
 pub(super) const PHONE_MODEL: &[NameKey] = &[
-    NameKey::apart("name", "\"reception\"", "its name in `strowger phone add`").needed(),
+    NameKey::apart("name", "\"reception\"", "model name for `strowger phone add`").needed(),
     NameKey::apart(
         "like",
         "\"yealink-t4x\"",
-        "the built-in model whose phones it is for",
+        "built-in model that it is based on",
     )
     .needed(),
     NameKey::apart(
         "template",
         "\"reception.cfg\"",
-        "a file with the settings, and places for values",
+        "provisioning template file",
     )
     .needed(),
 ];
@@ -105,7 +105,7 @@ impl Reading<'_> {
         if lamp(&self.read.site, &target).is_some() {
             return Ok(target);
         }
-        let what = format!("no number leads to {}", text.value);
+        let what = format!("no number routes to {}", text.value);
         let next = format!("add a [[number]] with target = \"{}\"", text.value);
         Err(Fault::new(code::SITE_REFERENCE, what, next).at(text.place.clone()))
     }
@@ -118,12 +118,12 @@ impl Reading<'_> {
         };
         let most = limits::PHONE_FILE_BYTES;
         if bytes.len() > most {
-            let what = format!("the template \"{}\" has {} bytes", path.value, bytes.len());
+            let what = format!("template \"{}\" is too large ({} bytes)", path.value, bytes.len());
             return fault(what, &format!("use at most {most}"), path.place.clone());
         }
         let Ok(text) = std::str::from_utf8(bytes) else {
-            let what = format!("the template \"{}\" is not UTF-8", path.value);
-            return fault(what, "write it in UTF-8", path.place.clone());
+            let what = format!("template \"{}\" is not valid UTF-8", path.value);
+            return fault(what, "save it as UTF-8", path.place.clone());
         };
         let first = Settings::sample();
         let later = Settings {
@@ -131,16 +131,16 @@ impl Reading<'_> {
             ..first.clone()
         };
         for (settings, next) in [
-            (first, "see docs/phones.md for what a template can use"),
+            (first, "see docs/operators/provisioning.md for the template variables"),
             (
                 later,
-                "write {% if password %} around the password: a phone gets it only once",
+                "wrap the password in {% if password %}: it is served only once",
             ),
         ] {
             let tried = template::render(text, model.maker.form(), &settings);
             if let Err((line, why)) = tried {
                 let place = format!("{}:{line}", path.value);
-                return fault(format!("the template cannot be used: {why}"), next, place);
+                return fault(format!("invalid template: {why}"), next, place);
             }
         }
         let id = BlobId(*blake3::hash(bytes).as_bytes());
@@ -220,7 +220,7 @@ mod tests {
                 phones("networks = [\"here\"]"),
                 "",
                 "site.toml:16",
-                "a network",
+                "CIDR network",
             ),
             (
                 phones("networks = [\"0.0.0.0/0\"]"),
@@ -238,7 +238,7 @@ mod tests {
                 phones("lamps = [\"queue:lost\"]"),
                 "",
                 "site.toml:16",
-                "no number leads",
+                "no number routes",
             ),
             (OWN.to_owned(), "\n{{ nonsense }}", "own.cfg:2", "nonsense"),
             (
@@ -257,9 +257,9 @@ mod tests {
                 OWN.replace("own.cfg", "no.cfg"),
                 "",
                 "site.toml:18",
-                "is missing",
+                "not found",
             ),
-            (format!("{OWN}{OWN}"), "", "site.toml:20", "there already"),
+            (format!("{OWN}{OWN}"), "", "site.toml:20", "already exists"),
         ] {
             let fault = with(&more, template).expect_err(why);
             assert_eq!(fault.place.as_deref(), Some(place), "{fault}");

@@ -16,7 +16,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
     PublicKey::text(
         "address",
         "\"203.0.113.5\"",
-        "the address of the router as carriers and phones outside know it",
+        "public IP address of the NAT router, as seen by carriers and remote phones",
         |reading, public, text| {
             public.address = address(&text, &reading.read.site.service_addresses)?;
             Ok(())
@@ -27,14 +27,14 @@ pub(super) const PUBLIC: &[PublicKey] = &[
     PublicKey::texts(
         "inside",
         "[\"10.0.0.0/8\", \"192.168.0.0/16\"]",
-        "networks whose phones and trunks reach the service addresses themselves",
+        "local networks, whose phones and trunks reach the service addresses without NAT",
         |_, public, texts| {
             public.inside.clear();
             for text in &texts {
                 let network = network(text)?;
                 if network.prefix_len() == 0 {
-                    let next = "write the networks behind the router";
-                    return Err(wrong(text, "a network inside, but every address", next));
+                    let next = "list only the networks behind the NAT router";
+                    return Err(wrong(text, "allowed: it matches every address", next));
                 }
                 public.inside.push(network);
             }
@@ -49,14 +49,13 @@ fn address(text: &At<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, Fa
     let why = if service_addresses.contains(&address) {
         Some("it is a service address")
     } else if address.is_ipv6() {
-        Some("IPv6 addresses need none")
+        Some("NAT does not apply to IPv6")
     } else {
         unusable(address)
     };
     why.map_or(Ok(address), |why| {
-        let what = format!("{address} cannot be the address of a router: {why}");
-        let next = "write the one that carriers see, or remove [public] if they see the service \
-                    addresses";
+        let what = format!("invalid public address {address}: {why}");
+        let next = "use the address that carriers see, or remove [public] if there is no NAT";
         Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()))
     })
 }
@@ -68,8 +67,8 @@ impl Reading<'_> {
         fill(&[PUBLIC], self, &mut part, &mut public)?;
         let own = public.address;
         if let Some(network) = public.inside.iter().find(|inside| inside.contains(&own)) {
-            let what = format!("the public address {own} is in {network}, which is inside");
-            let next = "write the address that carriers see, or other networks in `inside`";
+            let what = format!("public address {own} is in the local network {network}");
+            let next = "use the address that carriers see, or change `inside`";
             let place = part.written("inside").or_else(|| part.written("address"));
             let place = place.unwrap_or_else(|| part.place());
             return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
@@ -119,7 +118,7 @@ mod tests {
     #[test]
     fn address_that_carriers_cannot_see_is_refused() {
         for (public, line, words) in [
-            ("inside = [\"10.0.0.0/8\"]", 6, "lacks `address`"),
+            ("inside = [\"10.0.0.0/8\"]", 6, "is missing `address`"),
             ("address = \"router\"", 7, "not an IP address"),
             ("address = \"192.168.1.10\"", 7, "is a service address"),
             ("address = \"2001:db8::5\"", 7, "IPv6"),

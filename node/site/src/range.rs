@@ -16,15 +16,15 @@ pub fn names(range: &str) -> Result<Vec<String>, String> {
         .iter()
         .find(|sign| range.contains(**sign))
     {
-        return Err(format!("{sign} is no hyphen"));
+        return Err(format!("{sign} is not an ASCII hyphen"));
     }
     let Some((first, last)) = range.split_once('-') else {
         return Ok(vec![range.to_owned()]);
     };
-    let (prefix, from) = split(first.trim()).ok_or("the first name ends in no digit")?;
-    let (other, to) = split(last.trim()).ok_or("the last name ends in no digit")?;
+    let (prefix, from) = split(first.trim()).ok_or("the first value must end in a digit")?;
+    let (other, to) = split(last.trim()).ok_or("the last value must end in a digit")?;
     if prefix != other || from.len() != to.len() {
-        return Err("both ends need the same letters and as many digits".to_owned());
+        return Err("both ends must have the same prefix and number of digits".to_owned());
     }
     let number = |digits: &str| {
         digits
@@ -33,10 +33,10 @@ pub fn names(range: &str) -> Result<Vec<String>, String> {
     };
     let (low, high) = (number(from)?, number(to)?);
     if high < low {
-        return Err("the last name comes before the first".to_owned());
+        return Err("the last value is lower than the first".to_owned());
     }
     if high - low >= limits::RANGE_MAX {
-        return Err(format!("a range holds at most {} names", limits::RANGE_MAX));
+        return Err(format!("a range is limited to {} entries", limits::RANGE_MAX));
     }
     let width = from.len();
     Ok((low..=high)

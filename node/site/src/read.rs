@@ -32,8 +32,8 @@ pub(super) const CLUSTER: &[WholeKey] = &[
     WholeKey::texts(
         "service_addresses",
         "[\"192.0.2.10\", \"192.0.2.20\"]",
-        "where phones and trunks find the exchange: free addresses of your network that no machine \
-         has, held by the nodes in turn",
+        "floating IPs that phones and trunks connect to: unused addresses in your network, which \
+         move between nodes",
         |_, site, texts| {
             site.service_addresses = service_addresses(&texts)?;
             Ok(())
@@ -43,18 +43,18 @@ pub(super) const CLUSTER: &[WholeKey] = &[
     WholeKey::word(
         "takeover",
         "\"address\"",
-        "how calls follow when a node dies: `address` moves the service address, `reinvite` sends \
-         phones to another one",
+        "failover mode: `address` moves the service address to another node, `reinvite` redirects \
+         phones to another service address",
         |site| &mut site.takeover,
     ),
 ];
 
 pub(super) const TENANT: &[WholeKey] = &[
-    WholeKey::apart("name", "\"demo\"", "the company whose exchange this is").needed(),
+    WholeKey::apart("name", "\"demo\"", "tenant (company) name").needed(),
     WholeKey::text(
         "domain",
         "\"example.invalid\"",
-        "its SIP domain, which phones may be given as server",
+        "SIP domain, which phones can use as their server",
         |_, site, text| {
             site.domain = domain(&text)?;
             Ok(())
@@ -65,8 +65,8 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::texts(
         "digest",
         "[\"SHA-256\", \"MD5\"]",
-        "how phones may prove their password, in the order offered; many know MD5 alone and refuse \
-         a choice",
+        "digest authentication algorithms, in the order offered; many phones support only MD5 and \
+         reject multiple challenges",
         |_, site, texts| {
             site.digest = digest(&texts)?;
             Ok(())
@@ -76,7 +76,7 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::text(
         "timezone",
         "\"Asia/Shanghai\"",
-        "time zone of opening hours and of the days in reports, as the IANA database names it",
+        "IANA time zone for business hours and reports",
         |_, site, text| {
             site.timezone = hours::zone_named(text)?;
             Ok(())
@@ -87,7 +87,7 @@ pub(super) const TENANT: &[WholeKey] = &[
         "records_days",
         "180",
         1..=limits::RECORDS_DAYS_MAX,
-        "how long call records are kept, in days",
+        "CDR retention period",
         |site| &mut site.records_days,
     ),
     crm::COUNTRY,
@@ -100,8 +100,7 @@ pub(super) const TENANT: &[WholeKey] = &[
     WholeKey::sound(
         "music",
         "\"hold.wav\"",
-        "music for a party on hold in a call that came through no queue; without it that of the \
-         first queue by name that has some",
+        "music on hold for non-queue calls; defaults to that of the first queue, by name, that has music",
         |site| &mut site.music,
     ),
     LISTENING,
@@ -116,13 +115,13 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     ExtensionKey::apart(
         "range",
         "\"1001-1020\"",
-        "one extension or several; their passwords are generated",
+        "extension number or range; passwords are generated",
     ),
     ExtensionKey::apart(
         "file",
         "\"users.csv\"",
-        "a CSV file with the columns `extension` and `password`, and if you like `name` and then \
-         `caller_id`. Without a password there, an extension keeps the one it has, or gets one",
+        "CSV file with the columns `extension` and `password`, optionally followed by `name` and \
+         `caller_id`. An empty password keeps the current one or generates one",
     )
     .instead_of("range"),
     users::NAME,
@@ -130,8 +129,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     ExtensionKey::text(
         "contact",
         "\"sip:{id}@192.0.2.60:5080\"",
-        "address of a fixed device that neither registers nor has a password; `{id}` is the \
-         extension",
+        "SIP URI of a static device, which has no registration or password; `{id}` expands to the extension",
         |_, extension, text| {
             extension.contact = Some(text.value);
             extension.calls_out = None;
@@ -144,8 +142,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
         "qualify_s",
         "30",
         0..=3_600,
-        "how often the phone is asked whether it lives, in seconds; 0 = never. Unless written, the \
-         phones of agents at work are asked",
+        "qualify (SIP OPTIONS) interval; 0 = off. By default, only signed-in agents' phones are qualified",
         |extension| &mut extension.qualify_s,
     )
     .shown(|extension| match extension.qualify_s {
@@ -156,8 +153,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
         "calls_out",
         "4",
         0..=100_000,
-        "calls over trunks at once; no limit for a fixed device unless written. Emergency calls are \
-         not counted",
+        "maximum concurrent outbound calls, excluding emergency calls; static devices are unlimited by default",
         |extension| &mut extension.calls_out,
     )
     .shown(|extension| match extension.calls_out {
@@ -167,8 +163,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     ExtensionKey::own(
         "call_waiting",
         "true",
-        "whether a second call rings while the extension has one. Otherwise callers find it busy, or go \
-         where it forwards such calls",
+        "call waiting. When off, a second call gets busy or follows call forwarding on busy",
         |_, extension, part| {
             if let Some(rings) = part.flag("call_waiting")? {
                 extension.one_call = !rings;
@@ -180,8 +175,8 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     ExtensionKey::text(
         "pickup",
         "\"office\"",
-        "pickup group: its members answer each other's calls with `*8`, and nobody else may. Without a \
-         group anybody of the house may, with `*8` and the extension",
+        "pickup group: only its members can pick up each other's calls, with `*8`. Without a \
+         group, any extension can, with `*8` and the extension number",
         |_, extension, text| {
             checked(&text)?;
             extension.pickup = Some(text.value);
@@ -193,36 +188,36 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
 ];
 
 pub(super) const NUMBER: &[NumberKey] = &[
-    NumberKey::apart("number", "\"4008\"", "what is dialled, or what the carrier sends"),
+    NumberKey::apart("number", "\"4008\"", "internal number, or DID as sent by the carrier"),
     NumberKey::apart(
         "range",
         "\"4100-4199\"",
-        "several that lead to the same target, in which `{id}` is the number. Those that another \
-         section has are left out",
+        "range of numbers with the same target, in which `{id}` expands to the number. Numbers \
+         defined in other sections are skipped",
     )
     .instead_of("number"),
     NumberKey::apart(
         "target",
         "\"queue:main\"",
-        "where it leads: `queue:NAME`, `extension:NUMBER`, `ring_group:NAME`, `menu:NAME`, `flow:NAME`, \
-         `mailbox:NAME`, or `outside:NUMBER` for one that a route takes",
+        "destination: `queue:NAME`, `extension:NUMBER`, `ring_group:NAME`, `menu:NAME`, \
+         `flow:NAME`, `mailbox:NAME`, or `outside:NUMBER` via an outbound route",
     )
     .needed()
     .shown(|number| number.target.to_string()),
     NumberKey::flag(
         "public",
         "true",
-        "whether anybody can call it, also without a password and over no trunk",
+        "whether to accept guest calls (unauthenticated and not from a trunk)",
         |number| &mut number.public,
     ),
     NumberKey::text(
         "greeting",
         "\"hello.wav\"",
-        "played to callers of a queue when they come, until an agent answers",
+        "greeting played on entering the queue; stops when an agent answers",
         |reading, number, text| {
             if !matches!(number.target, Target::Queue(_)) {
-                let next = "remove it, or let the number lead to a queue";
-                return Err(wrong(&text, "heard by callers of this number", next));
+                let next = "remove it, or route the number to a queue";
+                return Err(wrong(&text, "allowed: a greeting requires a queue target", next));
             }
             number.greeting = Some(reading.sound(&text)?);
             Ok(())
@@ -232,7 +227,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
     NumberKey::text(
         "hours",
         "\"office\"",
-        "the name of `[[hours]]`; outside them `closed` holds",
+        "business hours (`[[hours]]`); `closed` applies outside them",
         |reading, number, text| {
             let told = Closed::Told(Default::default());
             number.hours = Some((reading.hours_named(&text)?, told));
@@ -431,7 +426,7 @@ fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Par
     let place = root.place();
     let parts = root.sections(key)?;
     if parts.len() > limits::ENTRIES_MAX {
-        let what = format!("{} entries [[{key}]]", parts.len());
+        let what = format!("too many [[{key}]] sections ({})", parts.len());
         let next = format!("use at most {}", limits::ENTRIES_MAX);
         return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
     }
@@ -462,7 +457,7 @@ impl<'a> Reading<'a> {
     ) -> Result<(), Fault> {
         let mut site = Site::default();
         let missing = |place: String| {
-            let what = "the service addresses are missing";
+            let what = "`service_addresses` is missing";
             let next = "add [cluster] with service_addresses = [\"192.0.2.10\"]";
             Fault::new(code::SITE_VALUE, what, next).at(place)
         };
@@ -482,7 +477,7 @@ impl<'a> Reading<'a> {
         self.noted.section("cluster", None, read);
         let mut tenant = tenant.ok_or_else(|| {
             let next = "add [tenant] with name and domain";
-            Fault::new(code::SITE_VALUE, "the tenant is missing", next).at(place.to_owned())
+            Fault::new(code::SITE_VALUE, "[tenant] is missing", next).at(place.to_owned())
         })?;
         let read = fill(tables::TENANT, self, &mut tenant, &mut site);
         // Trunks ask for it. They must not complain because of another mistake here.
@@ -671,7 +666,7 @@ impl<'a> Reading<'a> {
             return Err(duplicate("extension", number));
         }
         if site.parking.contains_key(&number.value) {
-            return Err(duplicate("parking place", number));
+            return Err(duplicate("parking slot", number));
         }
         if site.room_at(&number.value).is_some() {
             return Err(duplicate("conference room", number));
@@ -685,11 +680,11 @@ impl<'a> Reading<'a> {
             Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
         };
         let bytes = self.attachments.get(&path.value).ok_or_else(|| {
-            let next = "put it there, or correct its name: paths are relative to the site file";
-            fault(format!("the file \"{}\" is missing", path.value), next)
+            let next = "create the file or correct the path, which is relative to the site file";
+            fault(format!("file \"{}\" not found", path.value), next)
         })?;
         if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
-            let what = format!("the file \"{}\" has {} bytes", path.value, bytes.len());
+            let what = format!("file \"{}\" is too large ({} bytes)", path.value, bytes.len());
             return Err(fault(what, "use at most 64 MiB"));
         }
         Ok(bytes)

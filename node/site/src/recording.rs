@@ -15,22 +15,22 @@ const EXAMPLE: &str = "\"on-demand\"";
 pub(super) const NUMBER: NumberKey = NumberKey::word(
     "record",
     EXAMPLE,
-    "whether calls to the number are recorded; `on-demand`: when somebody of the house wants it. See also \
-     [recordings](recording.md)",
+    "[recording policy](../supervisors/call-recording.md#recording-policy) for calls to the \
+     number; with `on-demand`, an internal party starts the recording",
     |number| &mut number.record,
 );
 
 pub(super) const QUEUE: QueueKey = QueueKey::word(
     "record",
     EXAMPLE,
-    "whether its calls are recorded; `on-demand`: when somebody of the house wants it",
+    "recording policy; with `on-demand`, an internal party starts the recording",
     |queue| &mut queue.record,
 );
 
 pub(super) const AGENT: AgentKey = AgentKey::word(
     "record",
     EXAMPLE,
-    "whether the agent's calls are recorded, those of no queue included",
+    "recording policy for the agent's calls, including non-queue calls",
     |agent| &mut agent.record,
 );
 
@@ -38,22 +38,21 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
     "recordings_days",
     "90",
     1..=limits::RECORDS_DAYS_MAX,
-    "how long recordings are kept, in days",
+    "recording retention period",
     |site| &mut site.recordings.days,
 );
 
 pub(super) const NOTICE: WholeKey = WholeKey::sound(
     "recording_notice",
     "\"recorded.wav\"",
-    "what the parties of a call hear before it is recorded; nothing unless written",
+    "announcement played to the parties before recording starts",
     |site| &mut site.recordings.notice,
 );
 
 pub(super) const REFUSE_KEY: WholeKey = WholeKey::text(
     "recording_refuse_key",
     "\"9\"",
-    "the key with which a caller from outside refuses the recording, one digit; `recording_notice` \
-     should name it",
+    "DTMF digit with which an external caller opts out of recording; mention it in `recording_notice`",
     |_, site, text| {
         site.recordings.refuse_key = Some(key_of(&text)?);
         Ok(())
@@ -80,9 +79,9 @@ pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Resu
     let Some((name, _)) = same else {
         return Ok(());
     };
-    let what = format!("`{name}` is also `recording_refuse_key` of the tenant");
+    let what = format!("`{name}` conflicts with the tenant's `recording_refuse_key`");
     let place = part.written(name).unwrap_or_else(|| part.place());
-    Err(Fault::new(code::SITE_VALUE, what, "use two keys").at(place))
+    Err(Fault::new(code::SITE_VALUE, what, "use different digits").at(place))
 }
 
 #[cfg(test)]
@@ -109,11 +108,11 @@ mod tests {
         assert_eq!(site.recordings.refuse_key, Key::parse('9'));
         assert_eq!(site.recordings.days, 90);
         let mistakes = [
-            ("recording_refuse_key = \"9\"\n".to_owned(), "without"),
+            ("recording_refuse_key = \"9\"\n".to_owned(), "requires"),
             (queue.replace("always", "sometimes"), "\"on-demand\""),
             (
                 format!("{notice}{queue}callback_key = \"9\"\n"),
-                "`callback_key` is also",
+                "`callback_key` conflicts with",
             ),
         ];
         for (wrong, words) in mistakes {

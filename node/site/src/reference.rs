@@ -17,21 +17,20 @@ use super::{
     room, script, secret, standing, tables, trunk, webhook, words, workplace,
 };
 
-const HEAD: &str = "# Every key of the site file
+const HEAD: &str = "# Site file reference
 
-The site file says what the exchange does: `strowger site apply FILE` puts it in force on all nodes
-at once, `--dry-run` shows what would change. The examples of all sections together are one valid
-file, so each line can be copied. This page is made from the tables that read the file.
+The site file holds the site configuration. `strowger site apply FILE` applies it to all nodes at once;
+`--dry-run` previews the changes. This page is generated from the parser's key tables, and its examples
+together form one valid site file.
 
-The column *Value* says what can be written. A *text* stands in quotes, as in the example, and a *file* is
-the name of one beside the site file. *Unless written* is what holds without the key.
+In the *Type* column, a *string* is a quoted TOML string and a *file* is a path relative to the site file.
 
-A *sound* is the name of a WAV, FLAC, MP3 or Ogg file (with Vorbis or Opus) of up to half an hour. It is
-played as telephones sound, with one channel and without tones above 4 kHz. In the place of a file,
-`\"say: Welcome to our house.\"` is a text that the exchange [speaks](menus.md#texts).
+An *audio* value names a WAV, FLAC, MP3 or Ogg (Vorbis or Opus) file of up to 30 minutes, played as
+narrowband mono (up to 4 kHz). For [text-to-speech](../operators/text-to-speech.md) (TTS), use
+`\"say: Thank you for calling.\"` instead of a file name.
 ";
 
-/// The whole reference, in Markdown: what `docs/site.md` holds.
+/// The whole reference, in Markdown: what `docs/reference/site-file.md` holds.
 pub fn reference() -> String {
     let mut text = HEAD.to_owned();
     let site = Site::default();
@@ -39,36 +38,36 @@ pub fn reference() -> String {
     section(
         into,
         "[cluster]",
-        "The cluster, seen from outside.",
+        "Service addresses and failover. See [high availability](../operators/high-availability.md).",
         &[read::CLUSTER],
         &site,
     );
     section(
         into,
         "[public]",
-        "A router in front of all service addresses. Leave it out where carriers reach these. See also \
-         [behind one public address](trunks.md#behind-one-public-address).",
+        "A NAT router in front of all service addresses. Omit it if carriers reach them directly. \
+         See [NAT](../operators/nat.md).",
         &[public::PUBLIC],
         &Public::default(),
     );
     section(
         into,
         "[tenant]",
-        "The company whose exchange this is.",
+        "Company-wide settings.",
         tables::TENANT,
         &site,
     );
     section(
         into,
         "[[extension]]",
-        "Phones of the house and who may use them.",
+        "Extensions and their credentials. See [extensions](../operators/extensions.md).",
         tables::EXTENSION,
         &ExtensionSpec::default(),
     );
     section(
         into,
         "[[number]]",
-        "Further numbers, inside and outside. See also [opening hours](hours.md).",
+        "DIDs and internal numbers. See also [business hours](../operators/business-hours.md).",
         &[read::NUMBER],
         &NumberSpec {
             target: Target::Queue("main".into()),
@@ -81,108 +80,106 @@ pub fn reference() -> String {
     section(
         into,
         "[[park]]",
-        "Parking places: pass a caller on to one, and dial it at another phone to go on. See also \
-         [what a phone can do to a call](calls.md).",
+        "Parking slots: transfer a call to a slot, then dial the slot from another phone to \
+         retrieve it. See [call parking](../operators/call-features.md#call-parking).",
         &[parking::PARK],
         &ParkSpec::default(),
     );
     section(
         into,
         "[[room]]",
-        "Conference rooms: all who dial the number of one talk with each other. See also \
-         [several people in one call](calls.md#several-people-in-one-call).",
+        "Dial-in conference rooms. See [conferences](../operators/conferences.md#conference-rooms).",
         &[room::ROOM],
         &RoomSpec::default(),
     );
     section(
         into,
         "[[queue]]",
-        "Callers who wait for an agent. See also [who is offered which caller](dispatch.md) and \
-         [what callers hear](queues.md).",
+        "Call queues. See [queues](../supervisors/queues.md) and [ACD routing](../supervisors/acd-routing.md).",
         tables::QUEUE,
         &QueueSpec::default(),
     );
-    into.push_str("\nA step of `relax`:\n");
+    into.push_str("\nEach entry in `relax`:\n");
     table(into, &[centre::STEP], &RelaxStep::default());
     section(
         into,
         "[[client]]",
-        "Companies for which the agents answer calls. See also [client companies](clients.md).",
+        "An outsourcer's client companies. See [clients](../supervisors/clients.md).",
         tables::CLIENT,
         &ClientSpec::default(),
     );
-    into.push_str("\nA price of `price`:\n");
+    into.push_str("\nEach entry in `price`:\n");
     table(into, &[price::PRICE], &price::Price::default());
     section(
         into,
         "[[ring_group]]",
-        "Extensions that ring for one number. See also [calls](calls.md#ring-groups).",
+        "Extensions that ring for one number. See [ring groups](../operators/call-features.md#ring-groups).",
         &[ring_group::RING_GROUP],
         &RingGroupSpec::default(),
     );
     section(
         into,
         "[[menu]]",
-        "A prompt, and keys that lead on. See also [menus and flows](menus.md).",
+        "IVR menus (auto attendants). See [IVR](../operators/ivr.md).",
         &[script::MENU],
         &MenuSpec::default(),
     );
     section(
         into,
         "[[flow]]",
-        "Questions and decisions before a call goes on. See also [menus and flows](menus.md#flows).",
+        "IVR flows, which collect input and branch before routing a call. See [flows](../operators/ivr.md#flows).",
         &[script::FLOW],
         &FlowSpec::default(),
     );
     into.push_str(
-        "\nA step of `steps` does one thing. It has `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, \
-         `look_up` or `go`:\n",
+        "\n\
+         Each entry in `steps` has one action (`play`, `say`, `ask`, `record`, `when`, `hours`, \
+         `set`, `look_up` or `go`):\n",
     );
     let steps = &[script::STEP, script::record::KEYS];
     table(into, steps, &script::Draft::default());
     section(
         into,
         "[[language]]",
-        "A language whose voices read no dates and times, or with recordings of your own for its words. See also \
-         [words of your own](languages.md).",
+        "Custom prompt languages, to add date and time playback or use your own recordings. See \
+         [prompt languages](../operators/prompt-languages.md).",
         &[language::LANGUAGE],
         &(),
     );
     section(
         into,
         "[[flow_test]]",
-        "An imaginary caller, to test menus and flows. If the caller comes elsewhere, the site is refused. See also \
-         [tests in the site](menus.md#tests-in-the-site).",
+        "IVR tests with a simulated caller. The site file is rejected if a test fails. See \
+         [testing](../operators/ivr.md#testing).",
         &[flow_test::FLOW_TEST],
         &flow_test::FlowTest::default(),
     );
     section(
         into,
         "[[look_up]]",
-        "Where flows look something up while a caller waits. See also [enquiries](enquiries.md).",
+        "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
         &[look_up::LOOK_UP],
         &LookUpSpec::default(),
     );
     section(
         into,
         "[[copy]]",
-        "Tables of customers that the exchange copies by itself. See also \
-         [enquiries](enquiries.md#by-periodic-copy).",
+        "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).",
         &[copy::COPY],
         &CopySpec::default(),
     );
     section(
         into,
         "[[crm]]",
-        "Customers who stay in a company's own system: it tells who calls, and gets each call. See also \
-         [enquiries](enquiries.md#customers-who-stay-in-your-own-system).",
+        "Caller identification from an external CRM, and call write-back. See [external \
+         CRM](../integrators/external-crm.md).",
         &[own_crm::CRM],
         &CrmSpec::default(),
     );
     section(
         into,
         "[[mailbox]]",
-        "Where callers leave messages. See also [mailboxes](mailboxes.md).",
+        "Voicemail boxes. See [voicemail](../operators/voicemail.md).",
         &[mailbox::MAILBOX],
         &MailboxSpec::of(MailboxOwner::Extension("1001".into())),
     );
@@ -190,14 +187,14 @@ pub fn reference() -> String {
     section(
         into,
         "[[report]]",
-        "Reports that the exchange writes by itself. See also [reports](reports.md#reports-by-themselves).",
+        "Scheduled reports. See [reports](../supervisors/reports.md#scheduled-reports).",
         &[report::REPORT],
         &ReportSpec::default(),
     );
     section(
         into,
         "[[webhook]]",
-        "Other programs that are told what happens. See also [webhooks](webhooks.md).",
+        "Event delivery over HTTP. See [webhooks](../integrators/webhooks.md).",
         &[webhook::WEBHOOK],
         &WebhookSpec::default(),
     );
@@ -205,49 +202,49 @@ pub fn reference() -> String {
     section(
         into,
         "[[agent]]",
-        "People who take calls.",
+        "Agents, with their queues and skills.",
         &[centre::AGENT],
         &agent,
     );
     section(
         into,
         "[[skill]]",
-        "Skills that agents may have. Without any such section each agent's are taken as they are.",
+        "Valid agent skills. If none are declared, any skill name is accepted.",
         &[centre::SKILL],
         &(),
     );
     section(
         into,
         "[[team]]",
-        "Teams, in the same way.",
+        "Valid teams. If none are declared, any team name is accepted.",
         &[centre::TEAM],
         &(),
     );
     section(
         into,
         "[[pause]]",
-        "Reasons for a pause. When there are any, agents must give one.",
+        "Not ready reason codes. If any are defined, agents must choose one.",
         &[centre::PAUSE],
         &PauseSpec::default(),
     );
     section(
         into,
         "[[hours]]",
-        "Opening hours. Days that are left out are closed. See also [opening hours](hours.md).",
+        "Weekly schedules; omitted days are closed. See [business hours](../operators/business-hours.md).",
         &[hours::HOURS],
         &HoursSpec::default(),
     );
     section(
         into,
         "[[holiday]]",
-        "Days that differ.",
+        "Holidays and other exceptions to business hours.",
         &[hours::HOLIDAY],
         &(),
     );
     section(
         into,
         "[[trunk]]",
-        "Lines to carriers and other exchanges. See also [trunks](trunks.md).",
+        "Trunks to carriers and other PBXs. See [SIP trunks](../operators/sip-trunks.md).",
         tables::TRUNK,
         &TrunkSpec::default(),
     );
@@ -255,14 +252,14 @@ pub fn reference() -> String {
     section(
         into,
         "[[route]]",
-        "Which numbers take which trunk.",
+        "Outbound routes. See [outbound routing](../operators/outbound-routing.md).",
         &[trunk::ROUTE],
         &route,
     );
     section(
         into,
         "[[rate]]",
-        "What calls outside cost, for limits of money. See also [limits](limits.md#money).",
+        "Outbound call rates, used for [spending limits](../operators/toll-fraud.md#minute-and-spending-limits).",
         &[limit::RATE],
         &RateSpec::default(),
     );
@@ -270,30 +267,29 @@ pub fn reference() -> String {
     section(
         into,
         "[provisioning]",
-        "Phones that set themselves up. See also [phones](phones.md#phones-set-themselves-up).",
+        "Phone auto-provisioning. See [provisioning](../operators/provisioning.md).",
         &[provisioning::PROVISIONING],
         &Provisioning::default(),
     );
     section(
         into,
         "[[phone_model]]",
-        "Templates of your own for such phones.",
+        "Custom [provisioning templates](../operators/provisioning.md#custom-templates).",
         &[provisioning::PHONE_MODEL],
         &(),
     );
     section(
         into,
         "[codes]",
-        "What phones dial to forward their calls, and to pass them on. An empty text switches a code \
-         off. See also [calls](calls.md#forwarding).",
+        "Feature codes; an empty string disables a code. See [call features](../operators/call-features.md).",
         &[codes::CODES],
         &Codes::default(),
     );
     section(
         into,
         "[privacy]",
-        "How much of people outside each role is shown. See also \
-         [privacy](retention.md#numbers-that-not-everybody-sees).",
+        "Masking of external numbers and names by role. See [number \
+         masking](../operators/gdpr.md#number-masking).",
         &[privacy::PRIVACY],
         &Privacy::default(),
     );
@@ -305,49 +301,50 @@ fn customers(into: &mut String) {
     section(
         into,
         "[[tier]]",
-        "How the customers of a tier are served. See also [segments](segments.md#service-by-worth).",
+        "Queue treatment by customer tier. See [VIP tiers](../supervisors/segments.md#vip-tiers).",
         &[standing::TIER],
         &standing::Tier::default(),
     );
     section(
         into,
         "[[field]]",
-        "What you want to know of customers. See also [customers](customers.md#fields).",
+        "Custom customer fields. See [fields](../supervisors/customers.md#fields).",
         &[kinds::FIELD],
         &FieldSpec::default(),
     );
     section(
         into,
         "[[kind]]",
-        "Things you keep records of, beside customers. See also [customers](customers.md#records).",
+        "Custom record types. See [record types](../supervisors/customers.md#record-types).",
         &[kinds::KIND],
         &KindSpec::default(),
     );
     section(
         into,
         "[[case]]",
-        "Things for which customers wait, such as the answer to a complaint. See also [cases](cases.md).",
+        "Case types, such as complaints. See [cases](../supervisors/cases.md).",
         &[cases::CASE],
         &CaseSpec::default(),
     );
     section(
         into,
         "[[value]]",
-        "What a customer is worth to you. See also [segments](segments.md#values).",
+        "Per-customer metrics, such as total spend. See [computed \
+         values](../supervisors/segments.md#computed-values).",
         &[standing::VALUE],
         &ValueSpec::default(),
     );
     section(
         into,
         "[[segment]]",
-        "Customers who have something in common. See also [segments](segments.md).",
+        "Customer segments. See [segments](../supervisors/segments.md).",
         &[standing::SEGMENT],
         &SegmentSpec::default(),
     );
     section(
         into,
         "[[campaign]]",
-        "Lists of calls that agents make. See also [campaigns](campaigns.md).",
+        "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
         &[campaign::CAMPAIGN],
         &CampaignSpec::default(),
     );
@@ -358,40 +355,40 @@ fn workplace(into: &mut String) {
     section(
         into,
         "[[outcome]]",
-        "How talks end, for agents to choose from. See also [agents](agents.md#outcomes).",
+        "Call outcomes (disposition codes). See [outcomes](../supervisors/outcomes.md).",
         &[workplace::OUTCOME],
         &(),
     );
     section(
         into,
         "[[script]]",
-        "What agents say in a talk. See also [agents](agents.md#scripts-and-usual-questions).",
+        "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
         &[workplace::GUIDE],
         &GuideSpec::default(),
     );
     into.push_str(
-        "\nA step of `steps`. Each of its `choices` has a `label` and, in `go`, the step that follows:\n",
+        "\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n",
     );
     table(into, &[workplace::GUIDE_STEP], &GuideStep::default());
     section(
         into,
         "[[faq]]",
-        "Usual questions with their answers, which agents search.",
+        "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.",
         &[workplace::FAQ],
         &(),
     );
     section(
         into,
         "[[secret]]",
-        "Secret digits for which agents can ask in a talk, such as the number of a card. See also \
-         [agents](agents.md#secret-digits).",
+        "Sensitive input, such as a card number, that agents can request during a call. See \
+         [secure DTMF capture](../supervisors/secure-dtmf.md).",
         &[secret::SECRET],
         &SecretSpec::default(),
     );
     section(
         into,
         "[[city]]",
-        "Cities of numbers, beside the large ones of China and Germany that the exchange knows.",
+        "City names by number prefix. Major cities in China and Germany are built in.",
         &[workplace::CITY],
         &(),
     );
@@ -414,7 +411,7 @@ fn section<S: Clone>(
         };
         text.push_str(&format!("{or}{} = {}\n", key.name, key.example));
     }
-    text.push_str("```\n\n| Key | Value | Unless written | Meaning |\n|---|---|---|---|\n");
+    text.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
     for key in keys.iter().copied().flatten() {
         let (form, without) = (key.form(usual), unless_written(keys, key, usual));
         row(text, key.name, &[&form, &without, key.meaning]);
@@ -424,7 +421,7 @@ fn section<S: Clone>(
 /// The keys of a part of a value, such as a step, each with its example.
 fn table<S: Clone>(text: &mut String, keys: &[&[SiteKey<S>]], usual: &S) {
     text.push_str(
-        "\n| Key | Value | Unless written | Example | Meaning |\n|---|---|---|---|---|\n",
+        "\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n",
     );
     for key in keys.iter().copied().flatten() {
         let example = format!("`{} = {}`", key.name, key.example);
@@ -444,10 +441,10 @@ fn unless_written<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, usual: &S)
     let others = others(keys, key.name);
     if !others.is_empty() {
         let others: Vec<String> = others.iter().map(|other| format!("`{other}`")).collect();
-        return format!("{} must be there", words::either(&others));
+        return format!("required unless {} is set", words::either(&others));
     }
     match key.show(usual) {
-        _ if key.needed => "must be there".to_owned(),
+        _ if key.needed => "required".to_owned(),
         Some(shown) if !shown.is_empty() => shown,
         _ => "none".to_owned(),
     }
@@ -498,14 +495,14 @@ pub(super) mod tests {
 
     #[test]
     fn the_page_is_made_from_the_tables() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/site.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/site-file.md");
         if std::env::var_os("STROWGER_RECORD").is_some() {
             std::fs::write(path, reference()).expect("the repository is writable");
         }
         let page = std::fs::read_to_string(path).expect("the page");
         assert!(
             page == reference(),
-            "docs/site.md is old: STROWGER_RECORD=1 cargo test -p strowger-site the_page_is_made"
+            "the page is stale: STROWGER_RECORD=1 cargo test -p strowger-site the_page_is_made"
         );
     }
 

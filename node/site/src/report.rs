@@ -13,38 +13,37 @@ use crate::limits;
 type ReportKey = SiteKey<ReportSpec>;
 
 pub(super) const REPORT: &[ReportKey] = &[
-    ReportKey::apart("name", "\"daily\"", "its name, with which its files begin").needed(),
+    ReportKey::apart("name", "\"daily\"", "report name, used as the file name prefix").needed(),
     ReportKey::word(
         "of",
         "\"queue\"",
-        "what it is about: the figures of each `queue`, `agent`, `team`, `client` or of the whole \
-         `tenant`, the record of each call (`calls`), or the [monthly statement](statements.md) of a \
-         client company (`statement`): a page to print, and a sheet for Excel",
+        "report type: statistics by `queue`, `agent`, `team`, `client` or `tenant`; CDRs \
+         (`calls`); or a client's [monthly statement](../supervisors/statements.md) \
+         (`statement`), as a printable page and an Excel workbook",
         |report| &mut report.of,
     ),
     ReportKey::word(
         "by",
         "\"hour\"",
-        "length of the intervals, each of which gets a line: `quarter` of an hour, `hour`, `day`, or \
-         `whole` for one line",
+        "interval per row: `quarter` (15 minutes), `hour`, `day`, or `whole` for a single row",
         |report| &mut report.by,
     ),
     ReportKey::word(
         "every",
         "\"day\"",
-        "when it is written: after each `day` or `month`, of which it tells",
+        "reporting period; the report runs after each `day` or `month`",
         |report| &mut report.every,
     ),
     ReportKey::word(
         "format",
         "\"xlsx\"",
-        "the form of its files: `xlsx` for Excel, or `csv`",
+        "file format: `xlsx` (Excel) or `csv`",
         |report| &mut report.format,
     ),
     ReportKey::text(
         "client",
         "\"acme\"",
-        "tells only of this client company",
+        "restricts the report to this client",
         |reading, report, text| {
             report.client = Some(reading.client_named(&text)?);
             Ok(())
@@ -54,12 +53,12 @@ pub(super) const REPORT: &[ReportKey] = &[
     ReportKey::text(
         "folder",
         "\"acme\"",
-        "where the files stay: a folder below `reports` in the data folder of the node that writes them",
+        "output directory, under `reports` in the data directory of the node that runs the report",
         |_, report, text| {
             checked(&text)?;
             if text.value.starts_with('.') {
-                let next = "write a name such as \"acme\"";
-                return Err(wrong(&text, "a folder for reports", next));
+                let next = "use a name such as \"acme\"";
+                return Err(wrong(&text, "a valid report directory name", next));
             }
             report.folder = Some(text.value);
             Ok(())
@@ -69,16 +68,17 @@ pub(super) const REPORT: &[ReportKey] = &[
     ReportKey::texts(
         "email",
         "[\"boss@example.com\"]",
-        "who gets it by e-mail; the node file says [over which mail server](mailboxes.md#by-e-mail)",
+        "e-mail recipients; the [SMTP server](../operators/voicemail.md#voicemail-to-e-mail) is \
+         set in the node file",
         |_, report, texts| {
             for text in texts {
                 if !mail_server::is_address(&text.value) {
-                    let next = "write such as \"boss@example.com\"";
-                    return Err(wrong(&text, "an address for e-mail", next));
+                    let next = "use a value such as \"boss@example.com\"";
+                    return Err(wrong(&text, "a valid e-mail address", next));
                 }
                 if report.email.len() >= limits::REPORT_READERS_MAX {
                     let next = format!("use at most {}", limits::REPORT_READERS_MAX);
-                    let fault = Fault::new(code::SITE_VALUE, "too many addresses", next);
+                    let fault = Fault::new(code::SITE_VALUE, "too many recipients", next);
                     return Err(fault.at(text.place));
                 }
                 report.email.push(text.value);
@@ -90,8 +90,7 @@ pub(super) const REPORT: &[ReportKey] = &[
     ReportKey::word(
         "shows",
         "\"full\"",
-        "what the records of calls (`calls`) tell of people outside: `full`; `last 4` for the last four \
-         digits of numbers; `none` for no digit",
+        "external numbers in CDRs (`calls`): `full`, `last 4` (last four digits) or `none`",
         |report| &mut report.shows,
     ),
 ];
@@ -103,13 +102,13 @@ impl Reading<'_> {
         fill(&[REPORT], self, &mut part, &mut spec)?;
         let name = named(&mut part, "name")?;
         if spec.folder.is_none() && spec.email.is_empty() {
-            let what = format!("the report {} goes nowhere", name.value);
+            let what = format!("report {} has no destination", name.value);
             let next = "add folder = \"reports\" or email = [\"boss@example.com\"]";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place));
         }
         if spec.client.is_some() && matches!(spec.of, ReportOf::Team | ReportOf::Tenant) {
-            let what = "figures of teams and of the whole tenant belong to no client company";
-            let next = "write of = \"client\", or leave the key client out";
+            let what = "team and tenant statistics cannot be filtered by client";
+            let next = "set of = \"client\", or remove `client`";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place));
         }
         if spec.of == ReportOf::Statement {
@@ -131,26 +130,26 @@ impl Reading<'_> {
             Err(fault.at(part.place()))
         };
         if spec.client.is_none() {
-            let what = "a report with statements names no client company";
+            let what = "a statement report requires `client`";
             return fault(what, "add client = \"acme\"");
         }
         if part.written("every").is_some() && spec.every != ReportEvery::Month {
-            let next = "write every = \"month\", or leave the key out";
-            return fault("a statement tells of a month", next);
+            let next = "set every = \"month\", or remove `every`";
+            return fault("statements are always monthly", next);
         }
         if ["by", "format"]
             .iter()
             .any(|key| part.written(key).is_some())
         {
-            let next = "leave the keys by and format out";
-            return fault("a statement is always a page and a sheet for Excel", next);
+            let next = "remove `by` and `format`";
+            return fault("statements have a fixed format: a printable page and an Excel workbook", next);
         }
         if self.read.site.records_days < limits::STATEMENT_RECORDS_DAYS {
             let next = format!(
                 "set records_days in [tenant] to {} or more",
                 limits::STATEMENT_RECORDS_DAYS
             );
-            return fault("call records are deleted before a month is counted", &next);
+            return fault("CDR retention is too short for monthly statements", &next);
         }
         (spec.every, spec.by) = (ReportEvery::Month, ReportBy::Whole);
         Ok(())

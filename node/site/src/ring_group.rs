@@ -13,16 +13,16 @@ use super::words;
 type GroupKey = SiteKey<RingGroupSpec>;
 
 pub(super) const RING_GROUP: &[GroupKey] = &[
-    GroupKey::apart("name", "\"office\"", "its name, for `ring_group:NAME`").needed(),
+    GroupKey::apart("name", "\"office\"", "group name, referenced as `ring_group:NAME`").needed(),
     GroupKey::apart(
         "numbers",
         "[\"600\"]",
-        "what phones of the house and callers over trunks dial to reach it",
+        "the group's numbers, reachable from extensions and trunks",
     ),
     GroupKey::texts(
         "members",
         "[\"1001\"]",
-        "the extensions that ring; `1001-1005` stands for several",
+        "member extensions or ranges, such as `1001-1005`",
         |reading, group, texts| {
             for text in &texts {
                 for name in names(text)? {
@@ -38,7 +38,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
                 }
                 if group.members.len() > RING_GROUP_MEMBERS {
                     let what = format!("a ring group has more than {RING_GROUP_MEMBERS} members");
-                    let next = "use a queue, whose agents sign in and out";
+                    let next = "use a queue instead";
                     return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
                 }
             }
@@ -50,21 +50,20 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
     GroupKey::word(
         "ring",
         "\"all\"",
-        "how they ring: `all` at once, or `in_turn`, in the order written",
+        "ring strategy: `all` (simultaneous) or `in_turn` (sequential, in the order listed)",
         |group| &mut group.ring,
     ),
     GroupKey::seconds(
         "ring_s",
         "20",
         1..=300,
-        "how long they ring together, or each of them in turn",
+        "ring timeout; per member with `in_turn`",
         |group| &mut group.ring_ms,
     ),
     GroupKey::text(
         "otherwise",
         "\"queue:main\"",
-        "where the call goes if nobody answers: what `target` of a number may be. Without this key the \
-         call ends",
+        "no-answer destination: any number `target`. By default, the call ends",
         |reading, group, text| {
             group.otherwise = Some(reading.target(&text)?);
             Ok(())
@@ -111,10 +110,10 @@ impl Reading<'_> {
         };
         let names: Vec<&str> = way.iter().map(GroupName::as_str).collect();
         let what = format!(
-            "calls would go from ring group to ring group: {}",
+            "routing loop between ring groups: {}",
             names.join(" → ")
         );
-        let next = "let one of them lead elsewhere, or end the call";
+        let next = "change or remove `otherwise` in one of them";
         let mut groups = self.groups.iter();
         let place = groups.find(|group| Some(&*group.value) == names.first().copied());
         let place = place.map(|group| group.place.clone());
@@ -162,10 +161,10 @@ mod tests {
             (
                 "otherwise = \"ring_group:b\"",
                 11,
-                "ring group to ring group",
+                "loop between ring groups",
             ),
             ("otherwise = \"ring_group:c\"", 14, "unknown ring_group"),
-            ("numbers = [\"1001\"]", 14, "is there already"),
+            ("numbers = [\"1001\"]", 14, "already exists"),
             ("ring = \"twice\"", 14, "\"in_turn\""),
         ] {
             let text = format!("{SITE}{}", group("b", rest));

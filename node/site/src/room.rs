@@ -20,13 +20,13 @@ pub(super) const ROOM: &[RoomKey] = &[
     RoomKey::apart(
         "number",
         "\"7000\"",
-        "the room: phones of the house and callers over trunks dial it",
+        "room number, reachable from extensions and trunks",
     )
     .needed(),
     RoomKey::texts(
         "numbers",
         "[\"7001\"]",
-        "further numbers that lead there, such as one that a carrier sends",
+        "additional numbers, such as a DID",
         |_, room, texts| {
             let numbers = texts.into_iter().map(numbered);
             let numbers = numbers.map(|number| number.map(|number| number.value));
@@ -38,12 +38,11 @@ pub(super) const ROOM: &[RoomKey] = &[
     RoomKey::text(
         "pin",
         "\"1234\"",
-        "the keys that everybody has to type before entering, 1 to 12 digits. After three wrong ones the exchange \
-         hangs up",
+        "entry PIN, 1 to 12 digits. The call is disconnected after three failed attempts",
         |_, room, text| {
             let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(&text, "a PIN", "write 1 to 12 digits, such as \"1234\""));
+                return Err(wrong(&text, "a valid PIN", "use 1 to 12 digits, such as \"1234\""));
             }
             room.pin = Some(text.value);
             Ok(())
@@ -53,33 +52,34 @@ pub(super) const ROOM: &[RoomKey] = &[
     RoomKey::sound(
         "greeting",
         "\"hello.wav\"",
-        "asks for the PIN; without it the exchange does",
+        "PIN prompt; defaults to the system prompt",
         |room| &mut room.greeting,
     )
     .needs("pin"),
     RoomKey::word(
         "language",
         "\"en\"",
-        "language of what the exchange says itself to those who want to enter",
+        "system prompt language",
         |room| &mut room.language,
     ),
     RoomKey::flag(
         "tones",
         "true",
-        "whether those inside hear a tone when somebody comes or goes",
+        "whether to play join and leave tones",
         |room| &mut room.tones,
     ),
     RoomKey::number(
         "people",
         "20",
         2..=CONFERENCE_PARTIES as u64,
-        "how many may be inside at once; others are told that the room is full",
+        "maximum participants; further callers hear that the room is full",
         |room| &mut room.people,
     ),
     RoomKey::flag(
         "personal",
         "false",
-        "whether each extension has a room of its own at this number, for the conference button of phones",
+        "whether each extension gets its own room at this number, for the phone's conference key \
+         (network conference)",
         |room| &mut room.personal,
     ),
 ];
@@ -91,8 +91,8 @@ impl Reading<'_> {
         fill(&[ROOM], self, &mut part, &mut spec)?;
         if let Some(place) = part.written("pin").filter(|_| spec.personal) {
             // A caller whom the button of a phone brings there does not know it.
-            let what = "a room with `personal` has no `pin`";
-            let next = "remove one of the two; only its own extension lets others in";
+            let what = "a `personal` room cannot have a `pin`";
+            let next = "remove one of the two; only the room's owner can add participants";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
         }
         let number = numbered(part.required("number")?)?;
@@ -130,7 +130,7 @@ impl Reading<'_> {
             .contains_key(&Extension::from(&*number.value));
         let taken = [
             ("extension", is_extension),
-            ("parking place", site.parking.contains_key(&number.value)),
+            ("parking slot", site.parking.contains_key(&number.value)),
             ("conference room", site.room_at(&number.value).is_some()),
         ];
         match taken.into_iter().find(|(_, is_taken)| *is_taken) {
@@ -173,11 +173,11 @@ mod tests {
     #[test]
     fn mistakes_in_rooms_are_told_with_their_line() {
         for (rest, line, words) in [
-            ("pin = \"12a4\"", 11, "is not a PIN"),
+            ("pin = \"12a4\"", 11, "is not a valid PIN"),
             ("people = 21", 11, "20"),
-            ("language = \"fr\"", 11, "not possible for `language`"),
-            ("greeting = \"hello.wav\"", 11, "says nothing without `pin`"),
-            ("pin = \"1\"\npersonal = true", 11, "has no `pin`"),
+            ("language = \"fr\"", 11, "not a valid value for `language`"),
+            ("greeting = \"hello.wav\"", 11, "requires `pin`"),
+            ("pin = \"1\"\npersonal = true", 11, "cannot have a `pin`"),
             ("[[room]]\nnumber = \"1002\"", 12, "extension 1002"),
             ("[[room]]\nnumber = \"4900\"", 12, "conference room 4900"),
             (

@@ -20,12 +20,12 @@ use crate::limits;
 pub(super) const VOICE: WholeKey = WholeKey::text(
     "voice",
     "\"en-gb\"",
-    "the voice of texts that the exchange speaks, as espeak-ng names it (`espeak-ng --voices`). Unless \
-     written, it is `en-us`, and for Chinese `cmn-latn-pinyin`. See also [texts](menus.md#texts)",
+    "[TTS](../operators/text-to-speech.md) voice, as listed by `espeak-ng --voices`. Defaults to \
+     `en-us`, or `cmn-latn-pinyin` for Chinese",
     |reading, site, text| {
         if !is_voice(&text.value) {
-            let next = "write a name such as \"en-gb\" or \"de\"";
-            return Err(wrong(&text, "a voice", next));
+            let next = "use a name such as \"en-gb\" or \"de\"";
+            return Err(wrong(&text, "a valid TTS voice name", next));
         }
         reading.voice = Some(text.value.clone());
         site.voice = Some(text.value);
@@ -79,7 +79,7 @@ fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
     let (name, word) = written.split_once(':').unwrap_or((written, "text"));
     let (name, word) = (name.trim(), word.trim());
     if let Err(why) = check_name(name) {
-        return Err((why, "write such as {order} or {total:money}".to_owned()));
+        return Err((why, "use a variable such as {order} or {total:money}".to_owned()));
     }
     let all = ValueKind::WORDS.map(|(word, _)| word);
     let kind = ValueKind::parse(word).ok_or_else(|| {
@@ -87,7 +87,7 @@ fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("use {}", all.join(", ")),
         };
-        (format!("`{word}` is no way to say a value"), next)
+        (format!("unknown variable format `{word}`"), next)
     })?;
     Ok((name.to_owned(), kind))
 }
@@ -99,8 +99,8 @@ fn readable(name: &str, kind: ValueKind) -> Result<(), (String, String)> {
     }
     let word = ValueKind::WORDS.into_iter().find(|(_, one)| *one == kind);
     let word = word.map_or("text", |(word, _)| word);
-    let what = format!("the language of this voice has no recorded words for `{word}`");
-    let next = format!("write {{{name}}}, or add a [[language]] with its words");
+    let what = format!("this voice's language has no prompts for the `{word}` format");
+    let next = format!("use {{{name}}}, or add a [[language]] that supports it");
     Err((what, next))
 }
 
@@ -121,7 +121,7 @@ impl Reading<'_> {
         let said = said.map_err(|why| fault(why.fault(&utterance.text)))?;
         let others = self.read.blobs.values().map(Vec::len).sum();
         check_room(others, said.wav.len())
-            .map_err(|why| fault(Fault::new(code::SITE_SOUND, why, "use shorter texts")))?;
+            .map_err(|why| fault(Fault::new(code::SITE_SOUND, why, "shorten the TTS prompts")))?;
         let ms = Clip::from_wav(&said.wav).map_or(0, |clip| clip.duration_ms());
         let id = BlobId(*blake3::hash(&said.wav).as_bytes());
         self.spoken.insert(said.speech, id);
@@ -134,8 +134,8 @@ impl Reading<'_> {
     pub(super) fn said_alone(&mut self, text: &str, place: &str) -> Result<(BlobId, u64), Fault> {
         check_length(text, place)?;
         if text.contains(['{', '}']) {
-            let what = "only texts of menus and flows have values";
-            let next = "remove the braces, or let the number lead to a [[menu]] or [[flow]]";
+            let what = "variables are only allowed in IVR menu and flow prompts";
+            let next = "remove the braces, or route the number to a [[menu]] or [[flow]]";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
         }
         let utterance = Utterance::new(self.voice.as_deref(), text);
@@ -151,8 +151,8 @@ impl Reading<'_> {
         let whole = Utterance::new(self.voice.as_deref(), &text.value);
         let language = whole.language();
         let written = parts(&text.value).ok_or_else(|| {
-            let what = "a brace in this text lacks the other one".to_owned();
-            fault((what, "write values such as {order}".to_owned()))
+            let what = "unmatched brace in TTS text".to_owned();
+            fault((what, "enclose variables in braces, such as {order}".to_owned()))
         })?;
         let (mut parts, mut has_own) = (Vec::with_capacity(written.len()), false);
         for part in written {
@@ -208,11 +208,11 @@ fn check_length(text: &str, place: &str) -> Result<(), Fault> {
         return Ok(());
     }
     let what = if is_said {
-        "this text is too long to be spoken"
+        "TTS text is too long"
     } else {
-        "this text says nothing"
+        "TTS text contains no words"
     };
-    let next = format!("write a sentence, of at most {most} letters");
+    let next = format!("use a sentence of at most {most} characters");
     Err(Fault::new(code::SITE_VALUE, what, next).at(place))
 }
 

@@ -15,23 +15,23 @@ pub fn check(address: &str) -> Result<(), String> {
     let rest = ["https://", "http://"];
     let rest = rest.iter().find_map(|scheme| address.strip_prefix(*scheme));
     let Some(rest) = rest else {
-        return Err("does not begin with https:// or http://".to_owned());
+        return Err("must start with https:// or http://".to_owned());
     };
     let is_plain = |letter: char| letter.is_ascii_graphic() && !"\"<>\\^`|".contains(letter);
     if !address.chars().all(is_plain) {
-        return Err("has letters that an address cannot have".to_owned());
+        return Err("contains invalid characters".to_owned());
     }
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
     if host.is_empty() || host.contains(['{', '}', '@']) {
-        return Err("names no host of its own".to_owned());
+        return Err("must have a literal host name".to_owned());
     }
     let mut rest = address;
     while let Some((_, behind)) = rest.split_once(['{', '}']) {
         let Some((name, after)) = behind.split_once('}') else {
-            return Err("has a brace without the other".to_owned());
+            return Err("has an unmatched brace".to_owned());
         };
         if !NAMES.contains(&name) {
-            return Err(format!("has an unknown name {{{name}}}"));
+            return Err(format!("has an unknown placeholder {{{name}}}"));
         }
         rest = after;
     }

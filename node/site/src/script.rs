@@ -32,11 +32,11 @@ type DraftKey = SiteKey<Draft>;
 const OTHERWISE: &str = "\"queue:main\"";
 
 pub(super) const MENU: &[MenuKey] = &[
-    MenuKey::apart("name", "\"main\"", "its name, for `menu:NAME`").needed(),
+    MenuKey::apart("name", "\"main\"", "menu name, referenced as `menu:NAME`").needed(),
     MenuKey::text(
         "play",
         "\"hello.wav\"",
-        "what callers hear: the choices they have",
+        "menu prompt",
         |reading, menu, text| {
             menu.prompt = reading.prompt(&text)?;
             Ok(())
@@ -46,7 +46,7 @@ pub(super) const MENU: &[MenuKey] = &[
     MenuKey::text(
         "say",
         "\"For orders press 1.\"",
-        "a text that is spoken instead; see also [texts](menus.md#texts)",
+        "[TTS](../operators/text-to-speech.md) prompt, instead of an audio file",
         |reading, menu, text| {
             menu.prompt = reading.spoken_prompt(&text)?;
             Ok(())
@@ -57,8 +57,8 @@ pub(super) const MENU: &[MenuKey] = &[
     MenuKey::own(
         "keys",
         "{1 = \"queue:main\", 9 = \"repeat\"}",
-        "where each key leads: what `target` of a number may be, `repeat`, `back` (to the menu or flow \
-         from which the caller came), or `hang_up`",
+        "destination for each DTMF digit: any number `target`, `repeat`, `back` (to the previous \
+         menu or flow) or `hang_up`",
         |reading, menu, part| {
             menu.keys = reading.choices(part)?;
             Ok(())
@@ -73,20 +73,20 @@ pub(super) const MENU: &[MenuKey] = &[
         "wait_s",
         "5",
         1..=60,
-        "how long the exchange waits for a key behind the prompt",
+        "input timeout after the prompt",
         |menu| &mut menu.wait_ms,
     ),
     MenuKey::number(
         "tries",
         "3",
         1..=10,
-        "how often callers who press no key of the menu hear the prompt",
+        "maximum attempts on timeout or invalid input",
         |menu| &mut menu.tries,
     ),
     MenuKey::text(
         "otherwise",
         OTHERWISE,
-        "where such callers go then: as for a key, but not `repeat`",
+        "destination after the last attempt: as in `keys`, except `repeat`",
         |reading, menu, text| {
             menu.otherwise = reading.onward(&text)?;
             Ok(())
@@ -97,12 +97,12 @@ pub(super) const MENU: &[MenuKey] = &[
 ];
 
 pub(super) const FLOW: &[FlowKey] = &[
-    FlowKey::apart("name", "\"order\"", "its name, for `flow:NAME`").needed(),
+    FlowKey::apart("name", "\"order\"", "flow name, referenced as `flow:NAME`").needed(),
     FlowKey::own(
         "steps",
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
          {go = \"menu:main\"}]",
-        "what happens, in this order, see below",
+        "steps, run in order; see below",
         |reading, flow, part| {
             flow.steps = reading.flow_steps(part)?;
             Ok(())
@@ -173,8 +173,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "play",
         "\"hello.wav\"",
-        "plays this sound. With `digits` or `secret` it is a question, and `#` ends the digits that \
-         answer it",
+        "plays a prompt. With `digits` or `secret`, also collects DTMF input, terminated by `#`",
         |reading, step, text| {
             step.prompt = Some(reading.prompt(&text)?);
             Ok(())
@@ -183,7 +182,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "say",
         "\"You ordered {order:digits}.\"",
-        "speaks this text instead of a sound; see also [texts](menus.md#texts)",
+        "plays a [TTS](../operators/text-to-speech.md) prompt",
         |reading, step, text| {
             step.prompt = Some(reading.spoken_prompt(&text)?);
             Ok(())
@@ -192,7 +191,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "ask",
         "\"Please enter your order number.\"",
-        "the same for a question",
+        "TTS prompt for a step that collects input",
         |reading, step, text| {
             step.prompt = Some(reading.spoken_prompt(&text)?);
             Ok(())
@@ -201,7 +200,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "digits",
         "\"6-10\"",
-        "how many digits answer the question; `4` stands for just as many",
+        "number of digits to collect: a range, or an exact count such as `4`",
         |_, step, text| {
             step.digits = Some(digits_of(&text)?);
             Ok(())
@@ -210,7 +209,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "into",
         "\"order\"",
-        "name of the value that the digits become; the record of the call has them too",
+        "variable that stores the digits; also saved in the CDR",
         |_, step, text| {
             checked(&text)?;
             step.into = Some(text.value);
@@ -220,14 +219,14 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::flag(
         "secret",
         "true",
-        "what callers type is kept nowhere. It has to be the code in `is`, or `digits` that are right by `look_up` or \
-         `check_digit`",
+        "secure DTMF capture: the input is never stored. It must match `is`, or be `digits` \
+         validated by `look_up` or `check_digit`",
         |step| &mut step.secret,
     ),
     DraftKey::text(
         "is",
         "\"4711\"",
-        "the value with which `when` compares, or the secret code",
+        "value that `when` compares against, or the expected PIN",
         |_, step, text| {
             checked(&text)?;
             step.is = Some(text);
@@ -237,28 +236,27 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::flag(
         "check_digit",
         "true",
-        "the last of these secret digits follows from the others, as on bank cards",
+        "whether to validate the check digit (Luhn) of secure input, as on payment cards",
         |step| &mut step.check_digit,
     ),
     DraftKey::seconds(
         "wait_s",
         "5",
         1..=60,
-        "how long the exchange waits for the first digit, or the silence that ends what `record` takes",
+        "first-digit timeout, or the silence timeout for `record`",
         |step| &mut step.wait_ms,
     ),
     DraftKey::number(
         "tries",
         "3",
         1..=10,
-        "how often callers who do not answer are asked",
+        "maximum input attempts",
         |step| &mut step.tries,
     ),
     DraftKey::text(
         "otherwise",
         OTHERWISE,
-        "where such callers go then, or callers for whom a look-up has no answer in time; these steps need \
-         it",
+        "destination after the last attempt or a lookup timeout; required for input and lookup steps",
         |reading, step, text| {
             step.otherwise = Some(reading.onward(&text)?);
             Ok(())
@@ -267,7 +265,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "when",
         "\"order\"",
-        "a value: if it is what `is` says, callers go to `go`, otherwise to the next step",
+        "variable to test: branches to `go` if it equals `is`, otherwise continues",
         |_, step, text| {
             step.when = Some(text.value);
             Ok(())
@@ -276,7 +274,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "hours",
         "\"office\"",
-        "while these hours are open, callers go to `go`, otherwise to the next step",
+        "branches to `go` during these business hours, otherwise continues",
         |reading, step, text| {
             step.hours = Some(reading.hours_named(&text)?);
             Ok(())
@@ -285,14 +283,14 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "set",
         "\"language\"",
-        "sets a value of this name to `to`",
+        "variable to set to `to`",
         |_, step, text| {
             checked(&text)?;
             step.set = Some(text.value);
             Ok(())
         },
     ),
-    DraftKey::text("to", "\"en\"", "see `set`", |_, step, text| {
+    DraftKey::text("to", "\"en\"", "value for `set`", |_, step, text| {
         checked(&text)?;
         step.to = Some(text.value);
         Ok(())
@@ -300,8 +298,8 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "look_up",
         "\"orders\"",
-        "looks something up in the `[[look_up]]` of this name; the next step has the values found. Secret digits are \
-         right if something is found",
+        "runs this `[[look_up]]` and stores the results as variables. Secure input is valid if \
+         the lookup finds a match",
         |reading, step, text| {
             let known = reading.read.site.look_ups.keys();
             referred(
@@ -317,11 +315,11 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "key",
         "\"{order}\"",
-        "what is looked up: `{order}` is the value `order`, `{caller}` the caller's number if that is \
-         proven and shown, `{digits}` the secret digits",
+        "lookup key: `{order}` expands to the variable `order`, `{caller}` to the caller ID if \
+         trusted and not withheld, `{digits}` to the secure input",
         |_, step, text| {
             if text.value.is_empty() || names_in(&text.value).any(|name| name.is_none()) {
-                return Err(wrong(&text, "a key", "write such as \"{order}\""));
+                return Err(wrong(&text, "a valid lookup key", "use a value such as \"{order}\""));
             }
             step.key = Some(text.value);
             Ok(())
@@ -331,13 +329,13 @@ pub(super) const STEP: &[DraftKey] = &[
         "timeout_ms",
         "800",
         100..=5_000,
-        "how long callers wait for the answer at most, in milliseconds",
+        "lookup timeout",
         |step| &mut step.timeout_ms,
     ),
     DraftKey::text(
         "unknown",
         "\"menu:main\"",
-        "where callers go whose key is unknown there; unless written, where `otherwise` says",
+        "destination if the key is not found; defaults to `otherwise`",
         |reading, step, text| {
             step.unknown = Some(reading.onward(&text)?);
             Ok(())
@@ -346,7 +344,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "go",
         "\"menu:main\"",
-        "where callers go on: what `target` of a number may be, `back`, or `hang_up`",
+        "destination: any number `target`, `back` or `hang_up`",
         |reading, step, text| {
             step.go = Some(reading.onward(&text)?);
             Ok(())
@@ -421,9 +419,8 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
     let mut kinds = KINDS.iter();
     let kind = kinds.find(|kind| part.written(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
-        let next = "begin it with `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `look_up` \
-                    or `go`";
-        let what = "a step of a flow does nothing";
+        let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `look_up` or `go`";
+        let what = "a flow step has no action";
         return fault(what.to_owned(), next.to_owned(), part.place());
     };
     let rules = kind.filter(|_| !is_question(part)).unwrap_or(&QUESTION);
@@ -433,12 +430,12 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
         let fits = is_needed || name == *own || rules.takes.contains(&name);
         match part.written(name) {
             Some(place) if !fits => {
-                let what = format!("`{name}` says nothing beside `{own}`");
-                let next = "remove it, or write a step of its own";
+                let what = format!("`{name}` cannot be combined with `{own}`");
+                let next = "remove it, or move it to a separate step";
                 return fault(what, next.to_owned(), place);
             }
             None if is_needed => {
-                let what = format!("a step with `{own}` lacks `{name}`");
+                let what = format!("a step with `{own}` is missing `{name}`");
                 return fault(what, format!("add {name} = {}", key.example), part.place());
             }
             _ => {}
@@ -516,8 +513,8 @@ fn any_digits(
     match digits.zip(into) {
         Some(((least, most), into)) if is_open => Ok(AskedDigits::Any { least, most, into }),
         _ => {
-            let what = "a question needs `digits` and `into`, or `secret` and `is`";
-            let next = "write digits = \"6-10\", into = \"order\"";
+            let what = "an input step requires `digits` and `into`, or `secret` and `is`";
+            let next = "set digits = \"6-10\", into = \"order\"";
             Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()))
         }
     }
@@ -534,8 +531,8 @@ pub(super) fn digits_of(text: &At<String>) -> Result<(usize, usize), Fault> {
     bounds
         .filter(|(_, most)| *most <= ANSWER_DIGITS)
         .ok_or_else(|| {
-            let next = format!("write such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
-            wrong(text, "a number of digits", &next)
+            let next = format!("use a value such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
+            wrong(text, "a valid digit count", &next)
         })
 }
 
@@ -616,7 +613,7 @@ impl Reading<'_> {
             return Ok(());
         }
         let next = format!("use at most {}", limits::SCRIPTS_MAX);
-        let fault = Fault::new(code::SITE_VALUE, "too many menus and flows", next);
+        let fault = Fault::new(code::SITE_VALUE, "too many IVR menus and flows", next);
         Err(fault.at(name.place.clone()))
     }
 
@@ -634,8 +631,8 @@ impl Reading<'_> {
             "back" => Ok(Onward::Back),
             "hang_up" => Ok(Onward::HangUp),
             "repeat" => {
-                let next = "name another place; `tries` says how often callers hear the prompt";
-                Err(wrong(text, "a way on: nobody would ever leave", next))
+                let next = "use another destination; `tries` sets how often the prompt repeats";
+                Err(wrong(text, "allowed here: it would loop forever", next))
             }
             _ => self.target(text).map(Onward::To),
         }
@@ -650,7 +647,7 @@ impl Reading<'_> {
             let key = key.filter(|key| !key.as_char().is_ascii_alphabetic());
             let key = key.filter(|_| chars.next().is_none()).ok_or_else(|| {
                 let next = "use a digit, \"*\" or \"#\"";
-                wrong(&name, "a key of a telephone", next)
+                wrong(&name, "a DTMF digit", next)
             })?;
             let way = match text.value.as_str() {
                 "repeat" => Onward::Repeat,
@@ -660,8 +657,8 @@ impl Reading<'_> {
         }
         match part.written("keys") {
             Some(place) if keys.is_empty() => {
-                let next = "add one, or write a [[flow]], which needs none";
-                Err(Fault::new(code::SITE_VALUE, "a menu has no keys", next).at(place))
+                let next = "add an entry to `keys`, or use a [[flow]] instead";
+                Err(Fault::new(code::SITE_VALUE, "an IVR menu has no options", next).at(place))
             }
             _ => Ok(keys),
         }
@@ -676,13 +673,13 @@ impl Reading<'_> {
         let parts = part.sections("steps")?;
         if parts.len() > limits::FLOW_STEPS_MAX {
             let next = format!("use at most {}", limits::FLOW_STEPS_MAX);
-            let what = format!("the flow {flow} has {} steps", parts.len());
+            let what = format!("flow {flow} has {} steps", parts.len());
             return fault(what, &next, part.place());
         }
         let mut steps: Vec<FlowStep> = Vec::with_capacity(parts.len());
         for step in parts {
             if matches!(steps.last(), Some(FlowStep::Go(_))) {
-                let what = format!("nobody reaches this step of the flow {flow}");
+                let what = format!("unreachable step in flow {flow}");
                 let next = "remove it, or the `go` before it";
                 return fault(what, next, step.place());
             }
@@ -690,7 +687,7 @@ impl Reading<'_> {
         }
         match part.written("steps") {
             Some(place) if !matches!(steps.last(), Some(FlowStep::Go(_))) => {
-                let what = format!("the flow {flow} ends without saying where callers go");
+                let what = format!("flow {flow} ends without a destination");
                 let next = "add {go = \"hang_up\"} or another `go` as its last step";
                 fault(what, next, place)
             }
@@ -723,10 +720,10 @@ impl Reading<'_> {
         if let Some(way) = endless_way(site) {
             let names: Vec<String> = way.iter().map(ToString::to_string).collect();
             let what = format!(
-                "callers who press nothing would be led round: {}",
+                "routing loop on no input: {}",
                 names.join(" → ")
             );
-            let next = "let one of them end the call, or lead to an extension";
+            let next = "make one of them hang up or route to an extension";
             let first = way.iter().find_map(|target| match target {
                 Target::Script(script) => Some(place(script)),
                 _ => None,
@@ -738,15 +735,15 @@ impl Reading<'_> {
             return Ok(());
         }
         if let Some((script, name)) = record::said_aloud(site) {
-            let what = format!("{script} would read out `{name}`, which is a recording");
-            let next = "let callers hear it again with `again`";
+            let what = format!("{script} cannot speak `{name}`, which is a recording");
+            let next = "use `again` to offer playback";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(place(&script)));
         }
         let set = steps(site).flat_map(|(_, step)| values_set(site, step));
         let set: BTreeSet<&str> = set.chain([CALLER]).collect();
         if set.len() > limits::VALUES_MAX {
             let next = format!("use at most {}", limits::VALUES_MAX);
-            let what = format!("the flows set {} different values", set.len());
+            let what = format!("the flows set {} different variables", set.len());
             let last = self.scripts.last().map(|one| one.place.clone());
             return Err(Fault::new(code::SITE_VALUE, what, next).at(last.unwrap_or_default()));
         }
@@ -756,10 +753,10 @@ impl Reading<'_> {
         });
         for (script, name) in used.chain(say::values(site)) {
             if !set.contains(name) {
-                let what = format!("no step sets the value `{name}` that {script} uses");
+                let what = format!("{script} uses variable `{name}`, which no step sets");
                 let next = match nearest(name, set.iter().copied()) {
                     Some(near) => format!("did you mean `{near}`?"),
-                    None => "ask for it with `digits` and `into`, or `set` it".to_owned(),
+                    None => "collect it with `digits` and `into`, or `set` it".to_owned(),
                 };
                 return Err(Fault::new(code::SITE_REFERENCE, what, next).at(place(&script)));
             }

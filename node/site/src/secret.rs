@@ -23,16 +23,16 @@ const CODE_LENGTH_MAX: usize = 12;
 const USUAL_KEY: &str = "{digits}";
 
 pub(super) const SECRET: &[SecretKey] = &[
-    SecretKey::apart("name", "\"card\"", "its name, for commands").needed(),
+    SecretKey::apart("name", "\"card\"", "name used in commands").needed(),
     SecretKey::text(
         "title",
         "\"Card number\"",
-        "its name as agents read it",
+        "title shown to agents",
         |_, spec, text| {
             let most = limits::NAME_LETTERS_MAX;
             if text.value.chars().count() > most || text.value.contains(char::is_control) {
-                let wanted = format!("a text of at most {most} letters");
-                return Err(wrong(&text, &wanted, "write it on one line"));
+                let wanted = format!("a title of at most {most} characters");
+                return Err(wrong(&text, &wanted, "use a single line"));
             }
             spec.title = text.value;
             Ok(())
@@ -42,7 +42,7 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::text(
         "play",
         "\"hello.wav\"",
-        "the question, which the caller hears and the agent does not",
+        "prompt, played only to the caller",
         |reading, spec, text| {
             spec.sound = reading.sound(&text)?;
             Ok(())
@@ -52,7 +52,7 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::text(
         "ask",
         "\"Please type the number of your card, and press the hash key.\"",
-        "the same as a text that is spoken",
+        "TTS prompt, instead of an audio file",
         |reading, spec, text| {
             spec.sound = reading.said_alone(&text.value, &text.place)?.0;
             Ok(())
@@ -62,7 +62,7 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::text(
         "digits",
         "\"12-19\"",
-        "how many digits there are; `4` stands for just as many",
+        "number of digits to collect: a range, or an exact count such as `4`",
         |_, spec, text| {
             (spec.check.least, spec.check.most) = digits_of(&text)?;
             Ok(())
@@ -73,13 +73,13 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::flag(
         "check_digit",
         "true",
-        "whether the last digit follows from the others, as on bank cards",
+        "whether to validate the check digit (Luhn), as on payment cards",
         |spec| &mut spec.check.has_check_digit,
     ),
     SecretKey::text(
         "look_up",
         "\"orders\"",
-        "asks this `[[look_up]]` whether the digits are right: something is found if they are",
+        "`[[look_up]]` that validates the digits: they are valid if it finds a match",
         |reading, spec, text| {
             let look_up = known_place(reading, &text)?;
             spec.check.look_up = Some(SecretLookUp {
@@ -94,8 +94,8 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::text(
         "key",
         "\"{caller}/{digits}\"",
-        "what is looked up: `{digits}` stands for the digits, `{caller}` for the caller's number if that is proven \
-         and shown, and `{customer}` for the id of the customer. Unless written, it is `{digits}`",
+        "lookup key: `{digits}` expands to the input, `{caller}` to the caller ID if trusted and \
+         not withheld, `{customer}` to the customer ID. Defaults to `{digits}`",
         |_, spec, text| {
             check_key(&text, &[CALLER, CUSTOMER])?;
             if let Some(place) = &mut spec.check.look_up {
@@ -109,7 +109,7 @@ pub(super) const SECRET: &[SecretKey] = &[
     SecretKey::own(
         "timeout_ms",
         "3000",
-        "how long that answer is awaited, in milliseconds, from 100 to 5000. Unless written, it is 3000",
+        "lookup timeout, 100 to 5000; defaults to 3000",
         |_, spec, part| {
             let written = part.number("timeout_ms", 100..=5_000)?;
             if let Some((place, ms)) = spec.check.look_up.as_mut().zip(written) {
@@ -124,20 +124,20 @@ pub(super) const SECRET: &[SecretKey] = &[
         "wait_s",
         "15",
         1..=60,
-        "how long the exchange waits for the first digit",
+        "first-digit timeout",
         |spec| &mut spec.wait_ms,
     ),
     SecretKey::number(
         "tries",
         "3",
         1..=10,
-        "how often the caller is asked",
+        "maximum input attempts",
         |spec| &mut spec.tries,
     ),
     SecretKey::text(
         "code",
         "\"*5\"",
-        "what a phone dials in a talk to ask for it, and once more to take the question back",
+        "in-call feature code that starts the capture; dial it again to cancel",
         |_, spec, text| {
             spec.code = codes::one(text)?;
             Ok(())
@@ -160,8 +160,8 @@ fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
     for name in names_in(&text.value) {
         has_digits |= name == Some(DIGITS);
         if !name.is_some_and(|name| name == DIGITS || values.contains(&name)) {
-            let next = "write such as \"{caller}/{digits}\"";
-            return Err(wrong(text, "a key for secret digits", next));
+            let next = "use a value such as \"{caller}/{digits}\"";
+            return Err(wrong(text, "a valid lookup key for secure DTMF capture", next));
         }
     }
     if has_digits {
@@ -169,8 +169,8 @@ fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
     }
     Err(wrong(
         text,
-        "a key for secret digits",
-        "put {digits} into it",
+        "a valid lookup key for secure DTMF capture",
+        "include {digits} in the key",
     ))
 }
 
@@ -182,16 +182,16 @@ pub(super) fn secret_code(
 ) -> Result<AskedDigits, Fault> {
     let Some(code) = code.filter(|_| is_alone) else {
         let what =
-            "a secret answer is kept nowhere: it can only be compared with `is`, or looked up";
-        let next = "write is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
+            "secure input is never stored: it can only be compared with `is` or looked up";
+        let next = "set is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
         return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
     };
     let fits = (1..=CODE_LENGTH_MAX).contains(&code.value.len());
     if fits && code.value.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(AskedDigits::Code(code.value));
     }
-    let next = format!("write 1 to {CODE_LENGTH_MAX} digits, such as \"4711\"");
-    Err(wrong(&code, "a code", &next))
+    let next = format!("use 1 to {CODE_LENGTH_MAX} digits, such as \"4711\"");
+    Err(wrong(&code, "a valid PIN", &next))
 }
 
 /// The keys with which a step of a flow says how secret digits are checked.
@@ -209,8 +209,8 @@ impl StepCheck {
         let key = self.key.unwrap_or_else(|| USUAL_KEY.to_owned());
         let has_digits = names_in(&key).any(|name| name == Some(DIGITS));
         if !has_digits {
-            let what = "the key of this look-up lacks the secret digits";
-            let fault = Fault::new(code::SITE_VALUE, what, "put {digits} into it");
+            let what = "the lookup key does not include the secure input";
+            let fault = Fault::new(code::SITE_VALUE, what, "include {digits} in the key");
             return Err(fault.at(part.written("key").unwrap_or_else(|| part.place())));
         }
         let check = SecretCheck {
@@ -235,8 +235,8 @@ pub(super) fn refuse_keys(part: &Part<'_, '_>) -> Result<(), Fault> {
     let Some((key, place)) = written.next() else {
         return Ok(());
     };
-    let what = format!("`{key}` says nothing beside these digits");
-    let next = "write a step of its own, or ask for secret = true and `digits` alone";
+    let what = format!("`{key}` does not apply to this input step");
+    let next = "move it to a separate step, or use only secret = true and `digits`";
     Err(Fault::new(code::SITE_VALUE, what, next).at(place))
 }
 
@@ -245,7 +245,7 @@ fn is_checked(check: &SecretCheck, part: &Part<'_, '_>) -> Result<(), Fault> {
     if check.has_check_digit || check.look_up.is_some() {
         return Ok(());
     }
-    let what = "nothing says which of these secret digits are right";
+    let what = "secure DTMF capture has no validation";
     let next = "add look_up = \"cards\" or check_digit = true";
     Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()))
 }
@@ -278,7 +278,7 @@ pub(super) fn is_safe(site: &Site, check: &SecretCheck, part: &Part<'_, '_>) -> 
     if !is_open {
         return Ok(());
     }
-    let what = "others could read secret digits on the way to this look-up";
+    let what = "secure input would be sent to this lookup unencrypted";
     let next = "use https in its `url`, or add `ca_file` to its `line`";
     let place = part.written("look_up").unwrap_or_else(|| part.place());
     Err(Fault::new(code::SITE_VALUE, what, next).at(place))
@@ -296,7 +296,7 @@ impl Reading<'_> {
         let secrets = &mut self.read.site.workplace.secrets;
         if secrets.len() >= limits::SECRETS_MAX {
             let next = format!("use at most {}", limits::SECRETS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many secret digits", next);
+            let fault = Fault::new(code::SITE_VALUE, "too many [[secret]] sections", next);
             return Err(fault.at(name.place));
         }
         let known = secrets.insert(name.value.clone(), spec);
@@ -313,8 +313,8 @@ impl Reading<'_> {
         let same = all.find(|(_, code)| code.starts_with(own) || own.starts_with(*code));
         match same.filter(|_| !own.is_empty()) {
             Some((other, code)) => {
-                let what = format!("in a talk, {own} cannot be told from {code} ({other})");
-                let next = "choose codes of which none begins with another";
+                let what = format!("in-call feature code {own} conflicts with {code} ({other})");
+                let next = "change one so that no code is a prefix of another";
                 let place = part.written("code").unwrap_or_else(|| part.place());
                 Err(Fault::new(code::SITE_VALUE, what, next).at(place))
             }
@@ -384,11 +384,11 @@ steps = [
 
     /// Each row: what is changed in the site above, into what, and words of the message.
     const MISTAKES: &[(&str, &str, &str)] = &[
-        ("check_digit = true\n", "", "nothing says which of these"),
+        ("check_digit = true\n", "", "has no validation"),
         (
             "check_digit = true",
             "look_up = \"open\"",
-            "others could read secret digits on the way",
+            "secure input would be sent to this lookup unencrypted",
         ),
         (
             "check_digit = true",
@@ -398,36 +398,36 @@ steps = [
         (
             "check_digit = true",
             "look_up = \"pins\"\nkey = \"{caller}\"",
-            "put {digits} into it",
+            "include {digits} in the key",
         ),
         (
             "check_digit = true",
             "look_up = \"pins\"\nkey = \"{order}/{digits}\"",
-            "not a key for secret digits",
+            "not a valid lookup key for secure",
         ),
-        ("\"*6\"", "\"*4\"", "*4 cannot be told from *4 (record)"),
-        ("\"*6\"", "\"*21\"", "*21 cannot be told from *2 (transfer)"),
-        ("\"12-19\"", "\"19-12\"", "not a number of digits"),
+        ("\"*6\"", "\"*4\"", "*4 conflicts with *4 (record)"),
+        ("\"*6\"", "\"*21\"", "*21 conflicts with *2 (transfer)"),
+        ("\"12-19\"", "\"19-12\"", "not a valid digit count"),
         ("play = \"hello.wav\"\n", "", "either `play` or `ask`"),
         (
             "look_up = \"pins\", ",
             "",
-            "nothing says which of these secret digits",
+            "secure DTMF capture has no validation",
         ),
         (
             "look_up = \"pins\", ",
             "look_up = \"open\", ",
-            "others could read secret digits on the way",
+            "secure input would be sent to this lookup unencrypted",
         ),
         (
             "look_up = \"pins\", ",
             "look_up = \"pins\", key = \"{caller}\", ",
-            "lacks the secret digits",
+            "does not include the secure input",
         ),
         (
             "digits = \"4\", look_up",
             "is = \"4711\", look_up",
-            "`look_up` says nothing beside these digits",
+            "`look_up` does not apply to this input step",
         ),
     ];
 

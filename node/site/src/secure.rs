@@ -18,14 +18,14 @@ use crate::limits;
 pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
     "secure",
     "\"wanted\"",
-    "encryption of its calls: `required`, nothing goes on in the clear, and phones log in over TLS only; \
-     `wanted`, sound is encrypted with phones that can do it, and those that set themselves up use TLS too; \
-     `off`, sound goes in the clear, and signalling as each phone likes",
+    "encryption. `required`: TLS and SRTP only, including registration. `wanted`: SRTP if the \
+     phone supports it, and provisioned phones also use TLS. `off`: plain RTP, with any \
+     signalling transport",
     |_, extension, text| {
         extension.secure = secure(&text)?;
         if extension.secure == Secure::Required && extension.contact.is_some() {
-            let next = "let the device register, or write secure = \"wanted\"";
-            return Err(wrong(&text, "possible for a device with a fixed address", next));
+            let next = "register the device, or set secure = \"wanted\"";
+            return Err(wrong(&text, "allowed for a static device", next));
         }
         Ok(())
     },
@@ -36,16 +36,14 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::word(
         "secure",
         "\"wanted\"",
-        "encryption of its calls: `required`, nothing goes on in the clear; `wanted`, sound is encrypted if the \
-         far end can do it; `off`, sound goes in the clear. Signalling is encrypted towards destinations with \
-         `sips:` or `;transport=tls`",
+        "encryption. `required`: TLS and SRTP only. `wanted`: SRTP if the peer supports it. \
+         `off`: plain RTP. Signalling uses TLS for destinations with `sips:` or `;transport=tls`",
         |trunk| &mut trunk.secure,
     ),
     TrunkKey::text(
         "ca_file",
         "\"company-ca.pem\"",
-        "certificates (PEM) with which its servers prove who they are over TLS, their own or those of \
-         authorities, instead of the usual authorities",
+        "server or CA certificates (PEM) that verify the peer over TLS, replacing the default trust store",
         |reading, trunk, path| {
             trunk.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
@@ -55,8 +53,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::flag(
         "shows_certificate",
         "false",
-        "whether its far end shows such a certificate also when it connects to us; without it, its calls are not \
-         taken for those of the trunk",
+        "mutual TLS: inbound calls match the trunk only if the peer presents a trusted client certificate",
         |trunk| &mut trunk.shows_certificate,
     ),
 ];
@@ -64,17 +61,17 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 pub(super) const ORIGINS: WholeKey = WholeKey::texts(
     "origins",
     "[\"crm.example\"]",
-    "hosts of web pages on which browsers may be phones, beside the exchange itself and its domain",
+    "allowed origin hosts for WebRTC softphones, in addition to the cluster and its domain",
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
-            let next = format!("name at most {}", limits::ORIGINS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many web pages", next);
+            let next = format!("list at most {}", limits::ORIGINS_MAX);
+            let fault = Fault::new(code::SITE_VALUE, "too many web origins", next);
             return Err(fault.at(text.place.clone()));
         }
         for text in texts {
             if !is_host(&text.value) {
-                let next = "write the host alone, such as crm.example";
-                return Err(wrong(&text, "the host of a web page", next));
+                let next = "use only the host name, such as crm.example";
+                return Err(wrong(&text, "a valid origin host", next));
             }
             site.origins.insert(text.value.to_ascii_lowercase());
         }
@@ -96,7 +93,7 @@ fn is_host(text: &str) -> bool {
 }
 
 fn secure(text: &At<String>) -> Result<Secure, Fault> {
-    one_of(text, "a way of encryption", &Secure::ALL, Secure::as_str)
+    one_of(text, "a valid encryption mode", &Secure::ALL, Secure::as_str)
 }
 
 /// Refuses a trunk whose calls have to be encrypted and would be sent in the clear, and one whose far end could show
@@ -104,8 +101,8 @@ fn secure(text: &At<String>) -> Result<Secure, Fault> {
 pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), Fault> {
     let has_host = spec.registrar().is_some() || !spec.destinations.is_empty();
     if spec.shows_certificate && !(has_host && spec.secure == Secure::Required) {
-        let what = "`shows_certificate` needs a host that the certificate is for, and calls that are all encrypted";
-        let next = "write destinations = [\"sips:HOST\"] and secure = \"required\" as well";
+        let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
+        let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
         let place = part.written("shows_certificate");
         let fault = Fault::new(code::SITE_VALUE, what, next);
         return Err(fault.at(place.unwrap_or_else(|| part.place())));
@@ -125,8 +122,8 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), F
     match registrar.into_iter().chain(destinations).find(is_open) {
         None => Ok(()),
         Some((key, uri)) => {
-            let what = format!("`secure` is \"required\", and {uri} is called in the clear");
-            let next = format!("write it as sips:HOST or with ;transport=tls in `{key}`");
+            let what = format!("`secure` is \"required\", but {uri} does not use TLS");
+            let next = format!("use sips:HOST or ;transport=tls in `{key}`");
             let place = part.written(key).or_else(|| part.written("secure"));
             let place = place.unwrap_or_else(|| part.place());
             Err(Fault::new(code::SITE_VALUE, what, next).at(place))
@@ -180,33 +177,33 @@ mod tests {
             ),
             (
                 format!("{extension}contact = \"sip:a@192.0.2.7\"\nsecure = \"required\"\n"),
-                "fixed address",
+                "static device",
             ),
             (
                 format!("{extension}contact = \"sip:a@192.0.2.7;transport=tls\"\n"),
-                "let the device register",
+                "register the device",
             ),
             (
                 format!("{trunk}destinations = [\"sip:sbc.example\"]\n"),
-                "called in the clear",
+                "does not use TLS",
             ),
             (
                 format!("{trunk}shows_certificate = true\n"),
-                "a host that the certificate is for",
+                "a host to verify the certificate against",
             ),
             (
                 "[[trunk]]\nname = \"telco\"\ndestinations = [\"sips:sbc.example\"]\n\
                  shows_certificate = true\n"
                     .to_owned(),
-                "calls that are all encrypted",
+                "mandatory encryption",
             ),
             (
                 "origins = [\"https://crm.example/\"]\n".to_owned(),
-                "the host alone",
+                "only the host name",
             ),
             (
                 "origins = [\"crm.example:8443\"]\n".to_owned(),
-                "the host alone",
+                "only the host name",
             ),
         ] {
             let fault = site(&rest).map(drop).expect_err(&rest).to_string();

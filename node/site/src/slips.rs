@@ -61,8 +61,8 @@ pub(super) fn refuse(text: &At<String>) -> Result<(), Fault> {
     } else {
         code::SITE_VALUE
     };
-    let what = format!("\"{}\" has a letter in the place of a digit", text.value);
-    let next = format!("write {meant}; if the letter is meant, put a _ before it");
+    let what = format!("\"{}\" has a letter in place of a digit", text.value);
+    let next = format!("use {meant}; if the letter is intended, prefix it with _");
     Err(Fault::new(code, what, next).at(text.place.clone()))
 }
 
@@ -79,7 +79,7 @@ pub(super) fn doubtful<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> 
     let whole = names.filter(|name| name.starts_with(is_digit) && name.ends_with(is_digit));
     let asked = whole.filter_map(|name| {
         let meant: String = name.chars().map(other).collect::<Option<_>>()?;
-        let what = format!("{name} has a letter between its digits: is {meant} meant?");
+        let what = format!("{name} has a letter between its digits: did you mean {meant}?");
         (meant != name).then_some(what)
     });
     asked.take(DOUBTS_NAMED).collect()
@@ -133,8 +133,8 @@ mod tests {
         let names = ["1020", "10S0", "1B20", "2B", "a1B2", "b1"];
         let asked = doubtful(names.into_iter());
         let told = [
-            "10S0 has a letter between its digits: is 1050 meant?",
-            "1B20 has a letter between its digits: is 1820 meant?",
+            "10S0 has a letter between its digits: did you mean 1050?",
+            "1B20 has a letter between its digits: did you mean 1820?",
         ];
         assert_eq!(asked, told);
     }

@@ -18,8 +18,8 @@ pub(super) fn check_room(others: usize, own: usize) -> Result<(), String> {
     if all <= most {
         return Ok(());
     }
-    let needs = format!("all sounds together need {} MiB", all.div_ceil(1 << 20));
-    Err(format!("{needs}, {} are possible", most >> 20))
+    let needs = format!("audio files total {} MiB", all.div_ceil(1 << 20));
+    Err(format!("{needs}, over the limit of {} MiB", most >> 20))
 }
 
 impl Reading<'_> {
@@ -30,8 +30,8 @@ impl Reading<'_> {
             return Ok(id);
         }
         let seconds = |ms: u64| format!("{}.{:03} s", ms / 1_000, ms % 1_000);
-        let what = format!("the sound \"{}\" lasts {}", path.value, seconds(ms));
-        let next = format!("use one of at most {}", seconds(most_ms));
+        let what = format!("audio file \"{}\" is too long ({})", path.value, seconds(ms));
+        let next = format!("shorten it to at most {}", seconds(most_ms));
         Err(Fault::new(code::SITE_SOUND, what, next).at(path.place.clone()))
     }
 
@@ -49,11 +49,11 @@ impl Reading<'_> {
         }
         let bytes = self.attachment(path)?;
         let fault = |why: String, next: &str| {
-            let what = format!("the sound \"{}\" cannot be played: {why}", path.value);
+            let what = format!("cannot use audio file \"{}\": {why}", path.value);
             Fault::new(code::SITE_SOUND, what, next).at(path.place.clone())
         };
         let clip = Clip::from_file(bytes).map_err(|error| {
-            let next = "use a WAV, FLAC, MP3 or Ogg file that other players play to its end";
+            let next = "use a complete, valid WAV, FLAC, MP3 or Ogg file";
             fault(error.to_string(), next)
         })?;
         let stored = if bytes.starts_with(b"RIFF") {
@@ -62,7 +62,7 @@ impl Reading<'_> {
             // A small file can hold much sound.
             let stored = clip.to_wav();
             let others = self.read.blobs.values().map(Vec::len).sum();
-            check_room(others, stored.len()).map_err(|why| fault(why, "use shorter ones"))?;
+            check_room(others, stored.len()).map_err(|why| fault(why, "use shorter audio files"))?;
             stored
         };
         let id = BlobId(*blake3::hash(&stored).as_bytes());
@@ -103,7 +103,7 @@ mod tests {
         let refused = check_room(most - 5, 6).expect_err("too much");
         assert_eq!(
             refused,
-            "all sounds together need 257 MiB, 256 are possible"
+            "audio files total 257 MiB, over the limit of 256 MiB"
         );
     }
 }

@@ -22,8 +22,8 @@ const WIDE: (u8, u8) = (23, 63);
 pub(super) const ANYBODY: TrunkKey = TrunkKey::apart(
     "anybody_may_dial_out",
     "true",
-    "says that it is meant: `may_dial_out` for a public network of more than 256 addresses is refused without \
-     it, since everybody there can call the world at your cost",
+    "accepts the toll fraud risk of `may_dial_out` with a public network of more than 256 \
+     addresses, which is otherwise rejected: any host in it can place calls at your cost",
 )
 .needs("may_dial_out");
 
@@ -31,8 +31,8 @@ pub(super) const ANYBODY: TrunkKey = TrunkKey::apart(
 pub(super) fn network(text: &At<String>) -> Result<IpNet, Fault> {
     let address = text.value.parse::<IpAddr>().ok().map(IpNet::from);
     address.or_else(|| text.value.parse().ok()).ok_or_else(|| {
-        let next = "write such as \"192.0.2.50\" or \"192.0.2.0/24\"";
-        wrong(text, "an address or a network", next)
+        let next = "use a value such as \"192.0.2.50\" or \"192.0.2.0/24\"";
+        wrong(text, "an IP address or CIDR network", next)
     })
 }
 
@@ -46,9 +46,9 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Fa
     if !trunk.may_dial_out || is_meant {
         return Ok(());
     }
-    let what = format!("everybody in {network} could call the world at your cost (`may_dial_out`)");
-    let next = "name the addresses of the other exchange alone in `sources`, or remove `may_dial_out`; if it is \
-                really meant, add anybody_may_dial_out = true";
+    let what = format!("toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)");
+    let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
+     add anybody_may_dial_out = true";
     let place = part.written("sources").unwrap_or_else(|| part.place());
     Err(Fault::new(code::SITE_VALUE, what, next).at(place))
 }
@@ -95,8 +95,9 @@ fn stranded(state: &State, site: &Site) -> Vec<String> {
     let told = stranded.into_iter().filter_map(|(address, extensions)| {
         let phones = range::some(extensions.into_iter())?;
         Some(format!(
-            "the phones of {phones} are registered at {address}, which this site does not have: they cannot call \
-             until they are set to another service address"
+            "extensions {phones} are registered at {address}, which is not in this site \
+             configuration: their phones cannot call until they are pointed at another service \
+             address"
         ))
     });
     told.collect()
@@ -115,15 +116,16 @@ fn shared(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String> {
             let own = (!own.is_empty()).then(|| words::list(own).replace(',', ", "));
             let who = match (phones, own) {
                 (None, None) => continue,
-                (Some(phones), None) => format!("the phones of {phones} are"),
-                (None, Some(own)) => format!("the exchange itself is ({own})"),
+                (Some(phones), None) => format!("registered phones ({phones})"),
+                (None, Some(own)) => format!("the cluster ({own})"),
                 (Some(phones), Some(own)) => {
-                    format!("the exchange itself ({own}) and the phones of {phones} are")
+                    format!("the cluster ({own}) and registered phones ({phones})")
                 }
             };
             found.push(format!(
-                "trunk {name} takes calls from {network}, where {who}: any device there can call as the far end \
-                 of this trunk, without a password. Name the addresses of that far end alone in `sources`"
+                "trunk {name} accepts calls from {network}, which includes {who}: any device \
+                 there can call as this trunk without authentication. Restrict `sources` to the \
+                 peer's addresses"
             ));
         }
     }
@@ -179,12 +181,12 @@ mod tests {
         };
         let all = told("10.77.0.0/24");
         assert!(
-            all.contains("(10.77.0.21) and the phones of 1001-1003 are"),
+            all.contains("(10.77.0.21) and registered phones (1001-1003)"),
             "{all}"
         );
         let one = told("10.77.0.52");
         assert!(
-            one.contains("10.77.0.52/32, where the phones of 1002 are"),
+            one.contains("10.77.0.52/32, which includes registered phones (1002)"),
             "{one}"
         );
         assert_eq!(told("192.0.2.50"), "");

@@ -31,34 +31,33 @@ pub(super) struct Tier {
 }
 
 pub(super) const TIER: &[TierKey] = &[
-    TierKey::apart("name", "\"vip\"", "its name, as customers have it").needed(),
+    TierKey::apart("name", "\"vip\"", "tier name, as in customer records").needed(),
     TierKey::number(
         "weight",
         "100",
         0..=WEIGHT_MAX,
-        "added to the score of its customers: more is served earlier",
+        "queue priority added for the tier's customers; higher is answered first",
         |tier| &mut tier.weight,
     ),
     TierKey::seconds(
         "own_agent_s",
         "60",
         0..=3_600,
-        "how long its customers wait for their own agent before any may serve, in the place of the queue's \
-         `sticky_s`",
+        "how long the tier's customers wait for their preferred agent; overrides the queue's `sticky_s`",
         |tier| &mut tier.spec.own_agent_ms,
     ),
     TierKey::seconds(
         "goal_s",
         "10",
         1..=3_600,
-        "how soon its customers are to be answered. The tier then has a service level of its own in the \
-         [figures](reports.md)",
+        "service level threshold; gives the tier its own service level in the \
+         [statistics](../supervisors/statistics.md)",
         |tier| &mut tier.spec.goal_ms,
     ),
     TierKey::sound(
         "greeting",
         "\"hello.wav\"",
-        "played to its customers when they come to a queue, in the place of the number's greeting",
+        "queue greeting for the tier's customers; overrides the number's greeting",
         |tier| &mut tier.spec.greeting,
     ),
 ];
@@ -67,14 +66,14 @@ pub(super) const VALUE: &[ValueKey] = &[
     ValueKey::apart(
         "name",
         "\"worth\"",
-        "its name in formulas: letters, digits and `_`. `recency`, `frequency` and `money` are there already; \
-         naming one of them gives it another formula",
+        "name used in formulas: letters, digits and `_`. `recency`, `frequency` and `money` are \
+         built in; redeclaring one replaces its formula",
     )
     .needed(),
     ValueKey::text(
         "title",
         "\"Spent in three years\"",
-        "what people read; the name of the value unless written",
+        "display title; defaults to the name",
         |_, value, text| {
             value.title = title(text)?;
             Ok(())
@@ -84,7 +83,7 @@ pub(super) const VALUE: &[ValueKey] = &[
     ValueKey::text(
         "formula",
         "'sum(purchase.price, age < 3 years)'",
-        "how it is worked out, see [formulas](formulas.md)",
+        "[formula](formulas.md) that computes the value",
         |reading, value, text| {
             value.formula = reading.formula("formula", &text, |formula, site| {
                 formula.check(&Given(site))
@@ -98,7 +97,7 @@ pub(super) const VALUE: &[ValueKey] = &[
     ValueKey::text(
         "example",
         "\"898 after purchases for 499 and for 399\"",
-        "an example in words, so that everybody reads the value in the same way",
+        "worked example that explains the value to users",
         |_, value, text| {
             value.example = line(text, "an example")?;
             Ok(())
@@ -112,13 +111,13 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     SegmentKey::apart(
         "name",
         "\"regular\"",
-        "its name in commands and formulas: letters, digits and `_`",
+        "name used in commands and formulas: letters, digits and `_`",
     )
     .needed(),
     SegmentKey::text(
         "title",
         "\"Regular customers\"",
-        "what people read; the name of the segment unless written",
+        "display title; defaults to the name",
         |_, segment, text| {
             segment.title = title(text)?;
             Ok(())
@@ -128,7 +127,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     SegmentKey::text(
         "when",
         "'region == \"north\" and frequency >= 2'",
-        "the [formula](formulas.md) that its customers meet; all customers unless written",
+        "[formula](formulas.md) that selects customers; defaults to all customers",
         |reading, segment, text| {
             let check = |formula: &Formula, site: &Site| formula.check_condition(site);
             segment.when = Some(reading.formula("when", &text, check)?);
@@ -140,14 +139,14 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "top_percent",
         "20",
         1..=99,
-        "takes only so many in a hundred of them: the best ones by the value in `by`",
+        "keeps only this top percentage of matches, ranked by `by`",
         |segment| &mut segment.top_percent,
     )
     .needs("by"),
     SegmentKey::text(
         "by",
         "\"worth\"",
-        "the value by which they are the best",
+        "computed value to rank by",
         |reading, segment, text| {
             let values = reading.read.site.values();
             let names = values.iter().map(|value| value.name.as_str());
@@ -156,8 +155,8 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
                 value.name == text.value && value.form == ValueForm::Number
             };
             if !values.iter().any(is_number) {
-                let next = "use one that is, such as by = \"money\"";
-                return Err(wrong(&text, "a value that is a number", next));
+                let next = "use a numeric value, such as by = \"money\"";
+                return Err(wrong(&text, "numeric", next));
             }
             segment.by = text.value;
             Ok(())
@@ -168,8 +167,8 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     SegmentKey::text(
         "tier",
         "\"vip\"",
-        "the tier of its customers. Of several segments the first one in the file with a tier counts, and a tier \
-         that a person has written before all of them",
+        "tier assigned to the segment's customers. A manually set tier takes precedence, then the \
+         first matching segment with a tier",
         |reading, segment, text| {
             let known = reading.read.site.tiers.keys().map(String::as_str);
             referred("tier", &text.value, &text.place, known)?;
@@ -181,8 +180,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     SegmentKey::text(
         "offer",
         "\"Offer the warranty for five years\"",
-        "one line on the card of its customers: what to offer, or how to serve them. Of several segments the first \
-         one in the file with such a line counts",
+        "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
         |_, segment, text| {
             segment.offer = line(text, "an offer")?;
             Ok(())
@@ -192,7 +190,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     SegmentKey::text(
         "script",
         "\"order\"",
-        "the `[[script]]` that agents see with the offer, in the place of the queue's",
+        "agent script (`[[script]]`) shown with the offer; overrides the queue's",
         |reading, segment, text| {
             let known = reading.read.site.workplace.guides.keys();
             let known = known.map(String::as_str);
@@ -212,8 +210,8 @@ fn line(text: At<String>, wanted: &str) -> Result<String, Fault> {
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
-    let wanted = format!("{wanted} of 1 to {most} letters");
-    let next = "write it on one line, without blanks around it";
+    let wanted = format!("{wanted} of 1 to {most} characters");
+    let next = "use a single line without leading or trailing spaces";
     Err(wrong(&text, &wanted, next))
 }
 
@@ -230,11 +228,11 @@ fn form(formula: &Formula, site: &Site, text: &At<String>) -> Result<ValueForm, 
     };
     ValueForm::of(&kind).ok_or_else(|| {
         let (what, next) = if kind == Type::Span {
-            let next = "give the date alone, such as last_purchase";
-            ("`formula` gives a length of time", next)
+            let next = "use the date itself, such as last_purchase";
+            ("`formula` must not return a duration", next)
         } else {
-            let next = "write a condition, such as tags contains \"pets\"";
-            ("`formula` gives several texts", next)
+            let next = "use a condition, such as tags contains \"pets\"";
+            ("`formula` must not return a list", next)
         };
         Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
     })
@@ -296,7 +294,7 @@ impl Reading<'_> {
         }
         let fields = Given(site).fields(None).unwrap_or_default();
         if name.value == SEGMENTS || fields.contains_key(&name.value) {
-            let wanted = "possible as a value: customers have a field of this name";
+            let wanted = "allowed as a value name: it conflicts with a customer field";
             return Err(wrong(&name, wanted, "use another name"));
         }
         few(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name)?;
@@ -350,17 +348,17 @@ pub(super) fn described(site: &Site) -> Vec<String> {
     let line = |segment: &SegmentSpec| {
         let when = segment.when.as_ref();
         let when = when.map_or("all customers".to_owned(), |when| {
-            format!("customers with {}", when.text())
+            format!("customers matching {}", when.text())
         });
         let mut line = match segment.top_percent {
-            Some(percent) => format!("the best {percent}% by {} of {when}", segment.by),
+            Some(percent) => format!("top {percent}% by {} of {when}", segment.by),
             None => when,
         };
         if let Some(tier) = &segment.tier {
-            line.push_str(&format!("; their tier is {tier}"));
+            line.push_str(&format!("; tier {tier}"));
         }
         if !segment.offer.is_empty() {
-            line.push_str(&format!("; agents read: {}", segment.offer));
+            line.push_str(&format!("; offer: {}", segment.offer));
         }
         format!("{}: {line}", segment.title)
     };
@@ -405,10 +403,10 @@ mod tests {
         let lines = described(&one);
         assert_eq!(
             lines[0],
-            "best: the best 20% by worth of all customers; their tier is vip"
+            "best: top 20% by worth of all customers; tier vip"
         );
         let changes = diff::difference(Some(&one), &other).lines;
-        assert_eq!(changes, ["~ segments: other order"]);
+        assert_eq!(changes, ["~ segments: reordered"]);
     }
 
     #[test]
@@ -427,11 +425,11 @@ mod tests {
                 14,
                 "a condition is needed",
             ),
-            (format!("{segment}top_percent = 20"), 14, "without `by`"),
+            (format!("{segment}top_percent = 20"), 14, "requires `by`"),
             (
                 format!("{segment}top_percent = 20\nby = \"recency\""),
                 15,
-                "not a value that is a number",
+                "is not numeric",
             ),
             (
                 format!("{segment}top_percent = 20\nby = \"wort\""),
@@ -447,12 +445,12 @@ mod tests {
             (
                 format!("{segment}{segment}"),
                 15,
-                "segment a is there already",
+                "segment a already exists",
             ),
             (
                 format!("{value}name = \"tags\"\nformula = '1'"),
                 14,
-                "have a field of this name",
+                "conflicts with a customer field",
             ),
             (
                 format!("{value}name = \"b\"\nformula = 'worth * 2'"),
@@ -462,7 +460,7 @@ mod tests {
             (
                 format!("{value}name = \"b\"\nformula = 'today - last_purchase'"),
                 15,
-                "a length of time",
+                "a duration",
             ),
         ] {
             let text = format!("{SITE}{lines}\n");

@@ -12,14 +12,14 @@ impl Reading<'_> {
     pub(super) fn target(&self, text: &At<String>) -> Result<Target, Fault> {
         match text.value.split_once(':') {
             Some(("queue", name)) => Ok(Target::Queue(self.queue_named(name, &text.place)?)),
-            _ => self.target_but_queue(text, "a target"),
+            _ => self.target_but_queue(text, "a valid target"),
         }
     }
 
     /// The target of a way out of a queue. Queues may be defined later in the file.
     pub(super) fn way(&mut self, text: &At<String>) -> Result<Target, Fault> {
         let Some(("queue", name)) = text.value.split_once(':') else {
-            return self.target_but_queue(text, "a way out");
+            return self.target_but_queue(text, "a valid destination");
         };
         self.ways.push(At {
             value: name.to_owned(),
@@ -63,8 +63,8 @@ impl Reading<'_> {
         let all = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME or \
                    outside:NUMBER";
         match known.as_slice() {
-            [] => format!("write {all}"),
-            known => format!("write {}; a target can be {all}", known.join(" or ")),
+            [] => format!("use {all}"),
+            known => format!("use {}; a target can be {all}", known.join(" or ")),
         }
     }
 

@@ -213,7 +213,7 @@ fn extensions_show_numbers_of_the_company_outside() {
     for (other, words) in [
         ("+861062345678", "unknown number `+861062345678`"),
         ("1001", "unknown number `1001`"),
-        ("Anna", "\"Anna\" is not a number"),
+        ("Anna", "\"Anna\" is not a valid phone number"),
     ] {
         let fault = shown(other).expect_err(other);
         let is_told = fault.contains("users.csv:2") && fault.contains(words);
@@ -324,7 +324,7 @@ fn mistakes_name_code_line_and_remedy() {
             "agent_announcement = \"long.wav\"",
             "SW0207",
             "",
-            "lasts 10.050 s",
+            "too long (10.050 s)",
         ),
         (
             "ring_s = 15",
@@ -345,7 +345,7 @@ fn mistakes_name_code_line_and_remedy() {
             "callback_key = \"0\"\nexit_key = \"0\"\nexit = \"queue:main\"",
             "SW0203",
             "",
-            "a key for each",
+            "a different digit for each",
         ),
         (
             "ring_s = 15",
@@ -515,7 +515,7 @@ fn mistakes_name_code_line_and_remedy() {
         ("lang>=2 & tv", "lang>=12", "SW0203", "", "1 to 10"),
         ("lang = 3", "lang = 11", "SW0203", "", "1 to 10"),
         ("lang = 3", "lamg = 3", "SW0205", "", "`lang`"),
-        ("after_s = 40", "after_s = 20", "SW0203", "", "rising"),
+        ("after_s = 40", "after_s = 20", "SW0203", "", "ascending"),
         ("[\"night\"]", "[\"nihgt\"]", "SW0205", "", "`night`"),
         (
             "queues = [\"main\"], teams",

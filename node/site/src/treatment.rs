@@ -17,32 +17,32 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::word(
         "language",
         "\"en\"",
-        "language of what the exchange says itself",
+        "system prompt language",
         |queue| &mut queue.treatment.language,
     ),
     QueueKey::seconds(
         "announce_s",
         "30",
         5..=3_600,
-        "pause before the first announcement and between two; without it there are none",
+        "delay before the first announcement and between announcements; no announcements by default",
         |queue| &mut queue.treatment.announce_ms,
     ),
     QueueKey::flag(
         "announce_position",
         "true",
-        "whether callers are told their place",
+        "whether to announce the caller's queue position",
         |queue| &mut queue.treatment.position,
     ),
     QueueKey::flag(
         "announce_wait",
         "true",
-        "whether callers are told how long they will probably wait",
+        "whether to announce the estimated wait time",
         |queue| &mut queue.treatment.expected_wait,
     ),
     QueueKey::own(
         "advert",
         "\"news.wav\"",
-        "a sound for callers who press `advert_key`; they keep their place",
+        "message played when a caller presses `advert_key`; the queue position is kept",
         |reading, queue, part| {
             if let (Some(file), Some(key)) = (part.text("advert")?, part.text("advert_key")?) {
                 queue.treatment.advert = Some((key_of(&key)?, reading.sound(&file)?));
@@ -55,11 +55,11 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         Some((key, blob)) => format!("{} {}", key.as_char(), words::sound(Some(blob))),
         None => words::sound(None),
     }),
-    QueueKey::apart("advert_key", "\"2\"", "the key for it, one digit").needs("advert"),
+    QueueKey::apart("advert_key", "\"2\"", "DTMF digit that plays `advert`").needs("advert"),
     QueueKey::own(
         "exit",
         "\"extension:1001\"",
-        "where `exit_key` leads: what `target` of a number may be",
+        "destination for `exit_key`: any number `target`",
         |reading, queue, part| {
             if let (Some(to), Some(key)) = (part.text("exit")?, part.text("exit_key")?) {
                 queue.treatment.exit = Some((key_of(&key)?, reading.way(&to)?));
@@ -75,19 +75,19 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::apart(
         "exit_key",
         "\"0\"",
-        "the key that leaves the queue, one digit",
+        "DTMF digit that exits the queue",
     )
     .needs("exit"),
     QueueKey::text(
         "overflow",
         "\"extension:1001\"",
-        "where callers go by `max_wait_s` and `max_length`: what `target` of a number may be",
+        "overflow destination for `max_wait_s` and `max_length`: any number `target`",
         |reading, _, text| reading.way(&text).map(drop),
     ),
     QueueKey::own(
         "max_wait_s",
         "300",
-        "after how many seconds a caller goes to `overflow`, up to 86400",
+        "maximum wait before routing to `overflow`, up to 86400",
         |reading, queue, part| {
             let seconds = part.number("max_wait_s", 1..=86_400)?;
             if let (Some(seconds), Some(to)) = (seconds, part.text("overflow")?) {
@@ -104,7 +104,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::own(
         "max_length",
         "50",
-        "how many callers may wait, up to 100000; further ones go to `overflow` at once",
+        "maximum waiting callers, up to 100000; further callers go straight to `overflow`",
         |reading, queue, part| {
             let most = part.number("max_length", 1..=100_000)?;
             if let (Some(most), Some(to)) = (most, part.text("overflow")?) {
@@ -122,7 +122,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text(
         "no_agents",
         "\"extension:1001\"",
-        "where callers go while nobody who may serve them is at work: what `target` of a number may be",
+        "destination when no eligible agent is on duty: any number `target`",
         |reading, queue, text| {
             queue.treatment.unstaffed = Some(reading.way(&text)?);
             Ok(())
@@ -133,13 +133,13 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "redial_s",
         "60",
         0..=3_600,
-        "how long the place of a caller who hung up is kept for the same number; 0 = not at all",
+        "how long an abandoned call's queue position is kept for the same caller ID; 0 = off",
         |queue| &mut queue.treatment.redial_ms,
     ),
     QueueKey::text(
         "callback_key",
         "\"1\"",
-        "the key that keeps the place and hangs up, one digit; the exchange calls back",
+        "DTMF digit that requests a callback, keeping the queue position",
         |_, queue, text| {
             queue.treatment.callback = Some(Callback::usual(key_of(&text)?));
             Ok(())
@@ -154,7 +154,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "callback_after_s",
         "60",
         0..=3_600,
-        "how long a caller waits before the key is offered and heard",
+        "wait time before a callback is offered and its digit accepted",
         |queue| &mut callback(queue).after_ms,
     )
     .needs("callback_key"),
@@ -162,7 +162,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "callback_attempts",
         "3",
         1..=20,
-        "how often the customer is dialled",
+        "maximum callback attempts",
         |queue| &mut callback(queue).attempts,
     )
     .needs("callback_key"),
@@ -170,18 +170,18 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "callback_pause_s",
         "600",
         10..=86_400,
-        "pause between two attempts",
+        "callback retry interval",
         |queue| &mut callback(queue).pause_ms,
     )
     .needs("callback_key"),
     QueueKey::text(
         "callback_prefix",
         "\"9\"",
-        "put before a number outside; unless written, the number is dialled in the form that a route takes",
+        "dial prefix for external callbacks; by default, the number is formatted to match an outbound route",
         |_, queue, text| {
             if text.value.len() > 8 || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
                 let next = "use at most 8 digits, such as \"0\"";
-                return Err(wrong(&text, "a prefix", next));
+                return Err(wrong(&text, "a valid prefix", next));
             }
             callback(queue).prefix = text.value;
             Ok(())
@@ -196,7 +196,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text(
         "callback_hours",
         "\"office\"",
-        "opening hours outside which nobody is called back",
+        "business hours during which callbacks are placed",
         |reading, queue, text| {
             callback(queue).hours = Some(reading.hours_named(&text)?);
             Ok(())
@@ -210,7 +210,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::word(
         "callback_first",
         "\"customer\"",
-        "who is rung first",
+        "which party a callback dials first",
         |queue| &mut callback(queue).first,
     )
     .needs("callback_key"),
@@ -243,12 +243,12 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Fault>
     let exit = treatment.exit.as_ref().map(|(key, _)| *key);
     let callback = treatment.callback.as_ref().map(|rule| rule.key);
     if exit.is_some() && advert == exit {
-        let what = "`advert_key` and `exit_key` are the same key";
-        return fault("exit_key", what, "use two keys");
+        let what = "`advert_key` and `exit_key` use the same digit";
+        return fault("exit_key", what, "use different digits");
     }
     if callback.is_some() && [advert, exit].contains(&callback) {
-        let what = "`callback_key` is the key of something else";
-        return fault("callback_key", what, "use a key for each");
+        let what = "`callback_key` uses the same digit as another queue option";
+        return fault("callback_key", what, "use a different digit for each");
     }
     Ok(())
 }
@@ -282,7 +282,7 @@ pub(super) fn ineffective(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String>
 
 /// The language that a text names.
 pub(super) fn language(text: &At<String>) -> Result<Language, Fault> {
-    one_of(text, "a language", &Language::ALL, Language::as_str)
+    one_of(text, "a supported language", &Language::ALL, Language::as_str)
 }
 
 impl Reading<'_> {
@@ -295,8 +295,8 @@ impl Reading<'_> {
             return Ok(());
         };
         let names: Vec<&str> = round.iter().map(QueueName::as_str).collect();
-        let what = format!("callers would be sent round: {}", names.join(" → "));
-        let next = "let one of these queues end the way, or lead to an extension";
+        let what = format!("routing loop between queues: {}", names.join(" → "));
+        let next = "remove the destination from one of these queues, or route it to an extension";
         let fault = Fault::new(code::SITE_VALUE, what, next);
         let second = round.get(1).map(QueueName::as_str);
         let place = self
@@ -315,5 +315,5 @@ pub(super) fn key_of(text: &At<String>) -> Result<Key, Fault> {
     let mut chars = text.value.chars();
     let key = chars.next().and_then(Key::parse);
     key.filter(|key| chars.next().is_none() && key.as_char().is_ascii_digit())
-        .ok_or_else(|| wrong(text, "a key", "use one digit, such as \"0\""))
+        .ok_or_else(|| wrong(text, "a DTMF digit", "use one digit, such as \"0\""))
 }

@@ -15,12 +15,13 @@ use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::apart("name", "\"carrier\"", "its name").needed(),
+    TrunkKey::apart("name", "\"carrier\"", "trunk name").needed(),
     TrunkKey::texts(
         "destinations",
         "[\"sip:192.0.2.50:5060\"]",
-        "where calls are sent, tried in order: host names or addresses; neighbours that end in \
-         ` weight=N` have one turn, drawn by weight. Unless written, the registrar",
+        "SIP URIs (host names or IP addresses) for outbound calls, in failover order; adjacent \
+         entries ending in ` weight=N` share one position, chosen by weight. Defaults to the \
+         registrar",
         |_, trunk, texts| {
             trunk.destinations = choices(&texts, |text| {
                 carrier::check_host(text)?;
@@ -33,7 +34,9 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::texts(
         "sources",
         "[\"192.0.2.48/29\"]",
-        "addresses and networks from which calls are accepted. Phones must not be among them",
+        "IP addresses and networks that inbound calls are accepted from. Keep it narrow: phones \
+         in these networks still authenticate as extensions, but any other device there is \
+         trusted as the trunk",
         |_, trunk, texts| {
             let sources = texts.iter().map(sources::network);
             trunk.sources = sources.collect::<Result<_, _>>()?;
@@ -45,31 +48,30 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "channels",
         "30",
         1..=100_000,
-        "calls at a time over the whole cluster, both directions together",
+        "maximum concurrent calls across the cluster, inbound and outbound combined",
         |trunk| &mut trunk.channels,
     ),
     TrunkKey::number(
         "cps",
         "20",
         0..=limits::TRUNK_CPS_MAX,
-        "calls that may begin within any second, both directions; 0 = no limit",
+        "maximum calls per second, inbound and outbound combined; 0 = no limit",
         |trunk| &mut trunk.cps,
     ),
     TrunkKey::seconds(
         "failover_s",
         "3",
         1..=4,
-        "a destination that says nothing for so long is left for the next",
+        "response timeout before failover to the next destination",
         |trunk| &mut trunk.failover_ms,
     ),
     TrunkKey::text(
         "caller_id",
         "\"+4930123450\"",
-        "the number that the far end is shown: one such as `+4930123450`, always this one, also written \
-         `fixed:+4930123450`; it is sent in the form that `dial_as` says; \
-         `prepend:DIGITS`, the caller's own with these digits before it; `strip:N`, without its first N digits, \
-         also as `strip:N prepend:DIGITS`; `pass`, as it is: of phones of the house the extension. See also \
-         [caller numbers](trunks.md#the-number-that-people-see)",
+        "outbound [caller ID](../operators/outbound-routing.md#caller-id). A fixed number, \
+         `+4930123450` or `fixed:+4930123450`, is sent in the `dial_as` format. `prepend:DIGITS`, \
+         `strip:N` and `strip:N prepend:DIGITS` rewrite the start of the caller's number. `pass` \
+         sends it unchanged (the extension number for internal callers)",
         |_, trunk, text| {
             trunk.caller_id = caller_id(&text)?;
             Ok(())
@@ -79,7 +81,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::flag(
         "may_dial_out",
         "true",
-        "whether callers over it may take the routes and reach emergency services, at your cost",
+        "whether inbound calls may use outbound routes and reach emergency services \
+         (trunk-to-trunk), at your cost",
         |trunk| &mut trunk.may_dial_out,
     ),
     sources::ANYBODY,
@@ -87,18 +90,17 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "qualify_s",
         "30",
         0..=3_600,
-        "how often each destination is asked whether it lives, in seconds; 0 = never",
+        "qualify (SIP OPTIONS) interval for each destination; 0 = off",
         |trunk| &mut trunk.qualify_s,
     ),
     TrunkKey::texts(
         "codecs",
         "[\"alaw\", \"ulaw\"]",
-        "forms of the sound that are offered there and accepted from there, the preferred one \
-         first: `alaw` and `ulaw` (G.711), `g722`, `opus`",
+        "codecs to offer and accept, in order of preference: `alaw` and `ulaw` (G.711), `g722`, `opus`",
         |_, trunk, texts| {
             for text in &texts {
                 let all = &[Codec::Pcma, Codec::Pcmu, Codec::G722, Codec::Opus];
-                let codec = one_of(text, "a codec", all, words::codec)?;
+                let codec = one_of(text, "a supported codec", all, words::codec)?;
                 if trunk.codecs.contains(&codec) {
                     return Err(duplicate("codec", text));
                 }
@@ -108,14 +110,13 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         },
     )
     .shown(|trunk| match trunk.codecs.len() {
-        0 => "all but opus".to_owned(),
+        0 => "all except opus".to_owned(),
         _ => words::list(trunk.codecs.iter().map(|codec| words::codec(*codec))),
     }),
     TrunkKey::word(
         "keys",
         "\"events\"",
-        "how pressed keys travel there and back: `events`, beside the sound (RFC 4733); `info`, as \
-         SIP messages; `sound`, as tones",
+        "DTMF mode: `events` (RFC 4733), `info` (SIP INFO) or `sound` (in-band)",
         |trunk| &mut trunk.keys,
     ),
 ];
@@ -124,12 +125,12 @@ pub(super) const ROUTE: &[RouteKey] = &[
     RouteKey::text(
         "prefix",
         "\"9\"",
-        "numbers that begin so take this way; the longest prefix wins",
+        "dialled prefix to match; the longest match wins",
         |_, route, text| {
             let digits = |byte: u8| byte.is_ascii_digit() || byte == b'+';
             let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
             if !fits || !text.value.bytes().all(digits) {
-                return Err(wrong(&text, "a prefix", "use digits"));
+                return Err(wrong(&text, "a valid prefix", "use digits only"));
             }
             route.prefix = text.value;
             Ok(())
@@ -140,19 +141,19 @@ pub(super) const ROUTE: &[RouteKey] = &[
         "strip",
         "1",
         0..=32,
-        "digits removed from the beginning before dialling",
+        "number of leading digits to strip before dialling",
         |route| &mut route.strip,
     ),
     RouteKey::text(
         "trunk",
         "\"carrier\"",
-        "the trunk taken",
+        "trunk to use",
         |reading, route, text| reading.trunks_of(route, &[text]),
     ),
     RouteKey::texts(
         "trunks",
         "[\"carrier\"]",
-        "several, tried in order; neighbours that end in ` weight=N` have one turn, drawn by weight",
+        "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
         |reading, route, texts| reading.trunks_of(route, &texts),
     )
     .instead_of("trunk")
@@ -178,8 +179,8 @@ impl Reading<'_> {
         let mut spec = RouteSpec::default();
         fill(&[ROUTE], self, &mut part, &mut spec)?;
         if spec.trunks.is_empty() {
-            let next = "write trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
-            let fault = Fault::new(code::SITE_VALUE, "a route without a trunk", next);
+            let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
+            let fault = Fault::new(code::SITE_VALUE, "the route has no trunk", next);
             return Err(fault.at(part.written("trunks").unwrap_or_else(|| part.place())));
         }
         let prefix = part.required("prefix")?;
@@ -202,13 +203,13 @@ impl Reading<'_> {
         })?;
         let site = &self.read.site;
         if emergency_service(site, number).is_some() {
-            let what = format!("{number} is an emergency number, and no target");
-            let next = "leave it out: extensions reach it without that";
+            let what = format!("{number} is an emergency number and cannot be a target");
+            let next = "remove it: extensions can dial it directly";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
         way_out(site, number).map(Target::Outside).ok_or_else(|| {
             let what = format!("unknown route `{number}`");
-            let next = "add a [[route]] with a prefix that this number begins with";
+            let next = "add a [[route]] whose prefix matches this number";
             Fault::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
         })
     }
@@ -221,9 +222,9 @@ impl Reading<'_> {
             let spec = self.read.site.trunks.get(&name);
             if spec.is_some_and(|spec| spec.destinations.is_empty()) {
                 let what =
-                    format!("no call can go out over trunk {name}: it has no `destinations`");
+                    format!("trunk {name} cannot place outbound calls: it has no `destinations`");
                 let next =
-                    "add destinations = [\"sip:HOST\"] to this trunk, or leave it out of the route";
+                    "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
                 return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
             }
             Ok(name)
@@ -257,8 +258,8 @@ fn choices<T: PartialEq>(
                     .and_then(|digits| digits.parse::<u32>().ok())
                     .filter(|weight| (1..=limits::WEIGHT_MAX).contains(weight));
                 let Some(weight) = weight else {
-                    let next = "write \"ENTRY weight=N\" with N from 1 to 1000";
-                    return Err(wrong(text, "an entry with a weight", next));
+                    let next = "use \"ENTRY weight=N\" with N from 1 to 1000";
+                    return Err(wrong(text, "a valid weighted entry", next));
                 };
                 (value, weight)
             }
@@ -290,7 +291,7 @@ fn caller_id(text: &At<String>) -> Result<CallerId, Fault> {
     let refused = || {
         let next = "use a number such as \"+4930123450\", \"pass\", \"strip:N\", \"prepend:DIGITS\" or \
                     \"strip:N prepend:DIGITS\"";
-        wrong(text, "a rule for the caller's number", next)
+        wrong(text, "a valid caller ID rule", next)
     };
     if text.value == "pass" {
         return Ok(CallerId::default());

@@ -19,8 +19,7 @@ use crate::limits;
 pub(super) const NAME: ExtensionKey = ExtensionKey::own(
     "name",
     "\"Anna Meyer\"",
-    "shown on the phones of the house with which it is connected; unless written, the name that its \
-     own phone states",
+    "display name on internal calls; defaults to the name that the phone sends",
     |_, extension, part| {
         if part.written("name").is_some() {
             extension.name = Some(spoken(part, "name")?.value);
@@ -34,9 +33,9 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::own(
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
     "caller_id",
     "\"+4930123450\"",
-    "a number of its own that people outside are shown, in any form, such as `+4930123457`; it is sent as \
-     `dial_as` of the trunk says. It must be yours: that of a `[[number]]`, or one that a trunk shows. Trunks without a \
-     `caller_id` show the extension all the same",
+    "outbound caller ID in any format, such as `+4930123457`, sent in the trunk's `dial_as` \
+     format. Must match a `[[number]]` or a trunk's caller ID. Trunks without a `caller_id` still \
+     send the extension number",
     |reading, extension, text| {
         extension.caller_id = Some(reading.shown_outside(text)?);
         Ok(())
@@ -71,7 +70,7 @@ pub fn read(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
     let Some(user) = users.iter().find(|user| user.password.is_empty()) else {
         return Ok(users);
     };
-    let next = "write one, or take the line out: the site makes passwords for a range";
+    let next = "add a password, or remove the line and use `range` in the site file to generate one";
     Err(Fault::new(code::SITE_CSV, "the password is missing", next).at(user.place.clone()))
 }
 
@@ -132,8 +131,8 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
             Ok(false) => break,
             Err(error) => {
                 let line = error.position().map_or(line, csv::Position::line);
-                let next = "save the table as CSV UTF-8";
-                return Err(wrong(line, "it is not UTF-8", next));
+                let next = "save the file as CSV UTF-8";
+                return Err(wrong(line, "the file is not valid UTF-8", next));
             }
         }
         let line = record.position().map_or(line, csv::Position::line);
@@ -143,7 +142,7 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
             let known = COLUMNS.iter().copied().take(record.len());
             let is_header = record.iter().map(str::trim).eq(known);
             if !is_header || record.len() < 2 {
-                let next = "begin the file with the line extension,password";
+                let next = "start the file with the header extension,password";
                 return Err(wrong(line, "the header is missing", next));
             }
             columns = record.len();
@@ -151,21 +150,21 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
         }
         if record.len() != columns {
             let (what, next) = match columns {
-                4 => ("not four fields", "write extension,password,name,caller_id"),
-                3 => ("not three fields", "write extension,password,name"),
-                _ => ("not two fields", "write extension,password"),
+                4 => ("expected four fields", "use extension,password,name,caller_id"),
+                3 => ("expected three fields", "use extension,password,name"),
+                _ => ("expected two fields", "use extension,password"),
             };
             return Err(wrong(line, what, next));
         }
         for (what, text) in [("password", password), ("name", field(2))] {
             let is_long = text.chars().count() > limits::NAME_LETTERS_MAX;
             if is_long || text.chars().any(char::is_control) {
-                let next = "use up to 64 printable letters";
-                return Err(wrong(line, &format!("the {what} cannot be used"), next));
+                let next = "use up to 64 printable characters";
+                return Err(wrong(line, &format!("invalid {what}"), next));
             }
         }
         if users.len() >= limits::EXTENSIONS_MAX {
-            return Err(wrong(line, "too many extensions", "split the site"));
+            return Err(wrong(line, "too many extensions", "split the site configuration"));
         }
         let written = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
         users.push(User {
@@ -180,7 +179,7 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
         return Err(wrong(
             1,
             "the file is empty",
-            "begin it with the line extension,password",
+            "start it with the header extension,password",
         ));
     }
     Ok(users)
@@ -207,7 +206,7 @@ impl Reading<'_> {
     pub(super) fn shown_outside(&mut self, text: At<String>) -> Result<String, Fault> {
         let digits = numbering::plain(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));
-        let digits = digits.ok_or_else(|| wrong(&text, "a number", "write one as +4930123450"))?;
+        let digits = digits.ok_or_else(|| wrong(&text, "a valid phone number", "use a number such as +4930123450"))?;
         self.shown.push(At {
             value: digits.clone(),
             place: text.place,
@@ -245,7 +244,7 @@ impl Reading<'_> {
             return Ok(());
         };
         let what = format!("unknown number `{}`", other.value);
-        let next = "write one that a [[number]] has, or that a trunk shows by its caller_id";
+        let next = "use a number from a [[number]] or a trunk's caller_id";
         Err(Fault::new(code::SITE_REFERENCE, what, next).at(other.place.clone()))
     }
 }

@@ -172,7 +172,7 @@ fn checked(
     match asked.judge(digits) {
         Judged::Known(answer) => (answer, None),
         Judged::Asks(question) => {
-            let place = format!("{} with secret digits", question.look_up);
+            let place = format!("{} with secure input", question.look_up);
             let answer = look_up(&Asked::Secret(question));
             let step = looked_up(script, &place, &answer);
             (asked.kept(answer), Some(step))
@@ -371,13 +371,13 @@ steps = [
             (
                 "proof",
                 "+491 4712,4711",
-                "Your PIN? secret?, orders with secret digits: unknown, Your PIN? secret, \
-                 orders with secret digits: found, extension:1001",
+                "Your PIN? secret?, orders with secure input: unknown, Your PIN? secret, orders with secure \
+                 input: found, extension:1001",
             ),
             (
                 "proof",
                 "+492 4711,1",
-                "Your PIN? secret, orders with secret digits: no answer, menu 1, queue:main",
+                "Your PIN? secret, orders with secure input: no answer, menu 1, queue:main",
             ),
             (
                 "complaint",

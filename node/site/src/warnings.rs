@@ -20,8 +20,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
     found.extend(unanswered.map(|number| {
         format!(
-            "emergency_here names {number}, and no number of the house answers it: the emergency \
-             service does"
+            "emergency_here lists {number}, but no internal number answers it: calls go to emergency services"
         )
     }));
     found.extend(unled(site));
@@ -48,8 +47,8 @@ pub fn unsent(site: &Site) -> Option<String> {
         count => format!(" and {} more", count - 1),
     };
     Some(format!(
-        "nothing can be sent to {first}{others}: the node file names no mail server. Write [mail] into it, on each \
-         machine"
+        "cannot send e-mail to {first}{others}: no SMTP server is configured. Add [mail] to the \
+         node file on every node"
     ))
 }
 
@@ -58,8 +57,8 @@ fn helpless(site: &Site) -> Option<String> {
     let mut trunks = site.trunks.values();
     let leads_out = trunks.any(|trunk| !trunk.destinations.is_empty());
     (leads_out && site.emergency.is_empty()).then(|| {
-        "no emergency number is known, and phones that dial one may reach nobody: write `country` into \
-         [tenant], or the numbers into `emergency` there"
+        "no emergency numbers are configured, so emergency calls may fail: set `country` or \
+         `emergency` in [tenant]"
             .to_owned()
     })
 }
@@ -71,8 +70,7 @@ fn unled(site: &Site) -> Vec<String> {
     let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
     let told = unled.map(|name| {
         format!(
-            "nothing leads to the ring group {name}: write what phones dial into its `numbers`, or name it in a \
-             target"
+            "nothing routes to ring group {name}: set its `numbers`, or use it as a target"
         )
     });
     told.collect()
@@ -99,17 +97,17 @@ fn not_called_back(site: &Site) -> Vec<String> {
     let told = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
         let why = if prefix.is_empty() {
-            (!leads_out).then(|| "no route takes their numbers. Write a [[route]] for them".to_owned())
+            (!leads_out).then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
         } else {
             let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
             (!is_taken).then(|| {
                 format!(
-                    "no route takes numbers behind its callback_prefix {prefix}. Leave that key out, or write \
-                     such a [[route]]"
+                    "no outbound route matches its callback_prefix {prefix}. Remove that key, or \
+                     add a matching [[route]]"
                 )
             })
         };
-        Some(format!("queue {name} cannot call back callers from outside: {}", why?))
+        Some(format!("queue {name} cannot call back external callers: {}", why?))
     });
     told.collect()
 }
@@ -119,8 +117,9 @@ fn not_called_back(site: &Site) -> Vec<String> {
 fn nowhere(site: &Site) -> Option<String> {
     let is_nowhere = site.numbering.country.is_empty() && !site.routes.is_empty();
     (is_nowhere && limit::own_rules(site).is_empty()).then(|| {
-        "extensions cannot call numbers that begin with +, 00 or 011, but all others, also expensive ones: write \
-         `country` into [tenant]. Then the own country is open, except for its numbers at a premium"
+        "extensions cannot call numbers starting with +, 00 or 011, but can call all others, \
+         including premium-rate numbers: set `country` in [tenant] to allow domestic calls and \
+         bar premium-rate numbers"
             .to_owned()
     })
 }
@@ -153,8 +152,8 @@ fn incomplete(site: &Site) -> Vec<String> {
         let open: Vec<&str> = open.map(String::as_str).collect();
         (!open.is_empty()).then(|| {
             format!(
-                "the carrier of trunk {name} is shown {} as it stands, and not as `dial_as` says: write this caller_id \
-                 with + and the country code",
+                "trunk {name} sends caller ID {} unchanged, ignoring `dial_as`: give caller_id in \
+                 E.164 format, with + and the country code",
                 open.join(", ")
             )
         })
@@ -174,8 +173,8 @@ fn unaccompanied(site: &Site) -> Option<String> {
     let is_mixed = !led.is_empty() && !alone.is_empty();
     is_mixed.then(|| {
         format!(
-            "phones with IPv6 alone and callers who use {} do not hear each other: write as many IPv6 addresses \
-             into service_addresses as IPv4 ones",
+            "no audio between IPv6-only phones and callers using {}: list as many IPv6 as IPv4 \
+             addresses in service_addresses",
             alone.join(", ")
         )
     })
@@ -188,14 +187,13 @@ fn unreachable(site: &Site) -> Option<String> {
     let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());
     let taken = range::folded(taken).join(", ");
     let once = if site.trunks.is_empty() {
-        ", once there is a trunk"
+        ", once a trunk is configured"
     } else {
         ""
     };
     (!taken.is_empty()).then(|| {
         format!(
-            "phones that dial {taken} reach the emergency service, and not the extension of that \
-             number{once}: give it another one"
+            "calls to {taken} reach emergency services instead of the extension{once}: renumber the extension"
         )
     })
 }
@@ -255,12 +253,12 @@ mod tests {
         assert_eq!(told("1001-1020", ""), "");
         let hotel = told("100-119", "");
         assert!(
-            hotel.starts_with("phones that dial 110, 112 reach"),
+            hotel.starts_with("calls to 110, 112 reach"),
             "{hotel}"
         );
-        assert!(hotel.contains("once there is a trunk"), "{hotel}");
+        assert!(hotel.contains("once a trunk is configured"), "{hotel}");
         let one = told("112", "");
-        assert!(one.starts_with("phones that dial 112 reach"), "{one}");
+        assert!(one.starts_with("calls to 112 reach"), "{one}");
     }
 
     #[test]
@@ -289,7 +287,7 @@ mod tests {
         let group = "[[ring_group]]\nname = \"112\"\nmembers = [\"1001\"]\n";
         let alone = told_with("1001", "", group);
         assert!(
-            alone.contains("nothing leads to the ring group 112"),
+            alone.contains("nothing routes to ring group 112"),
             "{alone}"
         );
         let dialled = format!("{group}numbers = [\"600\"]\n");
@@ -336,7 +334,7 @@ mod tests {
             );
             let site = read("site.toml", &text, &BTreeMap::new());
             let told = warnings(&site.expect("valid").site).join("\n");
-            let found = told.contains("cannot call numbers that begin with +");
+            let found = told.contains("cannot call numbers starting with +");
             assert_eq!(found, is_told, "{told}");
         }
     }
@@ -352,7 +350,7 @@ mod tests {
             assert_eq!(unaccompanied(&addresses(fine)), None, "{fine:?}");
         }
         let told = unaccompanied(&addresses(&pairs[..3])).expect("a warning");
-        assert!(told.contains("who use 192.0.2.2 do"), "{told}");
+        assert!(told.contains("callers using 192.0.2.2:"), "{told}");
     }
 
     #[test]
@@ -370,7 +368,7 @@ mod tests {
         }
         assert_eq!(told("area = \"30\"", "1234567"), "");
         let open = told("", "1234567");
-        let one = "the carrier of trunk telco is shown 1234567 as it stands";
+        let one = "trunk telco sends caller ID 1234567 unchanged";
         assert!(open.starts_with(one) && !open.contains("branch"), "{open}");
     }
 
@@ -391,8 +389,8 @@ mod tests {
     #[test]
     fn odd_names_and_idle_rules_are_told() {
         let odd = told("10S0", "");
-        assert!(odd.contains("is 1050 meant?"), "{odd}");
+        assert!(odd.contains("did you mean 1050?"), "{odd}");
         let idle = told("1001", "emergency_here = [\"112\"]");
-        assert!(idle.contains("emergency_here names 112"), "{idle}");
+        assert!(idle.contains("emergency_here lists 112"), "{idle}");
     }
 }

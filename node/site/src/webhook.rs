@@ -19,11 +19,11 @@ use crate::limits;
 type WebhookKey = SiteKey<WebhookSpec>;
 
 pub(super) const WEBHOOK: &[WebhookKey] = &[
-    WebhookKey::apart("name", "\"shop\"", "its name").needed(),
+    WebhookKey::apart("name", "\"shop\"", "webhook name").needed(),
     WebhookKey::text(
         "url",
         "\"https://shop.example/calls\"",
-        "the address to which events are sent, one after the other, as JSON",
+        "URL that receives events as JSON, in order",
         |_, hook, text| {
             check_url(&text)?;
             hook.url = text.value;
@@ -35,14 +35,13 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::texts(
         "events",
         "[\"call.ended\", \"callback.*\"]",
-        "the types of events that are sent, as `strowger events` shows them; `call.*` stands for all of \
-         calls",
+        "event types to send, as shown by `strowger events`; `call.*` matches all call events",
         |_, hook, texts| {
             for text in texts {
                 check_kind(&text)?;
                 if hook.events.len() >= limits::WEBHOOK_EVENTS_MAX {
-                    let next = "write a family such as call.*";
-                    let fault = Fault::new(code::SITE_VALUE, "too many types of events", next);
+                    let next = "use a wildcard such as call.*";
+                    let fault = Fault::new(code::SITE_VALUE, "too many event types", next);
                     return Err(fault.at(text.place));
                 }
                 hook.events.push(text.value);
@@ -55,14 +54,13 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::apart(
         "secret_file",
         "\"shop.secret\"",
-        "a file that holds a secret and nothing else. Each message is signed with it, so that the \
-         receiver knows who sends. The exchange keeps it sealed and shows it nowhere",
+        "file containing only the secret that signs each request; stored encrypted and never displayed",
     )
     .needed(),
     WebhookKey::text(
         "client",
         "\"acme\"",
-        "sends only events of this client company",
+        "restricts events to this client",
         |reading, hook, text| {
             hook.client = Some(reading.client_named(&text)?);
             Ok(())
@@ -72,7 +70,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::text(
         "ca_file",
         "\"company-ca.pem\"",
-        "certificates (PEM) of the authorities that vouch for the host, instead of the usual ones",
+        "CA certificates (PEM) that replace the default trust store",
         |reading, hook, path| {
             hook.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
@@ -82,15 +80,14 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::flag(
         "inside",
         "false",
-        "whether the address may be one of the node's own machine or of a private network, such as \
-         127.0.0.1 or 192.168.1.4, and may begin with `http:`. Otherwise nothing is ever sent there",
+        "whether the URL may use a loopback or private address, such as 127.0.0.1 or 192.168.1.4, \
+         and `http:`. Otherwise these are blocked",
         |hook| &mut hook.inside,
     ),
     WebhookKey::word(
         "shows",
         "\"full\"",
-        "what the events tell of people outside: `full`; `last 4` for the last four digits of numbers; \
-         `none` for neither numbers nor names",
+        "external parties in events: `full`, `last 4` (last four digits) or `none` (no numbers or names)",
         |hook| &mut hook.shows,
     ),
 ];
@@ -107,10 +104,10 @@ pub(super) fn check_url(text: &At<String>) -> Result<(), Fault> {
     if is_meant && text.value.len() <= limits::WEBHOOK_URL_BYTES && !text.value.contains('#') {
         return Ok(());
     }
-    let next = "write such as https://shop.example/calls";
+    let next = "use a URL such as https://shop.example/calls";
     Err(wrong(
         text,
-        "an address to which anything can be sent",
+        "a valid destination URL",
         next,
     ))
 }
@@ -123,11 +120,11 @@ pub(super) fn refusal(url: &str, inside: bool) -> Option<(&'static str, &'static
     if inside {
         None
     } else if uri.scheme_str() == Some("http") {
-        let what = "others could read on the way what is sent there";
-        Some((what, "write the address with https"))
+        let what = "data would be sent to this URL unencrypted";
+        Some((what, "use an https URL"))
     } else if is_near {
-        let what = "the address is one of the node's own machine or of a private network";
-        Some((what, "add inside = true if that is meant"))
+        let what = "the URL has a loopback or private address";
+        Some((what, "add inside = true to allow it"))
     } else {
         None
     }
@@ -141,8 +138,8 @@ fn check_kind(text: &At<String>) -> Result<(), Fault> {
     if fits && (is_family == text.value.ends_with('*')) && !plain.is_empty() {
         return Ok(());
     }
-    let next = "write such as call.ended or call.*; `strowger events` shows them";
-    Err(wrong(text, "a type of events", next))
+    let next = "use a type such as call.ended or call.*; see `strowger events`";
+    Err(wrong(text, "a valid event type", next))
 }
 
 impl Reading<'_> {
@@ -161,8 +158,8 @@ impl Reading<'_> {
         let path = part.required("secret_file")?;
         let secret = password(&path, self.attachment(&path)?)?;
         if signing_key(&secret).is_none() {
-            let what = format!("the secret in \"{}\" is not complete", path.value);
-            let next = "copy it again: after whsec_ comes base64";
+            let what = format!("the secret in \"{}\" is incomplete", path.value);
+            let next = "copy it again: whsec_ must be followed by base64";
             return Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }
         let own = WebhookName::from(name.value.as_str());
@@ -205,7 +202,7 @@ mod tests {
             ),
             (
                 format!("url = \"http://shop.example\"\n{events}"),
-                "on the way",
+                "unencrypted",
             ),
             (
                 format!("url = \"https://[::1]/\"\n{events}"),
@@ -221,17 +218,17 @@ mod tests {
             ),
             (
                 format!("url = \"https://a:b@shop.example/\"\n{events}"),
-                "is not an address",
+                "is not a valid destination URL",
             ),
             (
                 "url = \"https://s.example/\"\nevents = [\"call*\"]".to_owned(),
-                "type of events",
+                "valid event type",
             ),
             (
                 "url = \"https://s.example/\"\nevents = [\"*\"]".to_owned(),
-                "type of events",
+                "valid event type",
             ),
-            ("url = \"https://s.example/\"".to_owned(), "lacks `events`"),
+            ("url = \"https://s.example/\"".to_owned(), "is missing `events`"),
         ] {
             let told = site(&lines).map_or_else(|fault| fault.to_string(), |()| String::new());
             let is_told = if words.is_empty() {

@@ -13,7 +13,7 @@ use super::read::{duplicate, parsed, wrong};
 pub(super) const LISTENING: WholeKey = WholeKey::word(
     "listening",
     "\"shown\"",
-    "whether agents can see on their phones and in lists that a supervisor listens to them",
+    "whether agents can see, on their phones and in lists, that a supervisor is monitoring them",
     |site| &mut site.listening,
 );
 
@@ -26,7 +26,7 @@ pub(super) fn service_addresses(texts: &[At<String>]) -> Result<Vec<IpAddr>, Fau
         }
         if let Some(why) = unusable(address) {
             let what = format!("{address} cannot be a service address: {why}");
-            let next = "write an address that no machine has, in the network of the nodes";
+            let next = "use an unassigned IP address in the nodes' network";
             return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
         addresses.push(address);
@@ -35,8 +35,8 @@ pub(super) fn service_addresses(texts: &[At<String>]) -> Result<Vec<IpAddr>, Fau
     let four = addresses.iter().filter(|one| one.is_ipv4()).count();
     let mut six = addresses.iter().zip(texts).filter(|(one, _)| one.is_ipv6());
     if let Some((address, text)) = six.nth(four).filter(|_| four > 0) {
-        let what = format!("{address} has no IPv4 address that it could accompany");
-        let next = "write an IPv4 address for each IPv6 address, or IPv6 addresses alone";
+        let what = format!("{address} has no IPv4 address to pair with");
+        let next = "list an IPv4 address for each IPv6 address, or only IPv6 addresses";
         return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
     }
     Ok(addresses)
@@ -49,7 +49,7 @@ pub(super) fn unusable(address: IpAddr) -> Option<&'static str> {
         IpAddr::V6(v6) => return unusable_v6(v6),
     };
     if v4.octets()[0] == 0 {
-        Some("addresses that begin with 0 belong to no machine")
+        Some("0.0.0.0/8 is reserved")
     } else if v4.is_multicast() {
         Some("it is a multicast address")
     } else if v4.octets()[0] >= 240 {
@@ -63,13 +63,13 @@ pub(super) fn unusable(address: IpAddr) -> Option<&'static str> {
 
 fn unusable_v6(v6: Ipv6Addr) -> Option<&'static str> {
     if v6.to_ipv4_mapped().is_some() {
-        Some("it stands for an IPv4 address: write that one")
+        Some("it is IPv4-mapped: use the IPv4 address")
     } else if v6.is_unspecified() {
-        Some("it belongs to no machine")
+        Some("it is the unspecified address")
     } else if v6.is_multicast() {
         Some("it is a multicast address")
     } else if v6.is_unicast_link_local() {
-        Some("it is a link-local address, which phones reach only with the name of an interface")
+        Some("it is a link-local address, which requires a zone ID")
     } else {
         None
     }
@@ -79,7 +79,7 @@ pub(super) fn domain(text: &At<String>) -> Result<String, Fault> {
     let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     if text.value.is_empty() || text.value.len() > 253 || !text.value.bytes().all(letters) {
         let next = "use a host name such as example.invalid";
-        return Err(wrong(text, "a domain", next));
+        return Err(wrong(text, "a valid domain", next));
     }
     Ok(text.value.to_ascii_lowercase())
 }
@@ -93,7 +93,7 @@ pub(super) fn digest(texts: &[At<String>]) -> Result<Vec<DigestAlgorithm>, Fault
             place: text.place.clone(),
         };
         let all = &DigestAlgorithm::ALL;
-        let algorithm = one_of(&capital, "a digest algorithm", all, DigestAlgorithm::as_str)?;
+        let algorithm = one_of(&capital, "a supported digest algorithm", all, DigestAlgorithm::as_str)?;
         if digest.contains(&algorithm) {
             return Err(duplicate("digest algorithm", text));
         }

@@ -36,7 +36,7 @@ pub(super) fn mark(text: &str) -> String {
 
 /// A secret, which is never shown.
 pub(super) fn secret(is_there: bool) -> String {
-    optional(is_there.then_some("sealed"))
+    optional(is_there.then_some("encrypted"))
 }
 
 /// A codec as people write it in a site.

@@ -28,15 +28,15 @@ pub(super) const OUTCOME: &[NameKey] = &[
     NameKey::apart(
         "name",
         "\"complaint/late delivery\"",
-        "what agents choose; up to three levels with `/` between them. One that has others below it \
-         cannot be chosen itself. A phone chooses an outcome by its place in the file: `*161` the first one",
+        "outcome name, with up to three levels separated by `/`; only leaf outcomes can be \
+         selected. On a phone, agents select by position in the file: `*161` is the first",
     )
     .needed(),
     NameKey::apart(
         "case",
         "\"complaint\"",
-        "the kind of case that it opens, unless the call has one already. So an agent who has only a phone opens \
-         a case by the code of the outcome",
+        "case type to open, unless the call already has a case. Lets phone-only agents open a \
+         case with the outcome's feature code",
     ),
 ];
 
@@ -44,13 +44,13 @@ pub(super) const GUIDE: &[GuideKey] = &[
     GuideKey::apart(
         "name",
         "\"order\"",
-        "its name, which queues name in `script`",
+        "script name, referenced by `script` in queues",
     )
     .needed(),
     GuideKey::own(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
-        "what the agent says, step by step, see below; the first step is where it begins",
+        "script steps, starting with the first; see below",
         |reading, guide, part| {
             guide.steps = reading.guide_steps(part)?;
             Ok(())
@@ -67,16 +67,16 @@ fn step_words(step: &GuideStep) -> String {
 
 /// The keys of a step of such a script.
 pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
-    GuideStepKey::apart("id", "\"hello\"", "its name within the script").needed(),
+    GuideStepKey::apart("id", "\"hello\"", "step ID, unique within the script").needed(),
     GuideStepKey::text(
         "say",
         "\"May I have your number?\"",
-        "the words of the agent",
+        "text for the agent to read",
         |_, step, text| {
             let most = limits::GUIDE_TEXT_BYTES_MAX;
             if text.value.trim().is_empty() || text.value.len() > most {
-                let wanted = format!("a text of up to {most} bytes");
-                return Err(wrong(&text, &wanted, "write what the agent says"));
+                let wanted = format!("1 to {most} bytes of text");
+                return Err(wrong(&text, &wanted, "enter the text for the agent to read"));
             }
             step.say = text.value;
             Ok(())
@@ -86,7 +86,7 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
     GuideStepKey::own(
         "choices",
         "[{label = \"no\", go = \"hello\"}]",
-        "the answers that lead on, each with its `label` and the next step in `go`; none at an end",
+        "branches, each with a `label` and the next step in `go`; omit in a final step",
         |reading, step, part| {
             step.choices = reading.guide_choices(part)?;
             Ok(())
@@ -96,11 +96,11 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
 
 /// The keys of an answer of such a step.
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
-    GuideChoiceKey::apart("label", "\"no\"", "the answer in short").needed(),
+    GuideChoiceKey::apart("label", "\"no\"", "choice label").needed(),
     GuideChoiceKey::text(
         "go",
         "\"hello\"",
-        "the step that follows",
+        "next step",
         |_, choice, text| {
             choice.go = text.value;
             Ok(())
@@ -112,7 +112,7 @@ const GUIDE_CHOICE: &[GuideChoiceKey] = &[
 pub(super) const FAQ: &[NameKey] = &[NameKey::apart(
     "file",
     "\"faq.csv\"",
-    "a CSV file with the columns `question` and `answer`, and if you like `keywords`; up to 10,000 questions",
+    "CSV file with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
 )
 .needed()];
 
@@ -120,24 +120,24 @@ pub(super) const CITY: &[NameKey] = &[
     NameKey::apart(
         "prefix",
         "\"+493361\"",
-        "the first digits of its numbers, with the country code",
+        "number prefix, including the country code",
     )
     .needed(),
-    NameKey::apart("name", "\"Fürstenwalde\"", "what agents read").needed(),
+    NameKey::apart("name", "\"Fürstenwalde\"", "city name shown to agents").needed(),
 ];
 
 /// Whether the agents of a queue choose an outcome.
 pub(super) const RULE: QueueKey = QueueKey::text(
     "outcome",
     "\"forced\"",
-    "whether agents may choose an `[[outcome]]` after the talk (`asked`) or must (`forced`): \
-         then wrap-up goes on until they have, for five minutes at most",
+    "whether an `[[outcome]]` is optional (`asked`) or required (`forced`); `forced` extends \
+     wrap-up until one is chosen, for up to five minutes",
     |reading, queue, text| {
-        queue.outcome = one_of(&text, "a rule", &OutcomeRule::ALL, OutcomeRule::as_str)?;
+        queue.outcome = one_of(&text, "a valid outcome policy", &OutcomeRule::ALL, OutcomeRule::as_str)?;
         let has_some = !reading.read.site.workplace.outcomes.is_empty();
         if queue.outcome == OutcomeRule::Forced && !has_some {
             let next = "add an [[outcome]] with a name";
-            return Err(wrong(&text, "possible without outcomes", next));
+            return Err(wrong(&text, "allowed without outcomes", next));
         }
         Ok(())
     },
@@ -148,7 +148,7 @@ pub(super) const RULE: QueueKey = QueueKey::text(
 pub(super) const SCRIPT: QueueKey = QueueKey::text(
     "script",
     "\"order\"",
-    "the `[[script]]` that agents see during the talk",
+    "agent script (`[[script]]`) shown during the call",
     |reading, queue, text| {
         queue.guide = Some(reading.guide_named(text)?);
         Ok(())
@@ -160,8 +160,8 @@ pub(super) const SCRIPT: QueueKey = QueueKey::text(
 pub(super) const POP: QueueKey = QueueKey::text(
     "pop",
     "\"https://crm.example/?phone={number}&call={call}\"",
-    "a page of another program that agents' screens open with the call. `{number}`, `{call}`, \
-         `{to}`, `{customer}`, `{queue}` and `{agent}` stand for values",
+    "screen pop URL, opened for the agent with each call. Placeholders: `{number}`, `{call}`, \
+     `{to}`, `{customer}`, `{queue}` and `{agent}`",
     |_, queue, text| {
         queue.pop = Some(page(text)?);
         Ok(())
@@ -176,8 +176,8 @@ pub(super) fn page(text: At<String>) -> Result<String, Fault> {
         Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
         Ok(()) => return Ok(text.value),
     };
-    let what = format!("the page \"{}\" {why}", text.value);
-    let next = "write such as https://crm.example/?phone={number}";
+    let what = format!("screen pop URL \"{}\" {why}", text.value);
+    let next = "use a URL such as https://crm.example/?phone={number}";
     Err(Fault::new(code::SITE_VALUE, what, next).at(text.place))
 }
 
@@ -213,7 +213,7 @@ impl Reading<'_> {
         let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
         let fits = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
         if !fits || name.value == NONE_GIVEN {
-            let next = "write such as \"complaint/late delivery\"";
+            let next = "use a value such as \"complaint/late delivery\"";
             return Err(wrong(&name, "an outcome of one to three levels", next));
         }
         let case = part.text("case")?;
@@ -229,8 +229,8 @@ impl Reading<'_> {
         }
         let mut others = outcomes.iter().map(String::as_str);
         if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
-            let next = "leave out the one that has others below it";
-            return Err(wrong(&name, "possible beside the outcomes before it", next));
+            let next = "remove the parent outcome";
+            return Err(wrong(&name, "allowed: one outcome cannot be the parent of another", next));
         }
         if let Some(kind) = case {
             let kind = KindName::from(kind.value);
@@ -292,7 +292,7 @@ impl Reading<'_> {
             let label = spoken(&mut part, "label")?;
             // Records name the answer that was chosen by its label.
             if choices.iter().any(|other| other.label == label.value) {
-                return Err(duplicate("answer", &label));
+                return Err(duplicate("choice", &label));
             }
             choice.label = label.value;
             choices.push(choice);
@@ -307,14 +307,14 @@ impl Reading<'_> {
         let entries = questions(&file.value, self.attachment(&file)?)?;
         let faq = &mut self.read.site.workplace.faq;
         faq.extend(entries);
-        few(faq.len(), limits::FAQ_MAX, "usual questions", part.place())?;
+        few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.place())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
         let bytes: usize = faq.iter().map(bytes).sum();
         few(
             bytes,
             limits::FAQ_BYTES_MAX,
-            "bytes of questions and answers",
+            "bytes of FAQ text",
             part.place(),
         )
     }
@@ -329,10 +329,10 @@ impl Reading<'_> {
         let digits =
             digits.filter(|digits| (2..=strowger_core::number::DIGITS_MAX).contains(&digits.len()));
         let digits = digits.ok_or_else(|| {
-            let next = "write such as \"+493361\"";
+            let next = "use a value such as \"+493361\"";
             wrong(
                 &prefix,
-                "the beginning of a number with its country code",
+                "a number prefix with a country code",
                 next,
             )
         })?;
@@ -392,20 +392,20 @@ fn questions(file: &str, bytes: &[u8]) -> Result<Vec<FaqEntry>, Fault> {
     for (place, record) in reader.records().enumerate() {
         let record = record.map_err(|error| {
             let line = error.position().map_or(1, csv::Position::line);
-            wrong(line, "it is not UTF-8", "save the table as CSV UTF-8")
+            wrong(line, "the file is not valid UTF-8", "save the file as CSV UTF-8")
         })?;
         let line = record.position().map_or(1, csv::Position::line);
         let field = |place: usize| bare(record.get(place).unwrap_or("").trim());
         if place == 0 {
             let known = COLUMNS.iter().copied().take(record.len());
             if record.len() < 2 || !record.iter().map(str::trim).eq(known) {
-                let next = "begin the file with the line question,answer,keywords";
+                let next = "start the file with the header question,answer,keywords";
                 return Err(wrong(line, "the header is missing", next));
             }
             continue;
         }
         if field(0).is_empty() || field(1).is_empty() {
-            let next = "write both, or take the line out";
+            let next = "fill in both, or remove the line";
             return Err(wrong(line, "the question or the answer is missing", next));
         }
         let between = |letter: char| letter.is_whitespace() || ",;，；、".contains(letter);
@@ -504,7 +504,7 @@ mod tests {
             (
                 "[[outcome]]\nname = \"a/b\"\n[[outcome]]\nname = \"a\"",
                 "site.toml:9",
-                "not possible beside",
+                "cannot be the parent of another",
             ),
             (
                 "[[queue]]\nname = \"q\"\noutcome = \"forced\"",
@@ -519,7 +519,7 @@ mod tests {
             (
                 "[[queue]]\nname = \"q\"\npop = \"x:y\"",
                 "site.toml:8",
-                "does not begin",
+                "must start with",
             ),
             (
                 "[[script]]\nname = \"s\"\nsteps = [{id = \"a\", say = \"b\", \
@@ -531,7 +531,7 @@ mod tests {
                 "[[script]]\nname = \"s\"\nsteps = [{id = \"a\", say = \"b\", \
                  choices = [{label = \"c\", go = \"a\"}, {label = \"c\", go = \"a\"}]}]",
                 "site.toml:8",
-                "answer c is there already",
+                "choice c already exists",
             ),
             (
                 "[[faq]]\nfile = \"faq.csv\"",

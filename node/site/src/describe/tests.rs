@@ -19,32 +19,32 @@ fn the_site_of_a_small_company_is_complete() {
     let report = report(&site.expect("valid").site);
     assert_eq!(
         topic(&report, "Numbers"),
-        ["+4930123450 leads to queue main; callers from outside reach it"]
+        ["+4930123450 routes to queue main; public (guest calls allowed)"]
     );
     assert_eq!(
         topic(&report, "Queues"),
         [
-            "main: served by a1001 at 1001, a1002 at 1002, a1003 at 1003; each phone rings for \
-             15 s; while nobody is at work callers go to extension 1001"
+            "main: agents a1001 at 1001, a1002 at 1002, a1003 at 1003; ring timeout 15 s; routes to extension \
+             1001 when unstaffed"
         ]
     );
     assert_eq!(
         topic(&report, "Phones"),
         [
-            "with passwords: 1001-1020",
-            "their server: 192.0.2.10 or 192.0.2.20"
+            "registering extensions: 1001-1020",
+            "SIP server: 192.0.2.10 or 192.0.2.20"
         ]
     );
     assert_eq!(
-        topic(&report, "Calls outside"),
+        topic(&report, "External calls"),
         [
-            "numbers that begin with 9 go over carrier without the first digit",
-            "numbers abroad and at a premium are closed to extensions",
-            "emergency calls to 110, 112 go over any trunk",
-            "carrier takes 30 calls at once; calls come in from 192.0.2.50/32"
+            "prefix \"9\" routes via carrier (strip 1 digit)",
+            "international and premium-rate numbers are barred for extensions",
+            "emergency calls to 110, 112 use any trunk",
+            "trunk carrier: channel limit 30; inbound calls from 192.0.2.50/32"
         ]
     );
-    let music = "queue main has no music: callers wait in silence";
+    let music = "queue main has no music on hold: callers wait in silence";
     assert_eq!(report.missing, [music]);
 }
 
@@ -54,7 +54,7 @@ fn phones_outside_are_told_their_servers() {
     let site = read("site.toml", &text, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
     let last = topic(&report, "Phones").last().map(String::as_str);
-    let servers = "their server from outside: 203.0.113.5:5060 or 203.0.113.5:5061";
+    let servers = "public SIP server: 203.0.113.5:5060 or 203.0.113.5:5061";
     assert_eq!(last, Some(servers));
 }
 
@@ -64,8 +64,8 @@ fn numbers_that_extensions_show_are_named() {
     let text = SMALL_COMPANY.replace("\"1001-1020\"", own);
     let site = read("site.toml", &text, &BTreeMap::new());
     let report = report(&site.expect("valid").site);
-    let last = topic(&report, "Calls outside").last().map(String::as_str);
-    assert_eq!(last, Some("calls of 1001-1020 show +4930123450"));
+    let last = topic(&report, "External calls").last().map(String::as_str);
+    assert_eq!(last, Some("caller ID for 1001-1020: +4930123450"));
 }
 
 #[test]
@@ -83,8 +83,7 @@ fn trunk_that_one_extension_can_fill_is_named() {
         let site = read("site.toml", &text, &BTreeMap::new());
         report(&site.expect("valid").site).missing.join("\n")
     };
-    let told = "trunk carrier takes 4 calls at once, and a single extension may have as many \
-                (1001-1020): a lower calls_out leaves room for others";
+    let told = "trunk carrier has 4 channels, and one extension can use them all (1001-1020): reduce calls_out";
     let found = missing("channels = 4", "");
     assert!(found.contains(told), "{found}");
     for fine in ["channels = 5", "channels = 1"] {
@@ -93,7 +92,7 @@ fn trunk_that_one_extension_can_fill_is_named() {
     }
     let one = "\n[[extension]]\nrange = \"1030\"\ncalls_out = 9\n";
     let found = missing("channels = 8", one);
-    assert!(found.contains("as many (1030)"), "{found}");
+    assert!(found.contains("use them all (1030)"), "{found}");
 }
 
 #[test]
@@ -118,7 +117,7 @@ name = "carrier"
     let report = report(&site.expect("valid").site);
     let hours = "office (Europe/Berlin): Mon-Tue 09:00-17:00, Wed-Fri closed, Sat 10:00-12:00, \
                  Sun closed";
-    assert_eq!(topic(&report, "Opening hours"), [hours]);
+    assert_eq!(topic(&report, "Business hours"), [hours]);
     let missing = report.missing.join("\n");
     for words in [
         "no [[extension]]",
@@ -127,8 +126,8 @@ name = "carrier"
         "no country",
         "no timezone",
         "queue main has no agents",
-        "nothing leads to queue main",
-        "no number follows the hours office",
+        "nothing routes to queue main",
+        "business hours office are unused",
         "trunk carrier has no sources",
         "trunk carrier has no destinations",
     ] {
@@ -157,19 +156,19 @@ steps = [
     let site = read("site.toml", &format!("{SMALL_COMPANY}{more}"), &sounds);
     let report = report(&site.expect("valid").site);
     assert_eq!(
-        topic(&report, "Menus"),
-        ["main: callers hear hello.wav; 1 leads to queue main, 9 repeats it; no key ends the call"]
+        topic(&report, "IVR menus"),
+        ["main: plays hello.wav; 1 routes to queue main, 9 repeats the prompt; on no input hangs up"]
     );
     assert_eq!(
-        topic(&report, "Flows"),
+        topic(&report, "IVR flows"),
         [
-            "order: asks for order with hello.wav (no answer leads back), then leads to menu main if \
-             order is 4711, then leads to extension 1001"
+            "order: collects order with hello.wav (on no input goes back), then routes to menu main if order \
+             is 4711, then routes to extension 1001"
         ]
     );
     let missing = report.missing.join("\n");
-    assert!(missing.contains("nothing leads to flow order"), "{missing}");
-    assert!(!missing.contains("leads to menu main"), "{missing}");
+    assert!(missing.contains("nothing routes to flow order"), "{missing}");
+    assert!(!missing.contains("routes to menu main"), "{missing}");
 }
 
 #[test]

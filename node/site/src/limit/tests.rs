@@ -34,7 +34,7 @@ fn opened_countries_are_told_as_they_are() {
     let of_all = format!("{germany}\ncountries = [\"AT\"]\nnumbers_open = [\"0900 1\"]");
     let of_all = described(&site(&of_all, "", "").expect("valid"));
     assert!(
-        of_all.contains("the own country and AT, +499001;"),
+        of_all.contains("domestic numbers and AT, +499001;"),
         "{of_all}"
     );
     let own = site(germany, "countries = [\"AT\", \"CH\"]", "").expect("valid");
@@ -119,7 +119,7 @@ fn closed_short_numbers_stay_closed_however_they_are_written() {
         ];
         for number in ways.iter().chain(&whole) {
             assert!(!may(&own, "1001", number), "{number} in {country}");
-            assert_eq!(closed_because(&own, number), "it is at a premium");
+            assert_eq!(closed_because(&own, number), "it is a premium-rate number");
         }
     }
 }
@@ -146,13 +146,13 @@ fn site_without_country_closes_all_country_codes() {
     let plain = site("", "", "").expect("valid");
     let told = described(&plain);
     assert!(
-        told.contains("with +, 00 or 011 are closed") && told.contains("country"),
+        told.contains("with +, 00 or 011 are barred") && told.contains("country"),
         "{told}"
     );
     let listed = "countries = [\"AT\"]\nnumbers_open = [\"0113\"]\nnumbers_closed = [\"0900\"]";
     let of_all = site(listed, "", "").expect("valid");
     assert!(
-        described(&of_all).contains("closed to extensions, but for AT, 0113"),
+        described(&of_all).contains("barred for extensions, except AT, 0113"),
         "{}",
         described(&of_all)
     );
@@ -177,7 +177,7 @@ fn site_without_country_closes_all_country_codes() {
     }
     assert_eq!(
         closed_because(&plain, "0044207"),
-        "it may be abroad, since [tenant] in the site has no country"
+        "it may be international, since [tenant] has no country"
     );
 }
 
@@ -220,7 +220,7 @@ target = "outside:90043123456"
     }
     assert_eq!(
         described(&site),
-        "numbers abroad and at a premium are closed to extensions"
+        "international and premium-rate numbers are barred for extensions"
     );
 }
 
@@ -304,7 +304,7 @@ fn a_changed_price_is_told_with_its_numbers() {
         site("", "", &more).expect("valid")
     };
     let changed = super::super::diff::difference(Some(&priced("0.25")), &priced("0.30"));
-    let wanted = ["~ rate of all other numbers: per_minute 0.25 → 0.30"];
+    let wanted = ["~ rate (default): per_minute 0.25 → 0.30"];
     assert_eq!(changed.lines, wanted);
 }
 
@@ -312,13 +312,13 @@ fn a_changed_price_is_told_with_its_numbers() {
 fn mistakes_about_limits_are_told() {
     for (tenant, extension, more, words) in [
         ("currency = \"euro\"", "", "", "not a currency"),
-        ("", "cost_per_day = \"1,50\"", "", "write such as \"20.00\""),
-        ("", "cost_per_day = \"1.0000001\"", "", "an amount of money"),
+        ("", "cost_per_day = \"1,50\"", "", "use a value such as \"20.00\""),
+        ("", "cost_per_day = \"1.0000001\"", "", "a valid amount"),
         (
             "",
             "countries = [\"Austria\"]",
             "",
-            "a country that is known",
+            "a known country",
         ),
         ("", "hours_out = \"office\"", "", "unknown hours `office`"),
         ("", "client = \"acme\"", "", "unknown client `acme`"),
@@ -326,7 +326,7 @@ fn mistakes_about_limits_are_told() {
             "",
             "",
             "[[rate]]\nprefix = \"+4\"\nper_minute = \"1\"\n[[rate]]\nprefix = \"004\"\nper_minute = \"2\"",
-            "there already",
+            "already exists",
         ),
     ] {
         let told = site(tenant, extension, more).map(|_| ());

@@ -25,7 +25,7 @@ pub type Mistake = (String, String);
 /// The mistake.
 pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
     let mac = wish.mac.parse::<Mac>().map_err(|error| {
-        let next = "the label at the back of the phone has it: twelve digits from 0 to F";
+        let next = "use the 12 hex digits from the label on the back of the phone";
         (error.to_string(), next.to_owned())
     })?;
     let model = models::known(site, &wish.model).ok_or_else(|| {
@@ -33,14 +33,14 @@ pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
         let near = nearest(&wish.model, names.iter().map(AsRef::as_ref));
         let names = names.join(", ");
         let next = match near {
-            Some(near) => format!("did you mean `{near}`? There are {names}"),
+            Some(near) => format!("did you mean `{near}`? Available models: {names}"),
             None => format!("use one of {names}"),
         };
-        (format!("\"{}\" is no model", wish.model), next)
+        (format!("unknown phone model \"{}\"", wish.model), next)
     })?;
     let (most, count) = (model.model.lines.min(PHONE_LINES), wish.extensions.len());
     if count > most {
-        let what = format!("{count} extensions are too many for a phone of this model");
+        let what = format!("too many extensions ({count}) for this phone model");
         return Err((what, format!("use at most {most}")));
     }
     let lamps = wish.lamps.iter().map(|lamp| target(lamp));
@@ -54,22 +54,22 @@ pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
         auto_answer: wish.auto_answer,
     };
     spec.check()
-        .map_err(|what| (what, "correct it".to_owned()))?;
+        .map_err(|what| (what, "correct the value".to_owned()))?;
     if let Some(what) = spec.unknown(site) {
-        let next = "see `strowger extension list`, or add it to the site first";
-        return Err((format!("there is no {what}"), next.to_owned()));
+        let next = "see `strowger extension list`, or add it to the site file first";
+        return Err((format!("{what} does not exist"), next.to_owned()));
     }
     if let Some(silent) = spec.lamps.iter().find(|one| lamp(site, one).is_none()) {
-        let next = format!("add a [[number]] with target = \"{silent}\" to the site first");
-        return Err((format!("no number leads to {silent}"), next));
+        let next = format!("add a [[number]] with target = \"{silent}\" to the site file first");
+        return Err((format!("no number routes to {silent}"), next));
     }
     let is_fixed = |one: &&Extension| {
         let there = site.extensions.get(*one);
         there.is_some_and(|there| there.contact.is_some())
     };
     if let Some(fixed) = spec.extensions.iter().find(is_fixed) {
-        let what = format!("extension {fixed} is a fixed device, so that no phone can register");
-        let next = "use another extension, or remove its `contact` from the site";
+        let what = format!("extension {fixed} is a static device and does not accept registrations");
+        let next = "use another extension, or remove its `contact` from the site file";
         return Err((what, next.to_owned()));
     }
     Ok(spec)
@@ -85,9 +85,9 @@ fn target(text: &str) -> Result<Target, Mistake> {
         Some(("mailbox", name)) => Ok(Target::Script(Script::Mailbox(MailboxName::from(name)))),
         Some(("outside", number)) if !number.is_empty() => Ok(Target::Outside(number.to_owned())),
         _ => {
-            let next = "write extension:NUMBER, queue:NAME, ring_group:NAME, menu:NAME, flow:NAME, \
-                        mailbox:NAME or outside:NUMBER";
-            Err((format!("\"{text}\" cannot be a lamp"), next.to_owned()))
+            let next = "use extension:NUMBER, queue:NAME, ring_group:NAME, menu:NAME, flow:NAME, \
+             mailbox:NAME or outside:NUMBER";
+            Err((format!("invalid BLF target \"{text}\""), next.to_owned()))
         }
     }
 }
@@ -112,7 +112,7 @@ pub fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>,
         .from_reader(text.as_bytes());
     let of_csv = |error: &csv::Error| {
         let line = error.position().map_or(1, csv::Position::line);
-        let next = "give each line as many fields as the first one";
+        let next = "give each line as many fields as the header";
         wrong(line, (error.to_string(), next.to_owned()))
     };
     let columns = reader.headers().map_err(|error| of_csv(&error))?;
@@ -130,7 +130,7 @@ pub fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>,
         let wish = wish_of(&columns, &record).map_err(|mistake| wrong(line, mistake))?;
         let phone = read_wish(site, wish).map_err(|mistake| wrong(line, mistake))?;
         if let Some(before) = lines.insert(phone.mac, line) {
-            let what = format!("phone {} is in line {before} already", phone.mac);
+            let what = format!("phone {} is already on line {before}", phone.mac);
             return Err(wrong(line, (what, "remove one of them".to_owned())));
         }
         phones.push(phone);
@@ -140,16 +140,16 @@ pub fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>,
 
 /// The place of each column; `None` for those that are left out.
 fn columns_of(header: &csv::StringRecord) -> Result<[Option<usize>; COLUMNS.len()], Mistake> {
-    let next = || format!("begin the file with the line {}", COLUMNS.join(","));
+    let next = || format!("start the file with the header {}", COLUMNS.join(","));
     if let Some(unknown) = header.iter().find(|name| !COLUMNS.contains(name)) {
-        return Err((format!("\"{unknown}\" is no column"), next()));
+        return Err((format!("unknown column \"{unknown}\""), next()));
     }
     let place = |wanted| header.iter().position(|name| name == wanted);
     let places = COLUMNS.map(place);
     let needed = COLUMNS.iter().zip(&places).take(NEEDED);
     let mut missing = needed.filter(|(_, place)| place.is_none());
     match missing.next() {
-        Some((name, _)) => Err((format!("there is no column {name}"), next())),
+        Some((name, _)) => Err((format!("missing column {name}"), next())),
         None => Ok(places),
     }
 }
@@ -165,8 +165,8 @@ fn wish_of(
         "" | "no" => false,
         "yes" => true,
         other => {
-            let what = format!("auto_answer is \"{other}\"");
-            return Err((what, "write yes or no".to_owned()));
+            let what = format!("invalid auto_answer value \"{other}\"");
+            return Err((what, "use yes or no".to_owned()));
         }
     };
     Ok(PhoneWish {
@@ -239,8 +239,8 @@ mod tests {
         let phone = read_wish(&site, wish("mailbox:1001")).expect("valid");
         assert_eq!(phone.lamps[0].to_string(), "mailbox:1001");
         for (lamp, why) in [
-            ("mailbox:1002", "there is no mailbox:1002"),
-            ("queue:lost", "no number leads to queue:lost"),
+            ("mailbox:1002", "mailbox:1002 does not exist"),
+            ("queue:lost", "no number routes to queue:lost"),
         ] {
             let (what, _) = read_wish(&site, wish(lamp)).expect_err(lamp);
             assert_eq!(what, why);
@@ -251,9 +251,9 @@ mod tests {
     fn each_mistake_names_its_line() {
         let good = "001565abcdef,1001,yealink-t4x";
         for (rows, line, why) in [
-            ("", 1, "no column mac"),
-            ("mac,extension,model,colour\n", 1, "\"colour\" is no column"),
-            ("mac,extension\n", 1, "no column model"),
+            ("", 1, "missing column mac"),
+            ("mac,extension,model,colour\n", 1, "unknown column \"colour\""),
+            ("mac,extension\n", 1, "missing column model"),
             (
                 "001565abcde,1001,yealink-t4x\n",
                 2,
@@ -262,12 +262,12 @@ mod tests {
             (
                 "001565abcdef,9999,yealink-t4x\n",
                 2,
-                "there is no extension 9999",
+                "extension 9999 does not exist",
             ),
             (
                 "001565abcdef,1003,yealink-t4x\n",
                 2,
-                "extension 1003 is a fixed device",
+                "extension 1003 is a static device",
             ),
             ("001565abcdef,,yealink-t4x\n", 2, "needs 1 to 12 extensions"),
             (
@@ -281,7 +281,7 @@ mod tests {
                 2,
                 "at most 1",
             ),
-            (&*format!("{good}\n{good}\n"), 3, "is in line 2 already"),
+            (&*format!("{good}\n{good}\n"), 3, "is already on line 2"),
             (
                 &*format!("{good}\n001565abcdee,1001\n"),
                 3,
@@ -300,8 +300,8 @@ mod tests {
         }
         let odd = "mac,extension,model,lamps,auto_answer\n";
         for (rest, why) in [
-            (",maybe", "write yes or no"),
-            ("1002,", "write extension:NUMBER"),
+            (",maybe", "use yes or no"),
+            ("1002,", "use extension:NUMBER"),
         ] {
             let text = format!("{odd}{good},{rest}\n");
             let fault = read_table(&site(), "p.csv", &text).expect_err(why);

@@ -41,14 +41,14 @@ pub fn render(template: &str, form: Form, settings: &Settings) -> Result<String,
     let text = text.map_err(|error| place(&error))?;
     if text.len() > limits::PHONE_FILE_BYTES {
         let most = limits::PHONE_FILE_BYTES;
-        return Err((1, format!("it makes a file of more than {most} bytes")));
+        return Err((1, format!("output exceeds {most} bytes")));
     }
     Ok(text)
 }
 
 fn words(error: &Error) -> String {
     match (error.kind(), error.detail()) {
-        (ErrorKind::OutOfFuel, _) => "it does too much".to_owned(),
+        (ErrorKind::OutOfFuel, _) => "execution limit exceeded".to_owned(),
         (kind, Some(detail)) => format!("{kind}: {detail}"),
         (kind, None) => kind.to_string(),
     }
@@ -211,7 +211,7 @@ mod tests {
         for (template, line, why) in [
             ("a\n{{ pasword }}", 2, "pasword"),
             ("a\n\n{% if %}", 3, "syntax"),
-            (endless, 1, "too much"),
+            (endless, 1, "execution limit"),
             (large, 1, "bytes"),
         ] {
             let found = render(template, Form::Xml, &Settings::sample());

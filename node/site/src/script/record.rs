@@ -25,8 +25,8 @@ pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::text(
         "record",
         "\"complaint\"",
-        "records what callers say behind `ask` and a tone, until they press `#` or are silent for `wait_s`. \
-         The value of this name is the id of the recording",
+        "records the caller after `ask` and a beep, until `#` or `wait_s` of silence, and stores \
+         the recording ID in this variable",
         |_, step, text| {
             checked(&text)?;
             step.record = Some(text.value);
@@ -36,15 +36,15 @@ pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::text(
         "for",
         "\"mailbox:main\"",
-        "who gets the recording besides the record of the call: `mailbox:NAME` as a message, or `queue:NAME` \
-         for its supervisors",
+        "where to deliver the recording in addition to the CDR: `mailbox:NAME` as voicemail, or \
+         `queue:NAME` for the queue's supervisors",
         |reading, step, text| {
             step.owner = Some(match reading.target(&text)? {
                 Target::Queue(queue) => RecordingOwner::Queue(queue),
                 Target::Script(Script::Mailbox(mailbox)) => RecordingOwner::Mailbox(mailbox),
                 _ => {
-                    let next = "write such as \"mailbox:main\" or \"queue:main\"";
-                    return Err(wrong(&text, "a mailbox or queue", next));
+                    let next = "use a value such as \"mailbox:main\" or \"queue:main\"";
+                    return Err(wrong(&text, "a voicemail box or queue", next));
                 }
             });
             Ok(())
@@ -53,8 +53,8 @@ pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::text(
         "again",
         "\"say: To hear it press 1, to speak again 2, else hash.\"",
-        "heard behind the recording: then 1 plays it, 2 records anew, and everything else goes on. Without \
-         it nobody is asked",
+        "review prompt after recording: 1 plays it back, 2 re-records, anything else continues. \
+         No review by default",
         |reading, step, text| {
             step.again = Some(match text.value.strip_prefix(SITE_SPOKEN) {
                 Some(words) => reading.spoken_prompt(&At {
@@ -70,7 +70,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
         "speak_s",
         "60",
         5..=300,
-        "how long callers may speak",
+        "maximum recording length",
         |step| &mut step.speak_ms,
     ),
 ];
@@ -80,7 +80,7 @@ pub(super) fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fau
     let questions = ["ask", "say", "play"].into_iter();
     let questions = questions.filter(|key| part.written(key).is_some());
     let (1, Some(prompt), Some(into)) = (questions.count(), draft.prompt, draft.record) else {
-        let what = "a step with `record` needs one question";
+        let what = "a step with `record` requires exactly one prompt";
         let next = "add ask = \"Please say your name after the tone.\"";
         return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
     };

@@ -130,49 +130,49 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
         "{play = \"hello.wav\"}",
         "{ask = \"Hello!\", otherwise = \"back\"}",
         11,
-        "needs `digits` and `into`",
+        "requires `digits` and `into`",
     ),
     (
         "{play = \"hello.wav\"}",
         "{say = \"Hello!\", play = \"hello.wav\"}",
         11,
-        "`say` says nothing beside `play`",
+        "`say` cannot be combined with `play`",
     ),
     (
         "{play = \"hello.wav\"}",
         "{record = \"name\", otherwise = \"back\"}",
         11,
-        "needs one question",
+        "requires exactly one prompt",
     ),
     (
         "{play = \"hello.wav\"}",
         "{play = \"hello.wav\", record = \"name\"}",
         11,
-        "lacks `otherwise`",
+        "is missing `otherwise`",
     ),
     (
         "{play = \"hello.wav\"}",
         "{play = \"hello.wav\", record = \"name\", digits = \"4\", otherwise = \"back\"}",
         11,
-        "`digits` says nothing beside `record`",
+        "`digits` cannot be combined with `record`",
     ),
     (
         "{play = \"hello.wav\"}",
         "{play = \"hello.wav\", record = \"name\", for = \"extension:1001\", otherwise = \"back\"}",
         11,
-        "not a mailbox or queue",
+        "not a voicemail box or queue",
     ),
     (
         "2 = \"extension",
         "20 = \"extension",
         4,
-        "not a key of a telephone",
+        "not a DTMF digit",
     ),
     (
         "= \"hang_up\"\n",
         "= \"repeat\"\n",
         7,
-        "nobody would ever leave",
+        "would loop forever",
     ),
     (
         "= \"hang_up\"\n",
@@ -180,31 +180,31 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
         1,
         "menu:main → menu:main",
     ),
-    ("= \"hang_up\"\n", "= \"queue:main\"\n", 1, "led round"),
+    ("= \"hang_up\"\n", "= \"queue:main\"\n", 1, "routing loop on no input"),
     (
         "  {go = \"menu:main\"},\n",
         "",
         10,
-        "ends without saying where",
+        "ends without a destination",
     ),
     (
         "{play = \"hello.wav\"}",
         "{go = \"back\"}",
         12,
-        "nobody reaches this step",
+        "unreachable step",
     ),
-    ("{play = \"hello.wav\"}", "{}", 11, "does nothing"),
-    ("digits = \"6-10\", ", "", 12, "needs `digits` and `into`"),
-    ("\"6-10\"", "\"10-6\"", 12, "not a number of digits"),
-    ("\"6-10\"", "\"1-99\"", 12, "not a number of digits"),
+    ("{play = \"hello.wav\"}", "{}", 11, "has no action"),
+    ("digits = \"6-10\", ", "", 12, "requires `digits` and `into`"),
+    ("\"6-10\"", "\"10-6\"", 12, "not a valid digit count"),
+    ("\"6-10\"", "\"1-99\"", 12, "not a valid digit count"),
     ("is = \"4711\", ", "", 14, "only be compared with `is`"),
-    ("\"4711\"", "\"47a1\"", 14, "not a code"),
-    (", otherwise = \"back\"", "", 12, "lacks `otherwise`"),
+    ("\"4711\"", "\"47a1\"", 14, "not a valid PIN"),
+    (", otherwise = \"back\"", "", 12, "is missing `otherwise`"),
     (
         "to = \"en\"",
         "to = \"en\", wait_s = 3",
         15,
-        "says nothing beside `set`",
+        "cannot be combined with `set`",
     ),
     (
         "when = \"order\"",
@@ -298,16 +298,16 @@ fn mistakes_in_texts_are_told() {
     for (text, voice, words) in [
         ("Order {ordre}.", "", "did you mean `order`?"),
         ("Order {order:digit}.", "", "did you mean `digits`?"),
-        ("Order {order.", "", "lacks the other one"),
-        ("Order order}.", "", "lacks the other one"),
-        ("Order {}.", "", "is not a name"),
-        ("...", "", "says nothing"),
+        ("Order {order.", "", "unmatched brace"),
+        ("Order order}.", "", "unmatched brace"),
+        ("Order {}.", "", "is not a valid name"),
+        ("...", "", "contains no words"),
         (
             "Tilaus {order:date}.",
             "voice = \"fi\"",
-            "no recorded words",
+            "has no prompts",
         ),
-        ("Hello.", "voice = \"-x\"", "is not a voice"),
+        ("Hello.", "voice = \"-x\"", "is not a valid TTS voice"),
     ] {
         let told = saying(text, voice).map(|_| ()).expect_err(text).to_string();
         assert!(told.contains(words), "{text}: {told}");
@@ -337,7 +337,7 @@ fn a_text_can_stand_where_a_sound_file_can() {
     assert!(read.blobs.contains_key(&greeting));
     let refused = site(&number.replace("Welcome", "{order}")).map(|_| ());
     let told = refused.expect_err("nobody has typed it").to_string();
-    assert!(told.contains("only texts of menus and flows"), "{told}");
+    assert!(told.contains("only allowed in IVR menu and flow prompts"), "{told}");
 }
 
 #[test]
