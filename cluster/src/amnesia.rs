@@ -98,7 +98,7 @@ impl Seen {
 /// The highest position of `node` that this node has stored.
 fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<Seen>, StoreError> {
     match store.read(Family::Local, &keys::witness(node))? {
-        Some(value) => decode("what was seen of a node", &value).map(Some),
+        Some(value) => decode("last known peer state", &value).map(Some),
         None => Ok(None),
     }
 }
@@ -112,7 +112,7 @@ pub fn remembered(store: &Store) -> Result<Option<FencedOff>, StoreError> {
     let Some(value) = store.read(Family::Local, keys::FORGOT)? else {
         return Ok(None);
     };
-    let (incarnation, index) = decode("what was forgotten", &value)?;
+    let (incarnation, index) = decode("data loss marker", &value)?;
     Ok(Some(FencedOff::Forgot { incarnation, index }))
 }
 
@@ -148,14 +148,14 @@ impl Core {
         let turn = self
             .peer_position_lock
             .try_lock_for(limits::AMNESIA_TIMEOUT);
-        let _turn = turn.ok_or("the disk takes too long")?;
+        let _turn = turn.ok_or("disk write timed out")?;
         let known = stored_position(&self.store, from).map_err(said)?;
         let now = report.seen;
         if let Some(known) = known
             && known.missing(&now, report.last)
         {
             if self.peers_with_lost_data.lock().insert(from) {
-                tracing::error!(node = from, ?known, ?report, "SW0407: a node has forgotten");
+                tracing::error!(node = from, ?known, ?report, "SW0407: a node has lost acknowledged data");
             }
             return Ok(known.forgot());
         }
@@ -240,7 +240,7 @@ impl Core {
                 store.write(batch, true)
             });
             if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
-                tracing::error!(%error, "what peers found is not written down");
+                tracing::error!(%error, "cannot persist the data loss marker");
             }
             core.fence_off(FencedOff::Forgot { incarnation, index });
             core.report_loss().await;
@@ -359,21 +359,21 @@ pub async fn check(core: Arc<Core>) {
                     core.forgotten(forgot);
                     return;
                 }
-                Err(error) => tracing::debug!(node, %error, "no word from a peer yet"),
+                Err(error) => tracing::debug!(node, %error, "no response from peer yet"),
             }
         }
         let confirmed_by = core.confirmed_by.lock().clone();
         if confirmed_by.len() >= needed {
             core.amnesia_checked.store(true, Ordering::Release);
             core.raft.runtime_config().elect(true);
-            tracing::info!(?confirmed_by, took = ?began.elapsed(), "this node takes part");
+            tracing::info!(?confirmed_by, took = ?began.elapsed(), "data loss check passed; participating in Raft");
             return;
         }
         if !told && began.elapsed() > Duration::from_secs(5) {
             told = true;
             tracing::warn!(
                 needed,
-                "this node takes no part before its peers have checked it"
+                "waiting for peers to check this node for data loss before participating in Raft"
             );
         }
     }

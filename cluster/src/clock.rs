@@ -50,7 +50,7 @@ impl SteadyClock {
             tracing::warn!(
                 from_ms = expected,
                 to_ms = wall_ms,
-                "the clock of this machine leaps"
+                "system clock jumped"
             );
             now
         });

@@ -129,7 +129,7 @@ impl Cluster {
             scope.spawn(|| handle.block_on(starting)).join()
         });
         let started = started
-            .unwrap_or_else(|_| Err(OpenError::Agreement("starting failed badly".to_owned())));
+            .unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
         let core = match started {
             Ok(core) => core,
             Err(error) => {
@@ -176,7 +176,7 @@ impl Cluster {
             let _ = tell.send(());
         });
         if ended.recv_timeout(Duration::from_secs(3)).is_err() {
-            tracing::warn!("agreement did not end in time");
+            tracing::warn!("Raft shutdown timed out");
         }
         let Self { core, owner } = self;
         core.store.end_rewriting();
@@ -377,7 +377,7 @@ impl Cluster {
             match core.own(command, Duration::from_secs(5)).await {
                 Some(OwnReply::Done) => Ok(token),
                 Some(OwnReply::NodeTaken(node)) => {
-                    Err(MemberError::Refused(format!("node number {node} is taken")))
+                    Err(MemberError::Refused(format!("node ID {node} is already in use")))
                 }
                 Some(other) => Err(MemberError::Refused(format!("{other:?}"))),
                 None => Err(MemberError::NoQuorum),
@@ -402,7 +402,7 @@ impl Cluster {
         let raft = self.core.raft.clone();
         self.run(async move {
             if let Err(error) = raft.trigger().transfer_leader(node).await {
-                tracing::warn!(%error, "leadership could not be handed over");
+                tracing::warn!(%error, "leadership transfer failed");
             }
         })
         .await;
@@ -413,7 +413,7 @@ impl Cluster {
         let raft = self.core.raft.clone();
         self.run(async move {
             if let Err(error) = raft.trigger().snapshot().await {
-                tracing::warn!(%error, "a snapshot could not be noted");
+                tracing::warn!(%error, "cannot trigger a snapshot");
             }
         })
         .await;
@@ -554,7 +554,7 @@ fn end(runtime: Option<Runtime>, threads: Option<&Threads>) {
         let _ = ending.join();
     }
     if threads.is_some_and(|threads| !threads.join(Duration::from_secs(3))) {
-        tracing::warn!("the store stays open while other handles of this node live");
+        tracing::warn!("store not closed: other handles are still open");
     }
 }
 

@@ -47,7 +47,7 @@ impl Cluster {
         let (meta, pin) = self.applier().view().await?;
         let last = meta.last_log_id.ok_or(StoreError::Format {
             what: "the applied position",
-            why: "nothing was applied yet".to_owned(),
+            why: "no log entry has been applied yet".to_owned(),
         })?;
         let taken = Taken {
             term: last.leader_id.term,

@@ -192,12 +192,12 @@ impl Core {
             }
             *fenced = Some(why.clone());
         }
-        tracing::error!(%why, "this node fences itself off");
+        tracing::error!(%why, "node is self-fencing");
         let _ = self.events.send(ClusterEvent::FencedOff(why));
         let core = self.clone();
         tokio::spawn(async move {
             if let Err(error) = core.raft.shutdown().await {
-                tracing::warn!(%error, "Raft ended badly");
+                tracing::warn!(%error, "Raft shutdown failed");
             }
         });
     }
@@ -517,11 +517,11 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         for (node, offset_ms) in core.leases.offsets_from_median(core.node) {
             if offset_ms.abs() <= limits::CLOCK_OFFSET_MAX_MS {
                 if alarmed.remove(&node) {
-                    tracing::info!(node, offset_ms, "a clock is right again");
+                    tracing::info!(node, offset_ms, "clock skew resolved");
                     core.clock_is_right(node, offset_ms);
                 }
             } else if alarmed.insert(node) {
-                tracing::error!(node, offset_ms, "SW0405: a clock is off the majority");
+                tracing::error!(node, offset_ms, "SW0405: clock skew relative to the majority of nodes");
                 let _ = core
                     .events
                     .send(ClusterEvent::ClockOffset { node, offset_ms });
@@ -549,7 +549,7 @@ async fn step_down(core: &Core) {
     if let Some(heir) = heir
         && let Err(error) = core.raft.trigger().transfer_leader(heir).await
     {
-        tracing::warn!(%error, "leadership could not be handed over");
+        tracing::warn!(%error, "leadership transfer failed");
     }
 }
 
@@ -567,9 +567,9 @@ pub async fn watch_disk_stalls(core: Arc<Core>) {
             continue;
         }
         if stalled {
-            tracing::error!("SW0408: the disk does not answer; others act for this node");
+            tracing::error!("SW0408: disk I/O stalled; failing over to other nodes");
         } else {
-            tracing::info!("the disk answers again");
+            tracing::info!("disk I/O recovered");
         }
         core.raft.runtime_config().heartbeat(!stalled);
     }

@@ -12,7 +12,7 @@ use crate::event::FencedOff;
 #[non_exhaustive]
 pub enum StoreError {
     /// A stored value does not match its checksum.
-    #[error("the value of key {key} in {family} does not match its checksum")]
+    #[error("checksum mismatch for key {key} in {family}")]
     Corrupt {
         /// Column family.
         family: &'static str,
@@ -20,7 +20,7 @@ pub enum StoreError {
         key: String,
     },
     /// A stored value matches its checksum but is not of this version.
-    #[error("the value of {what} cannot be read: {why}")]
+    #[error("cannot decode {what}: {why}")]
     Format {
         /// Name of the value.
         what: &'static str,
@@ -39,7 +39,7 @@ pub enum StoreError {
         source: std::io::Error,
     },
     /// The rows or a committed entry have a feature level that this program does not support.
-    #[error("feature level {0} is not read")]
+    #[error("unsupported feature level {0}")]
     Beyond(u32),
     /// The store has been closed.
     #[error("the store is closed")]
@@ -62,10 +62,10 @@ impl StoreError {
 #[non_exhaustive]
 pub enum IdentityError {
     /// There is no identity in this directory.
-    #[error("SW0410: {0} holds no identity")]
+    #[error("SW0410: no node identity in {0}")]
     Missing(PathBuf),
     /// There already is one.
-    #[error("SW0411: {0} already holds an identity")]
+    #[error("SW0411: {0} already contains a node identity")]
     Exists(PathBuf),
     /// A file of the identity cannot be read or written.
     #[error("{path}: {source}")]
@@ -76,7 +76,7 @@ pub enum IdentityError {
         source: std::io::Error,
     },
     /// A file of the identity is damaged.
-    #[error("SW0412: the identity file {path} is damaged: {why}")]
+    #[error("SW0412: identity file {path} is corrupt: {why}")]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -87,7 +87,7 @@ pub enum IdentityError {
     #[error("SW0413: the data in {0} is in the older postcard format")]
     Postcard(PathBuf),
     /// A certificate could not be made.
-    #[error("a certificate could not be made: {0}")]
+    #[error("cannot generate a certificate: {0}")]
     Certificate(String),
     /// A name or number is outside what certificates carry.
     #[error("{0}")]
@@ -99,26 +99,26 @@ pub enum IdentityError {
 #[non_exhaustive]
 pub enum OpenError {
     /// Another daemon runs on the same data.
-    #[error("SW0420: another daemon is running on {0}")]
+    #[error("SW0420: {0} is locked by another daemon")]
     Locked(PathBuf),
     /// The identity is missing or damaged.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The store cannot be opened.
-    #[error("SW0421: the store cannot be opened: {0}")]
+    #[error("SW0421: cannot open the store: {0}")]
     Store(#[from] StoreError),
     /// A snapshot was being installed when the node stopped and its file is gone or
     /// damaged, so the rows are incomplete.
     #[error(
-        "SW0422: an interrupted snapshot cannot be resumed ({why}); remove this node from the \
-         cluster, clear its data and join again"
+        "SW0422: cannot resume an interrupted snapshot installation ({why}); remove this node \
+         from the cluster, delete its data and rejoin"
     )]
     Unrepairable {
         /// The fault in the snapshot file.
         why: String,
     },
     /// The cluster port is taken.
-    #[error("SW0423: the cluster port {address} cannot be bound: {source}")]
+    #[error("SW0423: cannot bind cluster port {address}: {source}")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -126,12 +126,11 @@ pub enum OpenError {
         source: std::io::Error,
     },
     /// TLS refused the identity.
-    #[error("SW0424: the identity is not accepted by TLS: {0}")]
+    #[error("SW0424: cannot use the node identity for TLS: {0}")]
     Tls(String),
     /// The store is older than the node's identity files say, or was lost.
     #[error(
-        "SW0426: the store knows {store} starts of this node, which has had {incarnations}: it was \
-         lost, or an old one was put back"
+        "SW0426: the store records {store} of this node's {incarnations} starts: it was lost or rolled back"
     )]
     Outdated {
         /// Incarnations that the store knows of.
@@ -144,7 +143,7 @@ pub enum OpenError {
     #[error("{0}")]
     FencedOff(FencedOff),
     /// Agreement could not start.
-    #[error("SW0425: agreement could not start: {0}")]
+    #[error("SW0425: cannot start Raft: {0}")]
     Agreement(String),
 }
 
@@ -153,25 +152,25 @@ pub enum OpenError {
 #[non_exhaustive]
 pub enum JoinError {
     /// The token cannot be read.
-    #[error("SW0430: this is not a join token: {0}")]
+    #[error("SW0430: invalid join token: {0}")]
     Malformed(String),
     /// The cluster does not know the token.
-    #[error("SW0431: the cluster does not know this join token")]
+    #[error("SW0431: unknown join token")]
     Wrong,
     /// The token was used before.
-    #[error("SW0432: this join token has been used")]
+    #[error("SW0432: this join token has already been used")]
     Used,
     /// The token is too old.
     #[error("SW0433: this join token has expired")]
     Expired,
     /// The requested node number is taken.
-    #[error("SW0434: node number {0} is taken")]
+    #[error("SW0434: node ID {0} is already in use")]
     NodeTaken(NodeNumber),
     /// The token was made for another number than the node file names.
-    #[error("SW0444: this join token is for node {0}, and the node file names another number")]
+    #[error("SW0444: this join token is for node {0}, but the node file has a different ID")]
     OtherNode(NodeNumber),
     /// The host that answered does not belong to the cluster of the token.
-    #[error("SW0435: {address} does not belong to the cluster of this token: {why}")]
+    #[error("SW0435: {address} is not in the cluster that issued this token: {why}")]
     Foreign {
         /// Address of that host.
         address: String,
@@ -179,13 +178,13 @@ pub enum JoinError {
         why: String,
     },
     /// No member of the token could be reached.
-    #[error("SW0436: no member of the cluster answers: {0}")]
+    #[error("SW0436: no cluster member is reachable: {0}")]
     Unreachable(String),
     /// The cluster has no quorum, so it can admit nobody.
-    #[error("SW0437: the cluster has no quorum at present")]
+    #[error("SW0437: the cluster has no quorum")]
     NoQuorum,
     /// The member refused for another reason.
-    #[error("SW0438: the cluster refused: {0}")]
+    #[error("SW0438: join rejected: {0}")]
     Refused(String),
     /// Writing the identity failed.
     #[error(transparent)]
@@ -203,10 +202,10 @@ pub enum MemberError {
     #[error("node {0} is the last voter")]
     LastVoter(NodeNumber),
     /// The cluster has no quorum.
-    #[error("the cluster has no quorum at present")]
+    #[error("the cluster has no quorum")]
     NoQuorum,
     /// Agreement refused.
-    #[error("the change was refused: {0}")]
+    #[error("membership change rejected: {0}")]
     Refused(String),
 }
 
@@ -215,10 +214,10 @@ pub enum MemberError {
 #[non_exhaustive]
 pub enum CallError {
     /// There is no such member, or its address is not known.
-    #[error("node {0} is not known")]
+    #[error("unknown node {0}")]
     Unknown(NodeNumber),
     /// The peer cannot be reached.
-    #[error("node {node} cannot be reached: {why}")]
+    #[error("node {node} is unreachable: {why}")]
     Unreachable {
         /// The peer.
         node: NodeNumber,
@@ -226,10 +225,10 @@ pub enum CallError {
         why: String,
     },
     /// No answer before the deadline; the peer may have acted.
-    #[error("node {0} did not answer in time")]
+    #[error("request to node {0} timed out")]
     Timeout(NodeNumber),
     /// The peer's handler refused.
-    #[error("node {node} refused: {why}")]
+    #[error("node {node} rejected the request: {why}")]
     Refused {
         /// The peer.
         node: NodeNumber,
@@ -240,9 +239,9 @@ pub enum CallError {
     #[error("the message exceeds {0} bytes")]
     TooLarge(usize),
     /// The queue of one-way messages for this peer is full.
-    #[error("the queue for node {0} is full")]
+    #[error("the send queue for node {0} is full")]
     QueueFull(NodeNumber),
     /// This node is closing.
-    #[error("this node is closing")]
+    #[error("this node is shutting down")]
     Closed,
 }

@@ -37,25 +37,25 @@ pub enum Liveness {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FencedOff {
     /// A stored value did not match its checksum.
-    #[error("SW0401: the store is damaged: {0}")]
+    #[error("SW0401: the store is corrupt: {0}")]
     Store(String),
     /// The disk is full or refused a write, or the system had no free descriptor for a file. The
     /// stored data is sound, so a new start may succeed.
-    #[error("SW0443: the disk refuses: {0}")]
+    #[error("SW0443: disk I/O error: {0}")]
     Disk(String),
     /// Agreement stopped.
-    #[error("SW0402: agreement has stopped: {0}")]
+    #[error("SW0402: Raft has stopped: {0}")]
     Agreement(String),
     /// The state of this node differs from that of most nodes at the same log index.
-    #[error("SW0403: the state differs from that of most nodes at log index {index}")]
+    #[error("SW0403: state diverged from the majority at log index {index}")]
     StateDiffers {
         /// Log index at which the hashes were compared.
         index: u64,
     },
     /// The data of this node is older than what it acknowledged.
     #[error(
-        "SW0407: this data is older than what the node acknowledged: peers saw its incarnation \
-         {incarnation} and up to entry {index}"
+        "SW0407: this node has lost acknowledged data: peers saw incarnation {incarnation} and \
+         log entries up to {index}"
     )]
     Forgot {
         /// The incarnation that peers saw.
@@ -64,7 +64,7 @@ pub enum FencedOff {
         index: u64,
     },
     /// The cluster uses a feature level that this program does not support.
-    #[error("SW0427: the cluster is at feature level {0}, which this program does not read")]
+    #[error("SW0427: the cluster is at feature level {0}, which this version does not support")]
     TooOld(u32),
     /// This node was removed from the cluster.
     #[error("SW0404: this node was removed from the cluster")]

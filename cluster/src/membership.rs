@@ -107,7 +107,7 @@ impl Core {
             return Ok(HelloAnswer::Known);
         }
         if known.is_none() && self.members().len() >= limits::MEMBERS_MAX {
-            return Err(format!("the cluster has {} members", limits::MEMBERS_MAX));
+            return Err(format!("the cluster is at its limit of {} members", limits::MEMBERS_MAX));
         }
         let peer = Peer {
             address: hello.address,
@@ -115,7 +115,7 @@ impl Core {
         let change = if known.is_some() {
             ChangeMembers::SetNodes(BTreeMap::from([(from, peer)]))
         } else {
-            tracing::info!(node = from, "a node joins as learner");
+            tracing::info!(node = from, "node joining as learner");
             ChangeMembers::AddNodes(BTreeMap::from([(from, peer)]))
         };
         self.change(change, true)
@@ -228,7 +228,7 @@ impl Core {
         self.change(change, false).await?;
         let noted = self.own_here(OwnCommand::Remove { node }).await;
         noted.ok_or(MemberError::NoQuorum)?;
-        tracing::info!(node, "a node was removed");
+        tracing::info!(node, "node removed");
         Ok(())
     }
 
@@ -292,7 +292,7 @@ pub async fn promote(core: Arc<Core>) {
             // An earlier leader was lost in the middle of a change. An empty change finishes it.
             let finish = ChangeMembers::AddVoterIds(BTreeSet::new());
             if let Err(error) = core.change(finish, true).await {
-                tracing::debug!(%error, "an unfinished change of members stays so for now");
+                tracing::debug!(%error, "cannot complete the pending membership change yet");
             }
             continue;
         }
@@ -313,9 +313,9 @@ pub async fn promote(core: Arc<Core>) {
         {
             let change = ChangeMembers::AddVoterIds(BTreeSet::from([ready.node]));
             match core.change(change, true).await {
-                Ok(()) => tracing::info!(node = ready.node, "a learner caught up and votes now"),
+                Ok(()) => tracing::info!(node = ready.node, "learner caught up; promoted to voter"),
                 Err(error) => {
-                    tracing::info!(node = ready.node, %error, "a learner does not vote yet");
+                    tracing::info!(node = ready.node, %error, "cannot promote learner yet");
                 }
             }
         }
@@ -346,7 +346,7 @@ pub async fn introduce(core: Arc<Core>) {
         };
         if core.leader() == Some(core.node) {
             if let Err(error) = core.hello(core.node, hello).await {
-                tracing::warn!(error, "this leader's new address was not committed");
+                tracing::warn!(error, "cannot commit the leader's new address");
             }
             continue;
         }
@@ -364,7 +364,7 @@ pub async fn introduce(core: Arc<Core>) {
             }
             Ok(HelloAnswer::Removed) => return core.fence_off(FencedOff::Removed),
             Ok(HelloAnswer::Known | HelloAnswer::NoLeader) => {}
-            Err(error) => tracing::debug!(target, %error, "no answer to our greeting"),
+            Err(error) => tracing::debug!(target, %error, "no response to hello"),
         }
     }
 }

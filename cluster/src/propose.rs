@@ -141,7 +141,7 @@ impl Core {
             sequence,
         };
         if command.len() > limits::COMMAND_BYTES_MAX {
-            tracing::error!(bytes = command.len(), "a command exceeds the limit");
+            tracing::error!(bytes = command.len(), "command exceeds the size limit");
             return (Outcome::NoQuorum, 0);
         }
         self.propose_as(Proposal { request, command }, origin, until)
@@ -464,7 +464,7 @@ async fn append(core: &Core, proposals: Vec<Proposal>) -> Result<Vec<Answer>, An
             let index = written.log_id.index;
             let Replies { replies, .. } = written.data;
             if replies.len() != count {
-                tracing::error!(index, count, "the machine answered not every proposal");
+                tracing::error!(index, count, "state machine did not reply to every proposal");
                 return Err(Answer::Uncertain);
             }
             Ok(replies

@@ -121,7 +121,7 @@ impl Core {
             let frame = wire::read_frame(&mut stream, limits::RPC_BYTES_MAX);
             match tokio::time::timeout(idle, frame).await {
                 Ok(frame) => frame.map_err(|error| error.to_string()),
-                Err(_) => Err("the snapshot stalled".to_owned()),
+                Err(_) => Err("snapshot transfer stalled".to_owned()),
             }
         };
         self.takes_part(from)?;
@@ -133,10 +133,10 @@ impl Core {
         let unfinished = self.store.read(Family::Local, keys::INSTALLING);
         let unfinished = unfinished.map_err(|error| error.to_string())?.is_some();
         if unfinished || self.fenced_off.lock().is_some() {
-            return Err("this node takes no snapshot in this incarnation".to_owned());
+            return Err("this node cannot accept a snapshot until it restarts".to_owned());
         }
         let header: SnapshotHeader = read(&frame().await?)?;
-        let failed = |error: std::io::Error| format!("the snapshot cannot be stored: {error}");
+        let failed = |error: std::io::Error| format!("cannot store the snapshot: {error}");
         let mut staging = Staging::start(&self.data_dir).map_err(failed)?;
         let mut hasher = blake3::Hasher::new();
         loop {
@@ -148,10 +148,10 @@ impl Core {
             tokio::task::block_in_place(|| staging.add(&chunk)).map_err(failed)?;
         }
         if frame().await? != hasher.finalize().as_bytes() {
-            return Err("the snapshot arrived damaged".to_owned());
+            return Err("snapshot checksum mismatch".to_owned());
         }
         let file = tokio::task::block_in_place(|| staging.finish()).map_err(failed)?;
-        tracing::info!(covers = ?header.meta.last_log_id, "a snapshot arrived");
+        tracing::info!(covers = ?header.meta.last_log_id, "snapshot received");
         let snapshot = Snapshot {
             meta: header.meta,
             snapshot: SnapshotRows::Staged(file),
@@ -181,7 +181,7 @@ impl Core {
                 let members = self.member_addresses();
                 match self.identity.welcome(node, &request.request, members) {
                     Ok(welcome) => {
-                        tracing::info!(node, address = request.address, "a node was admitted");
+                        tracing::info!(node, address = request.address, "node admitted");
                         BootstrapReply::Admitted(Box::new(welcome))
                     }
                     Err(error) => BootstrapReply::Refused(error.to_string()),
@@ -216,7 +216,7 @@ impl Serve for Core {
         Box::pin(async move {
             let result = self.receive_snapshot(from, stream).await;
             if let Err(error) = &result {
-                tracing::warn!(from, error, "a snapshot was not received");
+                tracing::warn!(from, error, "cannot receive snapshot");
             }
             result
         })

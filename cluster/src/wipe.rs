@@ -75,7 +75,7 @@ async fn purge(core: &Core, upto: u64) -> bool {
             failed => failed,
         };
         if let Err(error) = asked {
-            tracing::warn!(%error, "the log could not be purged for a wipe");
+            tracing::warn!(%error, "cannot purge the log for erasure");
             return false;
         }
         tokio::time::sleep(limits::WIPE_LOOK).await;
@@ -225,7 +225,7 @@ fn merge(store: &Store, family: Family, range: Option<(&[u8], &[u8])>) {
         .db()
         .compact_range_cf_opt(handle, first, last, &options);
     if began.elapsed() > Duration::from_secs(60) {
-        tracing::info!(family = family.name(), took = ?began.elapsed(), "files were written anew");
+        tracing::info!(family = family.name(), took = ?began.elapsed(), "store files rewritten");
     }
 }
 

@@ -244,7 +244,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
     let mut signals = Signals::listen()?;
     descriptors::raise()?;
     let hangups = signal(SignalKind::hangup())
-        .map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
+        .map_err(|error| Fault::of(code::START, &error, "check the log"))?;
     strowger_supervisor::spawn_consumer(
         "log-rotation",
         &(),
@@ -276,12 +276,12 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
     systemd::ending();
     tokio::select! {
         () = node.end() => tracing::info!("ended"),
-        () = signals.told() => tracing::warn!("ended at once"),
-        () = tokio::time::sleep(limits::DRAIN_TIMEOUT) => tracing::warn!("ended late"),
+        () = signals.told() => tracing::warn!("shutdown forced"),
+        () = tokio::time::sleep(limits::DRAIN_TIMEOUT) => tracing::warn!("shutdown timed out"),
     }
     match removed {
         None => Ok(()),
-        Some(why) => Err(Fault::of(code::START, &why, "look into the log")),
+        Some(why) => Err(Fault::of(code::START, &why, "check the log")),
     }
 }
 
@@ -310,7 +310,7 @@ impl Node {
     ) -> Result<Self, Fault> {
         if let Some(index) = state.read().diverged(NodeId(config.id)) {
             let why = FencedOff::StateDiffers { index };
-            return Err(Fault::of(code::START, &why, "look into the log"));
+            return Err(Fault::of(code::START, &why, "check the log"));
         }
         strowger_tools::demo::note_pid(&config.file);
         let blobs = Blobs::new(&config.data);
@@ -368,7 +368,7 @@ impl Node {
             archive: archive.clone(),
         })
         .await
-        .map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
+        .map_err(|error| Fault::of(code::START, &error, "check the log"))?;
         peers.set_recordings(Arc::clone(&telephony.shared().recordings));
         if let Some(endpoint) = telephony.shared().endpoint() {
             peers.set_signalling(endpoint.clone());
@@ -587,7 +587,7 @@ async fn begin_office(
     let listening = runtime.spawn(async move { api::serve(&served, address).await });
     let api = listening
         .await
-        .map_err(|error| Fault::of(code::START, &error, "look into the log"))?
+        .map_err(|error| Fault::of(code::START, &error, "check the log"))?
         .map_err(|error| Fault::of(code::BIND, &error, "free the port, or correct [listen] api"))?;
     let _office = runtime.enter();
     start_jobs(context, config);
@@ -631,7 +631,7 @@ fn certificate(config: &NodeConfig, identity: Identity) -> Result<Option<Arc<Cer
         return Ok(None);
     }
     let made = Certificate::of(identity, &[own, Ipv4Addr::LOCALHOST.into()]);
-    let made = made.map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
+    let made = made.map_err(|error| Fault::of(code::START, &error, "check the log"))?;
     Ok(Some(made))
 }
 
@@ -643,7 +643,7 @@ fn certificate_of_sip(
 ) -> Result<Arc<Certificate>, Fault> {
     let names = move || tls::names(&state.read());
     let made = Certificate::for_sip(identity, names, config.tls.clone());
-    made.map_err(|error| Fault::of(code::START, &error, "look into the log"))
+    made.map_err(|error| Fault::of(code::START, &error, "check the log"))
 }
 
 /// Closes the cluster part and the store, on a thread that may block. The log is synced when
@@ -667,9 +667,9 @@ async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fau
     settings.is_own_affair = is_own_affair;
     let opening = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let opened = opening.await;
-    let opened = opened.map_err(|error| Fault::of(code::START, &error, "look into the log"))?;
+    let opened = opened.map_err(|error| Fault::of(code::START, &error, "check the log"))?;
     opened.map_err(|error| {
-        let next = "see the page of this code";
+        let next = "run `strowger explain` with this code";
         Fault::of(code::START, &error, next).at(config.file.display().to_string())
     })
 }
@@ -707,7 +707,7 @@ struct Signals {
 impl Signals {
     fn listen() -> Result<Self, Fault> {
         let listen = |kind| {
-            signal(kind).map_err(|error| Fault::of(code::START, &error, "look into the log"))
+            signal(kind).map_err(|error| Fault::of(code::START, &error, "check the log"))
         };
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,

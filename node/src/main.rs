@@ -20,7 +20,7 @@ use tikv_jemallocator::Jemalloc;
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
-/// A node of a Strowger telephone exchange.
+/// Node daemon of the Strowger PBX.
 #[derive(Parser)]
 #[command(name = "strowgerd", version, about, arg_required_else_help = true)]
 struct Line {
@@ -30,11 +30,11 @@ struct Line {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Found a cluster with this machine as its first node
+    /// Create a cluster with this host as its first node
     Init {
         #[command(flatten)]
         options: SetupOptions,
-        /// Name of the cluster
+        /// Cluster name
         #[arg(long, default_value = "strowger")]
         name: String,
     },
@@ -49,7 +49,7 @@ enum Verb {
         #[arg(long)]
         witness: bool,
     },
-    /// Tell this node the new addresses of all machines, when these have moved at once
+    /// Update this node after all nodes' IP addresses changed at once
     Move(MoveOptions),
     /// Run this node
     Run {
@@ -57,31 +57,31 @@ enum Verb {
         #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
         config: PathBuf,
     },
-    /// Examine the data of a node that does not run
+    /// Check the data directory of a stopped node
     Doctor {
-        /// Data folder of the node
+        /// Data directory of the node
         #[arg(long, value_name = "DIR")]
         data: PathBuf,
-        /// How to print
+        /// Output format
         #[arg(long, value_enum, default_value_t)]
         output: doctor::Output,
     },
-    /// Take a backup of a cluster that runs
+    /// Back up a running cluster
     Backup(BackupOptions),
-    /// Make a new cluster from a backup
+    /// Restore a backup into a new cluster
     Restore(RestoreOptions),
     /// Convert a data directory or backup from the older postcard format
     Migrate(MigrateOptions),
-    /// Go on with one node when a majority is lost for good
+    /// Recover from permanent quorum loss with one surviving node
     Recover {
-        /// Node file of the survivor, which must not run
+        /// Node file of the surviving node, which must be stopped
         #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
         config: PathBuf,
-        /// Do it; otherwise only the consequences are printed
+        /// Perform the recovery; otherwise only print its consequences
         #[arg(long)]
         force: bool,
     },
-    /// Run a three-node exchange on this machine
+    /// Run a three-node demo cluster on this host
     Demo(DemoOptions),
 }
 
@@ -111,7 +111,7 @@ fn main() -> ExitCode {
         Err(fault) => {
             eprintln!("{fault}");
             systemd::status(&fault.to_string());
-            tracing::error!(code = %fault.code, %fault, "not done");
+            tracing::error!(code = %fault.code, %fault, "command failed");
             ExitCode::from(fault.exit as u8)
         }
     }

@@ -75,7 +75,7 @@ impl PeerService {
             |take, mut waiting| async move {
                 while let Some((from, body)) = waiting.recv().await {
                     if !take(&body) {
-                        tracing::debug!(from, "a message of another node was not understood");
+                        tracing::debug!(from, "cannot decode peer message");
                     }
                 }
             },
@@ -188,7 +188,7 @@ impl PeerHandler for PeerService {
     fn message(&self, from: NodeNumber, body: Vec<u8>) {
         let queue = self.messages.get();
         if queue.is_none_or(|queue| queue.try_send((from, body)).is_err()) {
-            tracing::debug!(from, "a message of another node was dropped");
+            tracing::debug!(from, "dropped peer message");
         }
     }
 }

@@ -105,7 +105,7 @@ pub fn join_as(
     let asked =
         std::thread::scope(|scope| scope.spawn(|| ask_members(&token, node, address)).join());
     let (key, welcome) =
-        asked.map_err(|_| JoinError::Refused("the joining thread failed".to_owned()))??;
+        asked.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
     let clock_offset_ms = match welcome.now_ms {
         0 => 0,
         theirs => wall_clock_ms().cast_signed() - theirs.cast_signed(),
@@ -148,7 +148,7 @@ fn ask_members(
         .build()
         .map_err(|error| JoinError::Refused(error.to_string()))?;
     runtime.block_on(async {
-        let mut last = JoinError::Unreachable("the token names no member".to_owned());
+        let mut last = JoinError::Unreachable("the token lists no members".to_owned());
         for (node, member) in &token.members {
             match ask_member(token, *node, member, &body).await {
                 Ok(reply) => match outcome(reply, token) {
@@ -171,7 +171,7 @@ fn outcome(reply: BootstrapReply, token: &Token) -> Result<Welcome, JoinError> {
                 || named != Some((welcome.node, token.cluster))
             {
                 return Err(JoinError::Refused(
-                    "the answer contradicts itself".to_owned(),
+                    "inconsistent response".to_owned(),
                 ));
             }
             Ok(*welcome)
@@ -226,7 +226,7 @@ async fn ask_member(
     };
     let reply = tokio::time::timeout(Duration::from_secs(12), exchange).await;
     endpoint.wait_idle().await;
-    reply.unwrap_or_else(|_| Err(unreachable("no answer".to_owned())))
+    reply.unwrap_or_else(|_| Err(unreachable("timed out".to_owned())))
 }
 
 /// Turns a failed handshake into a reason. If it failed because of certificates, the host belongs

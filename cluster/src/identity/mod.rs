@@ -223,7 +223,7 @@ pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
         .split_first_chunk::<32>()
         .ok_or_else(|| damaged("too short"))?;
     if blake3::hash(rest) != *sum {
-        return Err(damaged("the checksum does not match"));
+        return Err(damaged("checksum mismatch"));
     }
     let (version, body) = rest.split_first().ok_or_else(|| damaged("too short"))?;
     Ok((*version, body.to_vec()))
@@ -240,11 +240,11 @@ pub fn new(
 ) -> Result<Identity, IdentityError> {
     if name.is_empty() || name.len() > 64 {
         return Err(IdentityError::Invalid(
-            "a cluster name has 1 to 64 characters".into(),
+            "the cluster name must be 1 to 64 characters long".into(),
         ));
     }
     if node == 0 {
-        return Err(IdentityError::Invalid("node numbers start at 1".into()));
+        return Err(IdentityError::Invalid("node IDs start at 1".into()));
     }
     let cluster = ClusterId(rand::random());
     let (authority, authority_key) = certificate::authority(cluster, name)?;

@@ -62,15 +62,15 @@ impl FromStr for Token {
         let text = text.trim();
         let body = text
             .strip_prefix(PREFIX)
-            .ok_or_else(|| malformed("it starts with swj1."))?;
+            .ok_or_else(|| malformed("expected the prefix swj1."))?;
         let sealed = URL_SAFE_NO_PAD
             .decode(body)
-            .map_err(|_| malformed("it is not base64"))?;
+            .map_err(|_| malformed("invalid base64"))?;
         let (sum, bytes) = sealed
             .split_first_chunk::<4>()
-            .ok_or_else(|| malformed("it is too short"))?;
+            .ok_or_else(|| malformed("too short"))?;
         if blake3::hash(bytes).as_bytes()[..4] != *sum {
-            return Err(malformed("it was not copied whole"));
+            return Err(malformed("checksum mismatch; copy the entire token"));
         }
         strowger_port::encoding::decode(bytes).map_err(|error| malformed(&error.to_string()))
     }

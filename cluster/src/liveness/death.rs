@@ -173,7 +173,7 @@ impl Member {
         // Comparing these hashes takes constant time.
         let is_proved = self.proof(side, word, &greeting) == proof;
         let theirs = Greeting::decode(&greeting).filter(|_| is_proved);
-        theirs.ok_or_else(|| io::Error::other("not a member's greeting"))
+        theirs.ok_or_else(|| io::Error::other("handshake is not from a cluster member"))
     }
 }
 
@@ -209,7 +209,7 @@ pub fn thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, Open
 pub async fn answer(listener: std::net::TcpListener, member: Member, stop: CancellationToken) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
-        Err(error) => return tracing::error!(%error, "the death watch cannot listen"),
+        Err(error) => return tracing::error!(%error, "crash detector cannot listen"),
     };
     strowger_supervisor::run("watch-listener".to_owned(), || {
         accept(&listener, &member, &stop)
@@ -416,9 +416,9 @@ impl Watcher {
                 Probe::Same(again) => greeted = again,
                 Probe::Gone => {
                     if self.peers.is_ending.load(Ordering::Relaxed) {
-                        tracing::info!(node, incarnation, "another node has ended");
+                        tracing::info!(node, incarnation, "peer shut down");
                     } else {
-                        tracing::warn!(node, incarnation, "a node has surely died");
+                        tracing::warn!(node, incarnation, "peer crash confirmed");
                     }
                     self.transport.drop_connection(node);
                     self.peers.certainly_dead(node, incarnation);

@@ -74,14 +74,14 @@ pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
     tracing::info!(
         dead,
         turn,
-        "standing for election in place of a dead or silent leader"
+        "leader failed or unresponsive; starting an election"
     );
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, mine);
     match core.raft.handle_transfer_leader(request).await {
         // Raft has stopped if this node is ending too.
         Ok(Ok(())) | Err(Fatal::Stopped) => {}
-        Ok(Err(error)) => tracing::info!(%error, "the forced election was not needed"),
-        Err(error) => tracing::warn!(%error, "the forced election could not start"),
+        Ok(Err(error)) => tracing::info!(%error, "forced election not needed"),
+        Err(error) => tracing::warn!(%error, "cannot start a forced election"),
     }
 }

@@ -74,7 +74,7 @@ pub async fn ask_voters(core: &Core) {
         core.leases.nobody_confirmed_after(core.node, last);
         tracing::info!(
             ago = ?BootTime::now().since(last),
-            "the voters last confirmed another leader"
+            "time since the voters last acknowledged another leader"
         );
     }
 }

@@ -213,7 +213,7 @@ impl StoppedNode {
         let refused = |why: &str| OpenError::Agreement(why.to_owned());
         if store.read(Family::Local, keys::INSTALLING)?.is_some() {
             return Err(refused(
-                "a snapshot was being installed: the rows are incomplete",
+                "snapshot installation was interrupted: the state is incomplete",
             ));
         }
         let single = |which| store.read(Family::Raft, &keys::log_single(group, which));
@@ -255,15 +255,15 @@ impl StoppedNode {
                 membership = newer;
             }
         }
-        let last = last.ok_or_else(|| refused("this node never was part of the cluster"))?;
+        let last = last.ok_or_else(|| refused("this node never joined the cluster"))?;
         let own = identity.node;
         let address = membership.get_node(&own).map(|peer| peer.address.clone());
-        let address = address.ok_or_else(|| refused("this node is no member of the cluster"))?;
+        let address = address.ok_or_else(|| refused("this node is not a cluster member"))?;
         let nodes = membership.nodes().map(|(node, _)| *node);
         let lost: Vec<NodeNumber> = nodes.filter(|node| *node != own).collect();
         if lost.is_empty() {
             return Err(refused(
-                "this node is the only member: nothing is to recover",
+                "this node is the only member: nothing to recover",
             ));
         }
         let term = vote.map_or(0, |vote| vote.leader_id.term);

@@ -59,7 +59,7 @@ impl RawStore {
             .read(Family::State, &keys::own(GroupId::FIRST, APPLIED))?;
         applied.ok_or_else(|| StoreError::Format {
             what: "the applied position",
-            why: "nothing was applied yet".to_owned(),
+            why: "no log entry has been applied yet".to_owned(),
         })
     }
 

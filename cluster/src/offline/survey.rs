@@ -182,7 +182,7 @@ impl Surveyor<'_> {
             match item {
                 Ok(row) => each(self, row),
                 Err(error) => {
-                    let what = format!("the rest cannot be read: {error}");
+                    let what = format!("cannot read the remainder: {error}");
                     return self.survey.note(family.name(), what);
                 }
             }
@@ -215,14 +215,13 @@ impl Surveyor<'_> {
         let installing = self.single::<Installing>(
             Family::Local,
             keys::INSTALLING,
-            "marker of a snapshot being installed",
+            "snapshot installation marker",
         );
         if let Some(marker) = installing {
             let path = self.data_dir.join(&marker.file);
             if let Err(error) = Staged::verify(&path) {
                 let what = format!(
-                    "a snapshot was being installed and cannot be finished: {error}; the rows \
-                     are incomplete"
+                    "cannot resume an interrupted snapshot installation: {error}; the state is incomplete"
                 );
                 self.survey.note(path.display().to_string(), what);
             }
@@ -278,11 +277,11 @@ impl Surveyor<'_> {
                     let id = entry.log_id();
                     if id.index != index {
                         own.survey
-                            .note(place.clone(), format!("it says it is entry {}", id.index));
+                            .note(place.clone(), format!("index mismatch: contains entry {}", id.index));
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
                         own.survey
-                            .note(place, "its term is older than the one before");
+                            .note(place, "term is lower than that of the previous entry");
                     }
                     last = Some(id);
                     if let Some(membership) = entry.get_membership() {
@@ -295,7 +294,7 @@ impl Surveyor<'_> {
             && vote.leader_id.term < last.leader_id.term
         {
             let what = format!(
-                "the vote is of term {}, the last entry of term {}",
+                "the vote has term {}, but the last entry has term {}",
                 vote.leader_id.term, last.leader_id.term
             );
             self.survey.note("vote", what);
@@ -309,7 +308,7 @@ impl Surveyor<'_> {
             let place = || format!("{} key {}", family.name(), hex::encode(&key));
             let parts = key.strip_prefix(&group).and_then(<[u8]>::split_first);
             let Some((&number, row)) = parts else {
-                return own.survey.note(place(), "it belongs to no group");
+                return own.survey.note(place(), "key belongs to no Raft group");
             };
             let value = match unseal(family, &key, sealed.into_vec()) {
                 Ok(value) => value,
@@ -324,18 +323,18 @@ impl Surveyor<'_> {
             }
             let name = match Table::from_number(number) {
                 Some(table) if keys::family_of(table) != family => {
-                    return own.survey.note(place(), "its table is in another family");
+                    return own.survey.note(place(), "key is in the wrong column family");
                 }
                 Some(table) => {
                     if !is_readable(table, row, &value) {
-                        let what = format!("a row of {} cannot be read", table.name());
+                        let what = format!("cannot decode a row of {}", table.name());
                         own.survey.note(place(), what);
                     }
                     table.name()
                 }
                 None if number == keys::OWN_TABLE => "cluster",
                 None => {
-                    let what = format!("table {number} is not known to this version");
+                    let what = format!("table {number} is unknown to this version");
                     return own.survey.note(place(), what);
                 }
             };
@@ -358,17 +357,17 @@ impl Surveyor<'_> {
         );
         let last = last.unwrap_or(purged);
         if at > last {
-            let what = format!("entries up to {at} are applied, the log ends at {last}");
+            let what = format!("entries up to {at} are applied, but the log ends at {last}");
             self.survey.note("applied position", what);
         }
         if at < purged {
-            let what = format!("entries up to {purged} were dropped, only {at} are applied");
+            let what = format!("entries up to {purged} were purged, but only {at} are applied");
             self.survey.note("applied position", what);
         }
         if let Some(committed) = self.survey.committed
             && committed > last
         {
-            let what = format!("entries up to {committed} are committed, the log ends at {last}");
+            let what = format!("entries up to {committed} are committed, but the log ends at {last}");
             self.survey.note("committed position", what);
         }
     }

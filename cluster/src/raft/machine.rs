@@ -227,7 +227,7 @@ impl Worker {
                     let result = self.receive(meta, rows);
                     self.note_fault(result.as_ref().err());
                     if let Err(error) = &result {
-                        tracing::error!(%error, "a snapshot could not be installed");
+                        tracing::error!(%error, "cannot install snapshot");
                     }
                     drop(done.send(result.map_err(io::Error::other)));
                 }
@@ -475,7 +475,7 @@ impl Worker {
         let Some(value) = self.store.read(Family::Local, keys::INSTALLING)? else {
             return Ok(());
         };
-        let marker: Installing = decode("installing marker", &value)?;
+        let marker: Installing = decode("snapshot installation marker", &value)?;
         let path = self.data_dir.join(&marker.file);
         tracing::warn!(path = %path.display(), "resuming an interrupted snapshot installation");
         Staged::verify(&path).map_err(|source| StoreError::File { path, source })?;
@@ -540,7 +540,7 @@ fn is_of_machine(entry: &Entry) -> bool {
 /// Ends the process at a named step if a test asks for it through the environment.
 fn crash_point(name: &str) {
     if std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name) {
-        tracing::error!(name, "ending the process at a crash point");
+        tracing::error!(name, "aborting at a crash point");
         std::process::abort();
     }
 }

@@ -124,7 +124,7 @@ impl PeerClient {
         };
         let idle = |_| CallError::Timeout(self.target);
         let SnapshotRows::Pinned(mut pin) = snapshot.snapshot else {
-            return Err(broken(&"only pinned rows are sent"));
+            return Err(broken(&"only a pinned snapshot can be sent"));
         };
         let (mut send, mut receive) = self.transport.stream(self.target, Kind::Snapshot).await?;
         let header = crate::store::encode(&SnapshotHeader {
@@ -248,7 +248,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             sent = self.stream_snapshot(vote, snapshot) => sent.map_err(|error| {
-                tracing::warn!(target = self.target, %error, "a snapshot was not delivered");
+                tracing::warn!(target = self.target, %error, "cannot send snapshot");
                 StreamingError::Unreachable(Unreachable::new(&error))
             }),
         }

@@ -77,7 +77,7 @@ pub async fn bound(core: Arc<Core>) {
             failed => failed,
         };
         if let Err(error) = deleted {
-            tracing::warn!(%error, "the log could not be made smaller");
+            tracing::warn!(%error, "log compaction failed");
         }
     }
 }

@@ -253,7 +253,7 @@ pub struct Staged {
 }
 
 fn damaged() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is damaged")
+    io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is corrupt")
 }
 
 impl Staged {

@@ -105,7 +105,7 @@ impl Fault {
             if slot.is_some() {
                 return false;
             }
-            tracing::error!(%error, "the store failed, this node fences itself off");
+            tracing::error!(%error, "store failed; node is self-fencing");
             let why = error.to_string();
             *slot = Some(if error.is_of_disk() {
                 FencedOff::Disk(why)

@@ -71,7 +71,7 @@ impl Threads {
 impl Holder {
     fn end(self) {
         if self.thread.join().is_err() {
-            tracing::error!("a thread of the store ended badly");
+            tracing::error!("store thread panicked");
         }
     }
 }

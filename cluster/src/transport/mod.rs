@@ -337,7 +337,7 @@ impl Transport {
             Err(_) if sent => Err(CallError::Timeout(node)),
             Err(_) => Err(CallError::Unreachable {
                 node,
-                why: "no connection in time".into(),
+                why: "connection timed out".into(),
             }),
         }
     }
@@ -469,7 +469,7 @@ impl Transport {
         ended.as_mut().enable();
         let gone = || CallError::Unreachable {
             node,
-            why: "its process is gone".to_owned(),
+            why: "peer process exited".to_owned(),
         };
         let address = {
             let state = peer.state.lock();
@@ -496,7 +496,7 @@ impl Transport {
                 Ok(connection)
             }
             Err((why, refused)) => {
-                tracing::debug!(node, address, why, "a peer cannot be dialled");
+                tracing::debug!(node, address, why, "cannot connect to peer");
                 peer.state.lock().note_failure(why.clone(), refused);
                 Err(CallError::Unreachable { node, why })
             }
@@ -514,7 +514,7 @@ impl Transport {
         match tokio::time::timeout(limits::DIAL_TIMEOUT, connecting).await {
             Ok(Ok(connection)) => Ok(connection),
             Ok(Err(error)) => Err((error.to_string(), is_refusal(&error))),
-            Err(_) => Err(("no answer".to_owned(), false)),
+            Err(_) => Err(("timed out".to_owned(), false)),
         }
     }
 
@@ -538,7 +538,7 @@ impl Transport {
             // If a certificate was refused, the side that checked it has logged that already.
             // Otherwise the peer gave up because one side was too busy.
             Err(error) => {
-                tracing::debug!(%remote, %error, "a connection to the cluster port failed");
+                tracing::debug!(%remote, %error, "inbound cluster connection failed");
                 return;
             }
         };
@@ -566,7 +566,7 @@ impl Transport {
                 let name = format!("{node}");
                 if server.is_removed(node) {
                     if self.told.is_news(&name, "removed") {
-                        tracing::warn!(node, %remote, "refused a node that was removed");
+                        tracing::warn!(node, %remote, "rejected a connection from a removed node");
                     }
                     connection.close(wire::CLOSE_REFUSED, REMOVED);
                 } else {
@@ -581,7 +581,7 @@ impl Transport {
                 {
                     tracing::error!(
                         %remote,
-                        "SW0442: refused a peer without a certificate of ours"
+                        "SW0442: rejected a peer without a cluster certificate"
                     );
                 }
                 connection.close(wire::CLOSE_REFUSED, b"no certificate of this cluster");
@@ -703,7 +703,7 @@ pub async fn resolve(address: &str) -> Result<SocketAddr, String> {
         .map_err(|error| error.to_string())?;
     found
         .next()
-        .ok_or_else(|| format!("{address} has no address"))
+        .ok_or_else(|| format!("cannot resolve {address}"))
 }
 
 async fn serve_stream(

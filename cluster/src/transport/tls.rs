@@ -152,13 +152,13 @@ fn explain(told: &Told, certificate: &CertificateDer<'_>, ours: ClusterId, error
     match subject {
         Some((node, cluster)) if cluster != ours => tracing::error!(
             node, %cluster, %ours,
-            "SW0440: refused a certificate of another cluster"
+            "SW0440: rejected a certificate from another cluster"
         ),
         Some((node, _)) => tracing::error!(
             node, %error,
-            "SW0441: refused a certificate that our authority did not sign"
+            "SW0441: rejected a certificate not signed by the cluster CA"
         ),
-        None => tracing::error!(%error, "SW0442: refused a certificate that names no node"),
+        None => tracing::error!(%error, "SW0442: rejected a certificate without a node ID"),
     }
 }
 

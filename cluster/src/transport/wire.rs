@@ -148,7 +148,7 @@ pub async fn read_answer(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> 
         Some(&REFUSED) => Err(WireError::Refused(
             String::from_utf8_lossy(&frame[1..]).into_owned(),
         )),
-        _ => Err(WireError::Stream("an answer of an unknown form".to_owned())),
+        _ => Err(WireError::Stream("unknown response format".to_owned())),
     }
 }
 
@@ -191,7 +191,7 @@ pub async fn read_frame(stream: &mut RecvStream, max: usize) -> Result<Vec<u8>, 
         .map_err(WireError::stream)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > max {
-        return Err(WireError::Stream(format!("a frame of {length} bytes")));
+        return Err(WireError::Stream(format!("invalid frame length: {length} bytes")));
     }
     let mut body = vec![0; length];
     stream

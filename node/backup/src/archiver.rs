@@ -72,7 +72,7 @@ pub async fn run(context: Arc<NodeContext>, data: PathBuf) {
             }
         };
         pause = if let Err(why) = result {
-            let next = "check the store, and [archive] in the node file";
+            let next = "check the archive storage and [archive] in the node file";
             context.conditions.raise(
                 code::ARCHIVE,
                 "",
@@ -123,7 +123,7 @@ impl Archiver {
             match self.advance(id).await {
                 Ok(true) => drop(self.pending.remove(&id)),
                 Ok(false) if self.context.now().since(since) > DAY_MS => {
-                    result = result.and(Err(format!("{id} has been due for a day")))
+                    result = result.and(Err(format!("{id} is a day overdue")))
                 }
                 Ok(false) => {}
                 Err(why) => {

@@ -81,12 +81,12 @@ fn hash_of(manifest: &Manifest) -> String {
 }
 
 fn damaged(path: &Path, what: impl Into<String>) -> Fault {
-    let next = "use another backup; this one is not whole";
+    let next = "this backup is incomplete or corrupt; use another one";
     Fault::new(code::BACKUP_DAMAGED, what, next).at(path.display().to_string())
 }
 
 fn newer(path: &Path, what: String) -> Fault {
-    let next = "restore it with the program version named in the manifest, or newer";
+    let next = "restore it with the Strowger version listed in the manifest, or newer";
     Fault::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
 }
 
@@ -155,19 +155,19 @@ impl Manifest {
                 read.map_err(|error| damaged(&path, error.to_string()))?;
                 text
             }
-            Err(error) => return Err(damaged(&path, format!("no whole backup: {error}"))),
+            Err(error) => return Err(damaged(&path, format!("incomplete backup: {error}"))),
         };
         let form = serde_json::from_str::<AnyForm>(&text);
         let form = form.map_err(|error| damaged(&path, error.to_string()))?;
         if form.manifest.format > FORMAT {
-            let what = format!("form {} is newer than {FORMAT}", form.manifest.format);
+            let what = format!("backup format {} is newer than {FORMAT}", form.manifest.format);
             return Err(newer(&path, what));
         }
         let sealed: Sealed =
             serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
         let manifest = sealed.manifest;
         if hash_of(&manifest) != sealed.blake3 {
-            return Err(damaged(&path, "its content does not fit its hash"));
+            return Err(damaged(&path, "checksum mismatch"));
         }
         Ok(manifest)
     }
@@ -202,12 +202,12 @@ impl FileHash {
         let mut parts = Path::new(&self.path).components();
         let path = folder.join(&self.path);
         if !parts.all(|part| matches!(part, Component::Normal(_))) {
-            return Err(damaged(&path, "a path that leaves the folder"));
+            return Err(damaged(&path, "path is outside the backup directory"));
         }
         let found =
             Self::of(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
         if found != *self {
-            return Err(damaged(&path, "its content does not fit its hash"));
+            return Err(damaged(&path, "checksum mismatch"));
         }
         Ok(())
     }

@@ -26,22 +26,20 @@ use super::sounds::Sounds;
 /// The options of `strowgerd restore`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RestoreOptions {
-    /// Folder of the backup
+    /// Backup directory
     #[arg(long, value_name = "DIR")]
     from: PathBuf,
-    /// Node file of the first node of the new cluster, as `strowgerd init` writes it; that node
-    /// must not have run yet
+    /// Node file of the new cluster's first node, as written by `strowgerd init`; the node must never have been
+    /// started
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
     config: PathBuf,
-    /// Key that was written with the backup; without it every password is lost, and nobody can hear the
-    /// recordings
+    /// Backup key file; without it, all passwords and recordings are lost
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// Go on without the key
+    /// Restore without the backup key
     #[arg(long, conflicts_with = "key")]
     without_key: bool,
-    /// Newer backup that says who was erased since, so that these people do not come back; the newest one beside DIR
-    /// unless given
+    /// Newer backup whose GDPR erasures are reapplied; defaults to the newest backup next to DIR
     #[arg(long, value_name = "DIR")]
     erased: Option<PathBuf>,
     /// Only verify the backup
@@ -69,7 +67,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
         bootstrap::cluster_address(&config),
     );
     let failed = |error: &dyn std::fmt::Display| {
-        let next = "clear the data folder and try again, or use another backup";
+        let next = "empty the data directory and retry, or use another backup";
         Fault::of(code::RESTORE_FAILED, error, next).at(config.data.display().to_string())
     };
     let identity = identity.map_err(|error| failed(&error))?;
@@ -143,21 +141,21 @@ fn tell_whole(options: &RestoreOptions, manifest: &Manifest, bytes: u64) -> Resu
 fn tell_rest((found, left): (usize, usize), lost: u64) {
     if found > 0 {
         eprintln!(
-            "{found} customers or numbers were erased after this backup: they are erased again"
+            "{found} customers or numbers were erased after this backup: reapplying the erasures"
         );
     }
     if left > 0 {
-        eprintln!("{left} of these are too many at once: erase them yourself");
+        eprintln!("{left} of these exceed the limit on pending erasures: erase them manually");
     }
     if lost > 0 {
         eprintln!(
-            "{lost} passwords could not be opened: give these extensions new ones with \
-             `strowger extension import`, and restart phones that set themselves up"
+            "cannot decrypt {lost} passwords: set new ones with `strowger extension import`, and \
+             restart auto-provisioned phones"
         );
     }
     println!(
-        "this exchange has a new key, and the old one opens none of its backups. When it runs, save \
-         the new one: `strowgerd backup --to FOLDER --key-to FILE`"
+        "the cluster has a new backup key; the old key cannot decrypt new backups. Once it is \
+         running, save the new key: `strowgerd backup --to DIR --key-to FILE`"
     );
 }
 
@@ -172,14 +170,14 @@ fn read_erased(
     let (since, taken_at) = (manifest.taken.index, &manifest.taken_at);
     let Some(old_key) = old_key else {
         eprintln!(
-            "without the key nobody can say who was erased after {taken_at}: erase them again"
+            "erasures after {taken_at} cannot be reapplied without the key: repeat them manually"
         );
         return Ok(());
     };
     if let Some(named) = &options.erased {
         let read = again.read(named, old_key, since);
         return read.map_err(|error| {
-            let next = "clear the data folder, and name another one with --erased";
+            let next = "empty the data directory, and specify another backup with --erased";
             Fault::of(code::BACKUP_DAMAGED, &error, next).at(named.display().to_string())
         });
     }
@@ -189,7 +187,7 @@ fn read_erased(
             Err(error) => eprintln!("{}: {error}", place.display()),
         }
     }
-    eprintln!("no newer backup says who was erased after {taken_at}: erase them again");
+    eprintln!("no newer backup lists erasures after {taken_at}: repeat them manually");
     Ok(())
 }
 
@@ -198,23 +196,23 @@ fn read_key(options: &RestoreOptions) -> Result<Option<SealKey>, Fault> {
     match &options.key {
         Some(file) => {
             let wrong = |what: String| {
-                let next = "name the file `strowgerd backup --key-to` wrote with this backup";
+                let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
                 Fault::new(code::BACKUP_KEY, what, next).at(file.display().to_string())
             };
             let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
             let key = SealKey::parse(text.trim());
-            let key = key.ok_or_else(|| wrong("it is no key of a cluster".to_owned()))?;
+            let key = key.ok_or_else(|| wrong("not a backup key".to_owned()))?;
             let fits = fits(&key, &options.from.join("rows"));
             match fits.map_err(|error| wrong(error.to_string()))? {
                 true => Ok(Some(key)),
-                false => Err(wrong("it is the key of another exchange".to_owned())),
+                false => Err(wrong("the key belongs to another cluster".to_owned())),
             }
         }
         None if options.without_key => Ok(None),
         None => {
-            let what = "the passwords in this backup are sealed";
+            let what = "the passwords in this backup are encrypted";
             let next =
-                "name the key with --key; with --without-key all passwords and recordings are lost";
+                "specify the key with --key; --without-key loses all passwords and recordings";
             Err(Fault::new(code::BACKUP_KEY, what, next))
         }
     }
@@ -245,8 +243,7 @@ fn prepare(data: &Path) -> Result<(), Fault> {
     let folder = data.display().to_string();
     let refused = |what: &str| {
         let next = format!(
-            "stop its node, move the folder away with `mv {folder} {folder}.old`, and repeat this \
-             command"
+            "stop the node, move the directory aside with `mv {folder} {folder}.old`, and retry"
         );
         Fault::new(code::RESTORE_TARGET, what, next).at(folder.clone())
     };
@@ -256,7 +253,7 @@ fn prepare(data: &Path) -> Result<(), Fault> {
         return Ok(());
     }
     if !has_never_run(data, &found) {
-        return Err(refused("it holds the data of a node, or other files"));
+        return Err(refused("the data directory is not empty"));
     }
     let mut files = found.iter();
     let removed = files.try_for_each(|file| {
@@ -319,11 +316,11 @@ fn check_state(
     if hash != manifest.state_hash || index > manifest.taken.index {
         let (wanted, at) = (&manifest.state_hash, manifest.taken.index);
         return Err(format!(
-            "the state {hash} at entry {index} is not the backup's {wanted} at {at}"
+            "state hash {hash} at entry {index} does not match the backup's {wanted} at {at}"
         ));
     }
     match state.check().first() {
-        Some(broken) => Err(format!("the state is broken: {broken}")),
+        Some(broken) => Err(format!("the state is inconsistent: {broken}")),
         None => Ok(()),
     }
 }

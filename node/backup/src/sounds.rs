@@ -84,15 +84,15 @@ impl Sounds {
     pub(super) fn tell(&self, data: &Path) {
         if self.recordings > 0 {
             eprintln!(
-                "{} recordings of calls have no sound: it is not in this backup. If you have copies of the folder \
-                 `recordings` of the old machines, put one into {} before this node starts",
+                "the audio of {} call recordings is not in this backup. If you have an old node's \
+                 `recordings` directory, copy it into {} before starting this node",
                 self.recordings,
                 data.join("recordings").display()
             );
         }
         if self.silent > 0 {
             eprintln!(
-                "{} messages in mailboxes have lost their sound: `strowger mailbox list` says where",
+                "the audio of {} voicemail messages is missing: see `strowger voicemail list`",
                 self.silent
             );
         }

@@ -27,16 +27,16 @@ use crate::limits;
 /// The options of `strowgerd backup`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BackupOptions {
-    /// Node file of a node of this machine that runs
+    /// Node file of a running node on this host
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
     config: PathBuf,
-    /// Folder of the backup; it must not exist yet
+    /// Backup directory; must not exist yet
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
-    /// Take DIR as a folder of backups: add one, named by its time, and keep the newest N
+    /// Rotate backups: create a timestamped backup in DIR and keep the newest N
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
-    /// File for the key that opens the secrets in the backup; keep it elsewhere
+    /// Write the key that decrypts the backup's secrets to FILE; store it separately
     #[arg(long, value_name = "FILE")]
     key_to: Option<PathBuf>,
     /// Include the audio of call recordings that are not archived
@@ -79,24 +79,24 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
     let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
     backup_status::leave(&config.data, Ok(series::kept(&folder, keep)));
     pruned.map_err(|error| {
-        let what = format!("the backup was taken, but old ones are not removed: {error}");
-        let next = "remove them by hand";
+        let what = format!("backup succeeded, but old backups could not be deleted: {error}");
+        let next = "delete them manually";
         Fault::new(code::BACKUP_FAILED, what, next).at(options.to.display().to_string())
     })
 }
 
 async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result<(), Fault> {
     let refused = |what: String| {
-        let next = "name a folder that does not exist, on a disk with room";
+        let next = "specify a new directory on a disk with enough free space";
         Fault::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
     };
     if to.exists() {
-        return Err(refused("it exists".to_owned()));
+        return Err(refused("the destination already exists".to_owned()));
     }
     let (identity, vault) = bootstrap::load(config)?;
     let token = bootstrap::read_token(&config.data)?;
     let name = to.file_name().and_then(|name| name.to_str());
-    let name = name.ok_or_else(|| refused("it has no name".to_owned()))?;
+    let name = name.ok_or_else(|| refused("the path has no directory name".to_owned()))?;
     let draft = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
     let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new(".")).to_owned();
@@ -179,7 +179,7 @@ impl LeftOut {
         }
         if self.roomless > 0 {
             eprintln!(
-                "the sound of {} messages in mailboxes is not in it: there is too little room on the disk",
+                "the audio of {} voicemail messages is not included: not enough disk space",
                 self.roomless
             );
         }
@@ -200,11 +200,11 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
 }
 
 fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
-    let what = format!("the node does not answer: {why}");
+    let what = format!("the node is unreachable: {why}");
     let fault = Fault::new(
         code::BACKUP_FAILED,
         what,
-        "start it, or name another's file",
+        "start the node, or specify another node file",
     );
     Fault {
         exit: strowger_platform::fault::Exit::Unreachable,
@@ -279,7 +279,7 @@ async fn receive(
     let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
     let taken = write_frames(&mut stream, folder).await;
     taken.map_err(|why| {
-        let next = "look into the node's log, and try again";
+        let next = "check the node's log and retry";
         Fault::new(code::BACKUP_FAILED, why, next).at(config.file.display().to_string())
     })
 }
@@ -380,7 +380,7 @@ impl<'f> Files<'f> {
         match &mut self.next {
             Next::File(file) => file.add(bytes).map_err(|error| error.to_string()),
             Next::Roomless => Ok(()),
-            Next::Nothing | Next::Message(_) => Err("bytes of no file".to_owned()),
+            Next::Nothing | Next::Message(_) => Err("unexpected file data in the backup stream".to_owned()),
         }
     }
 }
@@ -402,18 +402,18 @@ async fn frame(
         let [kind, length @ ..] = head;
         let length = usize::try_from(u32::from_be_bytes(length)).unwrap_or(usize::MAX);
         if length > limits::BACKUP_FRAME_BYTES_MAX {
-            return Err(std::io::Error::other("a frame that is too long"));
+            return Err(std::io::Error::other("frame too long"));
         }
         let mut content = vec![0; length];
         stream.read_exact(&mut content).await?;
         Ok((kind, content))
     };
     let read = tokio::time::timeout(limits::BACKUP_STALL_MAX, reading).await;
-    let read = read.map_err(|_| "the node sends no more".to_owned())?;
-    let (kind, content) = read.map_err(|error| format!("the node broke it off: {error}"))?;
+    let read = read.map_err(|_| "the backup stream timed out".to_owned())?;
+    let (kind, content) = read.map_err(|error| format!("the node aborted the backup: {error}"))?;
     hasher.update(&head);
     hasher.update(&content);
-    let kind = Kind::from_byte(kind).ok_or("a frame of an unknown kind")?;
+    let kind = Kind::from_byte(kind).ok_or("unknown frame type")?;
     Ok((kind, content, before))
 }
 
@@ -430,7 +430,7 @@ async fn write_frames(
     let mut hasher = blake3::Hasher::new();
     let (kind, content, _) = frame(stream, &mut hasher).await?;
     if kind != Kind::Head {
-        return Err("it does not begin with its head".to_owned());
+        return Err("the backup stream has no header".to_owned());
     }
     let head: Head = parse(&content)?;
     for part in PARTS {
@@ -454,7 +454,7 @@ async fn write_frames(
         match kind {
             Kind::Rows => match &mut rows {
                 Some(rows) => rows.add(&content).map_err(said)?,
-                None => return Err("rows after the last of them".to_owned()),
+                None => return Err("unexpected rows in the backup stream".to_owned()),
             },
             Kind::Blob => {
                 let path = format!("blobs/{}", hex::encode(&content));
@@ -462,18 +462,18 @@ async fn write_frames(
             }
             Kind::Message => {
                 let id: Result<[u8; 8], _> = content.try_into();
-                let id = id.map_err(|_| "a message without an id")?;
+                let id = id.map_err(|_| "invalid voicemail or recording ID")?;
                 files.next = Next::Message(RecordingId(u64::from_be_bytes(id)));
             }
             Kind::Piece => files.add(&content)?,
             Kind::End => {
                 let end: End = parse(&content)?;
                 if before.to_hex().as_str() != end.blake3 {
-                    return Err("it arrived damaged".to_owned());
+                    return Err("checksum mismatch in the backup stream".to_owned());
                 }
                 break end;
             }
-            Kind::Head => return Err("it begins twice".to_owned()),
+            Kind::Head => return Err("duplicate header in the backup stream".to_owned()),
         }
     };
     for part in PARTS {

@@ -87,20 +87,20 @@ pub(super) struct End {
 pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, Fault> {
     let place = Arc::clone(&context.backups).try_acquire_owned();
     let place = place.map_err(|_| {
-        let next = "wait for its end";
+        let next = "wait for it to finish";
         Fault::new(
             code::BUSY,
-            "another backup of this node is being taken",
+            "a backup of this node is already in progress",
             next,
         )
     })?;
     if let Some(why) = context.cluster.fenced_off() {
-        let next = "ask a node that serves";
+        let next = "use a healthy node";
         return Err(Fault::of(code::REFUSED, &why, next));
     }
     let blobs = context.named_blobs();
     let copy = context.cluster.copy().await;
-    let copy = copy.map_err(|error| Fault::of(code::REFUSED, &error, "ask another node"))?;
+    let copy = copy.map_err(|error| Fault::of(code::REFUSED, &error, "try another node"))?;
     let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
     tokio::spawn(async move {
@@ -110,10 +110,10 @@ pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result
         };
         let sent = tokio::select! {
             sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
-            () = context.stop.cancelled() => Err("the node ends".to_owned()),
+            () = context.stop.cancelled() => Err("the node is shutting down".to_owned()),
         };
         if let Err(why) = sent {
-            tracing::warn!(why, "a backup was broken off");
+            tracing::warn!(why, "backup aborted");
             let broken = std::io::Error::other(why);
             let _ = sender.give.try_send(Err(broken));
         }
@@ -141,8 +141,8 @@ impl Sender {
         self.hasher.update(&frame);
         let sending = self.give.send(Ok(frame.into()));
         let sent = tokio::time::timeout(limits::BACKUP_STALL_MAX, sending).await;
-        sent.map_err(|_| "its reader stalled".to_owned())?
-            .map_err(|_| "its reader left".to_owned())
+        sent.map_err(|_| "the client stalled".to_owned())?
+            .map_err(|_| "the client disconnected".to_owned())
     }
 
     async fn json(&mut self, kind: Kind, content: &impl Serialize) -> Result<(), String> {
@@ -179,13 +179,13 @@ async fn send(
         sender.frame(Kind::Rows, &some.encoded()).await?;
     }
     drop(copy);
-    let meta = meta.ok_or("the state has no singletons yet")?;
+    let meta = meta.ok_or("the cluster state is not initialised yet")?;
     // Newer sites may name further sound files, which do no harm. Those of sites that were
     // replaced since are in the list already.
     blobs.extend(context.named_blobs());
     for id in blobs {
         let bytes = context.blobs.store().get(id).await;
-        let bytes = bytes.ok_or_else(|| format!("this node lacks the sound file {id}"))?;
+        let bytes = bytes.ok_or_else(|| format!("audio file {id} is missing on this node"))?;
         sender.frame(Kind::Blob, &id.0).await?;
         for piece in bytes.chunks(limits::BLOB_PIECE_BYTES) {
             sender.frame(Kind::Piece, piece).await?;

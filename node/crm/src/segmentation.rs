@@ -67,7 +67,7 @@ pub async fn turn(context: &Arc<NodeContext>) {
             let _ = sorter.sort();
         });
         if let Err(error) = sorting.await {
-            tracing::error!(%error, "customers cannot be sorted");
+            tracing::error!(%error, "customer segmentation failed");
         }
     }
 }

@@ -53,14 +53,14 @@ impl Way {
         let sending = tokio::time::timeout(limits::MAIL_SENT, self.server.send(&letter));
         match sending.await {
             Ok(sent) => sent.map_err(|why| why.to_string()),
-            Err(_) => Err("it takes too long".to_owned()),
+            Err(_) => Err("timed out".to_owned()),
         }
     }
 
     fn written(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<Message, String> {
         let mut body = MultiPart::mixed().singlepart(SinglePart::plain(letter.text));
         for file in files {
-            let kind = ContentType::parse(file.kind).map_err(|_| "the file has no type")?;
+            let kind = ContentType::parse(file.kind).map_err(|_| "invalid attachment MIME type")?;
             body = body.singlepart(Attachment::new(file.name).body(file.bytes, kind));
         }
         let mut message = Message::builder()
@@ -68,7 +68,7 @@ impl Way {
             .message_id(Some(format!("<{}@{}>", letter.id, self.from.domain())))
             .subject(letter.subject);
         for reader in letter.to {
-            let reader: Address = reader.parse().map_err(|_| "`email` is no address")?;
+            let reader: Address = reader.parse().map_err(|_| "invalid address in `email`")?;
             message = message.to(Mailbox::new(None, reader));
         }
         message.multipart(body).map_err(|why| why.to_string())

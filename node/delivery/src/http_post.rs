@@ -94,9 +94,9 @@ impl Post {
             200..=299 => Ok(Answer::Taken),
             400 | 413 | 422 => Ok(Answer::Rejected(format!("HTTP {status}"))),
             300..=399 => Err(format!(
-                "it leads elsewhere, which is not followed (HTTP {status})"
+                "redirect not followed (HTTP {status})"
             )),
-            _ => Err(format!("it answers with HTTP {status}")),
+            _ => Err(format!("the server returned HTTP {status}")),
         }
     }
 }
@@ -128,8 +128,7 @@ impl Resolver for Outside {
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let found = self.resolver.resolve(uri, config, timeout)?;
         if !self.inside && found.iter().any(|one| is_inside(one.ip())) {
-            let what = "its name leads to this machine or into a private network, which the site does \
-                        not permit";
+            let what = "the host resolves to a loopback or private address, which the site configuration does not allow";
             return Err(ureq::Error::Io(io::Error::other(what)));
         }
         Ok(found)
@@ -195,6 +194,6 @@ mod tests {
         };
         let post = Post::new("http://localhost:9/", Vec::new(), false, &[]);
         let why = post.send(&message).expect_err("refused");
-        assert!(why.contains("leads to this machine"), "{why}");
+        assert!(why.contains("resolves to a loopback"), "{why}");
     }
 }

@@ -113,7 +113,7 @@ pub fn meanings() -> Vec<(String, String)> {
     let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
     let outcome = (
         "outcome",
-        "outcomes of finished calls, one for each agent; a group has the sum of all below it",
+        "outcomes (disposition codes) of completed calls, one per agent; a group is the sum of its outcomes",
     );
     let known = known.map(|one| (one.title, one.words)).chain([outcome]);
     let known = known.map(|(title, words)| (title.to_owned(), words.to_owned()));

@@ -289,7 +289,7 @@ impl Excel {
         self.book.push_worksheet(self.sheet);
         if !words.is_empty() {
             let sheet = self.book.add_worksheet();
-            sheet.set_name("How it is counted")?;
+            sheet.set_name("Definitions")?;
             sheet.set_column_width(0, 30.0)?;
             sheet.set_column_width(1, 100.0)?;
             for (row, (name, meaning)) in (0..).zip(words) {

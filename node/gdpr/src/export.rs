@@ -39,48 +39,48 @@ use crate::limits;
 
 /// The parts of the file: the name for programs, the title, and an explanation.
 const PARTS: [(&str, &str, &str); 14] = [
-    ("customer", "Your card", "What is written about you."),
+    ("customer", "Customer record", "The details we hold about you."),
     (
         "versions",
-        "The card before",
-        "Former versions, with the time of each change.",
+        "Change history",
+        "Previous versions, with the time of each change.",
     ),
     (
         "records",
-        "What belongs to you",
-        "Purchases, products and the like, each with former versions.",
+        "Related records",
+        "Purchases, products and other records, with previous versions.",
     ),
     (
         "cases",
-        "What you waited for",
-        "Complaints, repairs and the like, with notes and former versions.",
+        "Cases",
+        "Complaints, repairs and other cases, with notes and previous versions.",
     ),
     (
         "tasks",
-        "Calls that we made, or were to make",
-        "For campaigns and promised calls, with the consent on which they relied.",
+        "Completed and planned outbound calls",
+        "Campaign calls and scheduled callbacks, with the consent they relied on.",
     ),
-    ("opt_outs", "Numbers that we do not call for campaigns", ""),
-    ("contacts", "Your contacts with us", ""),
+    ("opt_outs", "Do-not-call list entries", ""),
+    ("contacts", "Contact history", ""),
     (
         "calls",
-        "Your calls",
-        "With what was noted about each, and what you answered to surveys.",
+        "Calls",
+        "Including call notes and your survey responses.",
     ),
     (
         "recordings",
         "Recordings",
-        "The sound is in the folder that each line names.",
+        "Each entry gives the location of its audio file.",
     ),
-    ("messages", "Messages you left", ""),
+    ("messages", "Voicemail messages", ""),
     (
         "open",
-        "What is still to be done",
-        "Calls back that you asked for, and calls in which you reached nobody.",
+        "Pending follow-ups",
+        "Callbacks you requested, and unanswered calls.",
     ),
-    ("refused", "Calls to you that a limit has refused", ""),
-    ("audit", "What people here have done with your data", ""),
-    ("events", "Single steps of all that", ""),
+    ("refused", "Calls to you blocked by a call limit", ""),
+    ("audit", "Audit log of staff actions on your data", ""),
+    ("events", "Event log", ""),
 ];
 
 /// The person whose data is wanted.
@@ -109,7 +109,7 @@ pub fn begin(context: Arc<NodeContext>, subject: Subject, place: OwnedSemaphoreP
         };
         let file = Dossier::new(&context, &subject, handle);
         if let Err(why) = file.write(pipe.clone()) {
-            tracing::warn!(%why, "the file of a person was broken off");
+            tracing::warn!(%why, "GDPR export aborted");
             // Without this the reader would take it for complete.
             let _ = pipe.give(Err(why));
         }
@@ -131,8 +131,8 @@ impl Pipe {
         let given = async { tokio::time::timeout(limits::BACKUP_STALL_MAX, giving).await };
         match self.handle.block_on(given) {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(io::Error::other("its reader left")),
-            Err(_) => Err(io::Error::other("its reader stalled")),
+            Ok(Err(_)) => Err(io::Error::other("the client disconnected")),
+            Err(_) => Err(io::Error::other("the client stalled")),
         }
     }
 }
@@ -220,7 +220,7 @@ fn in_memory(
     let heard = messages.clone().filter(|row| is_heard(row));
     let ids = heard.map(|row| row.id).collect();
     let messages = messages.map(|row| {
-        let missing = (!is_heard(row)).then_some("only an administrator may export its sound");
+        let missing = (!is_heard(row)).then_some("only an administrator can export the audio");
         json!({
             "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
             "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
@@ -365,7 +365,7 @@ impl<'a> Dossier<'a> {
             let sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;
-            let missing = name.is_none().then_some("its sound cannot be read now");
+            let missing = name.is_none().then_some("the audio is currently unavailable");
             told.push(json!({
                 "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
                 "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,

@@ -47,7 +47,7 @@ impl<'a, W: Write> Page<'a, W> {
     /// Begins a page of this time. Times are told by the clock of `zone`.
     pub(super) fn begin(out: W, zone: &'a TimeZone, made_at: &str) -> io::Result<Self> {
         let mut out = BufWriter::new(out);
-        let title = "What we know about you";
+        let title = "Your personal data";
         write!(
             out,
             "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>{title}</title>\

@@ -43,7 +43,7 @@ pub fn erase(context: &NodeContext, erased: &Erased) -> io::Result<usize> {
             }
             Ok(false) => {}
             Err(why) if is_foreign(&why) => {
-                tracing::warn!(path = %path.display(), %why, "a report cannot be read");
+                tracing::warn!(path = %path.display(), %why, "cannot read report");
             }
             Err(why) => return Err(why),
         }

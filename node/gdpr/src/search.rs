@@ -31,7 +31,7 @@ pub async fn run(context: Arc<NodeContext>) {
         every.tick().await;
         while let Some(next) = next(&context) {
             if let Err(why) = go_on(&context, next).await {
-                tracing::debug!(why, "an erasure is tried again");
+                tracing::debug!(why, "retrying erasure");
                 break;
             }
             // Calls want to be written too.

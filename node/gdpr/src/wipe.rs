@@ -46,15 +46,15 @@ pub async fn run(context: Arc<NodeContext>) {
         match clean(&context, upto).await {
             Ok(None) => {
                 (cleaned, told) = (Instant::now(), "");
-                tracing::info!(upto, "erased data has left the disk");
+                tracing::info!(upto, "erased data purged from disk");
             }
             // It is tried each minute, and the log says it once.
             Ok(Some(why)) if why == told => {}
             Ok(Some(why)) => {
                 told = why;
-                tracing::info!(why, "erased data is still on the disk");
+                tracing::info!(why, "erased data not yet purged from disk");
             }
-            Err(why) => tracing::warn!(why, "erased data is still on the disk"),
+            Err(why) => tracing::warn!(why, "erased data not yet purged from disk"),
         }
     }
 }
@@ -99,11 +99,11 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
     let own = Arc::clone(context);
     let cleaning = tokio::task::spawn_blocking(move || clean_files(&own));
     if !cleaning.await.map_err(|why| why.to_string())?? {
-        return Ok(Some("the sound of a recording is still to be deleted"));
+        return Ok(Some("recording audio is pending deletion"));
     }
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|why| why.to_string())?;
-    Ok((!is_clean).then_some("a backup, or a node that is behind, still reads it"))
+    Ok((!is_clean).then_some("still in use by a backup or a lagging node"))
 }
 
 /// Takes erased people out of what this node has besides the store. False while it has the sound of a recording that
@@ -126,11 +126,11 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     let erased = Erased::of(erasures.iter(), (&*rows, &context.vault), site);
     let reports = report_files::erase(context, &erased).map_err(|why| format!("reports: {why}"))?;
     if reports > 0 {
-        tracing::info!(reports, "reports do not name erased people any more");
+        tracing::info!(reports, "erased personal data redacted from reports");
     }
     let is_written = |text: &str| erased.is_in(text);
     context.gauges.forget_carried(&is_written);
-    logging::take_out(|number| erased.has(number)).map_err(|why| format!("the log: {why}"))?;
+    logging::take_out(|number| erased.has(number)).map_err(|why| format!("log file: {why}"))?;
     Ok(true)
 }
 

@@ -39,11 +39,11 @@ pub trait Source: Send + Sync + 'static {
     }
 }
 
-const FULL: &str = "too many questions are under way";
+const FULL: &str = "too many concurrent requests";
 
-const RESTS: &str = "it wants to be asked later";
+const RESTS: &str = "backing off at the server's request";
 
-const DOWN: &str = "it has not answered lately";
+const DOWN: &str = "circuit breaker open after recent failures";
 
 /// The key about which the node itself asks if callers have typed nothing but secret digits.
 const NOBODYS: &str = "0";

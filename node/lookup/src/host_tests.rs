@@ -106,10 +106,10 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     assert_eq!(ask(&http, "hangs", SHORT).await, Err(LATE.to_owned()));
     let before = connections.load(Ordering::Relaxed);
     for (key, words, is_failure) in [
-        ("elsewhere", "it leads elsewhere", false),
-        ("html", "something else than JSON", true),
+        ("elsewhere", "redirect not followed", false),
+        ("html", "invalid JSON response", true),
         ("broken", "HTTP 500", true),
-        ("long", "too long", false),
+        ("long", "too large", false),
         ("foreign", "HTTP 403", false),
         ("dies", "", true),
     ] {
@@ -124,7 +124,7 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     assert_eq!(asked, 6, "once each, and not where one leads");
     let stranger = Http::new(&url, &spec(), None, &[]);
     let told = ask(&stranger, "471100", AMPLE).await;
-    assert!(told.is_err_and(|why| why.contains("refuses the secret")));
+    assert!(told.is_err_and(|why| why.contains("authentication failed")));
     // Nobody listens at this port any more.
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let closed = listener.local_addr().expect("bound");

@@ -160,20 +160,20 @@ fn ask(
         204 | 400 | 404 | 410 | 422 => return Ok(Answer::Unknown),
         200..=299 => {}
         status @ 300..=399 => {
-            let why = format!("it leads elsewhere, which is not followed (HTTP {status})");
+            let why = format!("redirect not followed (HTTP {status})");
             return Ok(Answer::Refused(why));
         }
-        401 => return Err("it refuses the secret (HTTP 401)".to_owned().into()),
+        401 => return Err("authentication failed (HTTP 401)".to_owned().into()),
         status @ (429 | 500..=599) => {
             let told = answer.headers().get("retry-after");
             return Err(Failure {
-                why: format!("it answers with HTTP {status}"),
+                why: format!("the server returned HTTP {status}"),
                 rest: told.and_then(|told| rest(told.to_str().ok()?)),
             });
         }
         408 => return Err(LATE.to_owned().into()),
         status => {
-            let why = format!("it answers with HTTP {status}");
+            let why = format!("the server returned HTTP {status}");
             return Ok(Answer::Refused(why));
         }
     }
@@ -184,7 +184,7 @@ fn ask(
         body => body.map_err(|why| words(&why))?,
     };
     let answer: Value = serde_json::from_slice(&body)
-        .map_err(|why| format!("it answers with something else than JSON: {why}"))?;
+        .map_err(|why| format!("invalid JSON response: {why}"))?;
     Ok(Answer::of_json(spec, &answer))
 }
 

@@ -66,7 +66,7 @@ struct Made {
 
 type Key = (TenantId, LookUpName);
 
-const GONE: &str = "the site does not have it";
+const GONE: &str = "the lookup is not configured";
 
 /// The look-ups of the sites in force, as far as this node has used them.
 pub struct LookUps {
@@ -201,9 +201,8 @@ impl LookUps {
     }
 
     fn tell(&self, name: &LookUpName, why: &str) {
-        let what = format!("the look-up {name} gets no answers: {why}");
-        let next = "look at its host; `strowger look-up test` asks it. Until then, callers go where \
-                    `otherwise` leads";
+        let what = format!("lookup {name} is failing: {why}");
+        let next = "check its server with `strowger lookup test`. Meanwhile, calls are routed to `otherwise`";
         let conditions = &self.conditions;
         conditions.raise(
             code::LOOK_UP_DOWN,
@@ -283,7 +282,7 @@ impl LookUps {
         let place = (name, &spec.from);
         let secret = sealed.and_then(|sealed| self.vault.open_look_up(tenant, place, sealed));
         if spec.has_secret && secret.is_none() {
-            let why = "its secret is missing; apply the site with its files again";
+            let why = "secret missing; reapply the site file with its secret files";
             return Box::new(Unusable(why.to_owned()));
         }
         let authorities = match authorities(spec.authorities.as_deref().unwrap_or_default()) {

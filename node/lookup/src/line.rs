@@ -1,4 +1,4 @@
-//! Looks something up at a program that speaks the line protocol of `docs/enquiries.md`: a TCP
+//! Looks something up at a program that speaks the line protocol of `docs/integrators/line-protocol.md`: a TCP
 //! connection on which both sides send one JSON object a line.
 //!
 //! A node keeps one connection for each look-up, and asks many questions on it. Answers may come in any
@@ -39,7 +39,7 @@ const WORDS: usize = 200;
 
 const LOST: &str = "the connection was lost";
 /// Said of an answer in no known form.
-pub const STRANGE: &str = "it says something that is not understood";
+pub const STRANGE: &str = "malformed response";
 
 /// A connection, with TLS or without.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}

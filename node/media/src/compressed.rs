@@ -72,9 +72,9 @@ fn unread(error: &Error) -> ClipError {
 fn reason(error: &Error) -> String {
     match error {
         Error::IoError(error) if error.kind() == ErrorKind::UnexpectedEof => {
-            "the file ends too early".to_owned()
+            "unexpected end of file".to_owned()
         }
-        Error::ResetRequired => "another piece of sound begins".to_owned(),
+        Error::ResetRequired => "chained audio streams are not supported".to_owned(),
         _ => error.to_string(),
     }
 }
@@ -103,7 +103,7 @@ fn decode(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     };
     let rate = params.sample_rate.unwrap_or(0);
     if !resample::supported(rate) {
-        return Err(damaged(0, 1, &format!("it has {rate} samples a second")));
+        return Err(damaged(0, 1, &format!("unsupported sample rate {rate} Hz")));
     }
     let is_mp3 = params.codec == CODEC_ID_MP3;
     // The length of an MP3 file is known only together with the silence around its sound. Otherwise it
@@ -166,10 +166,10 @@ fn decode_packets(
         }
     }
     if samples == 0 {
-        return Err(broken.unwrap_or_else(|| fault(0, "there is none")));
+        return Err(broken.unwrap_or_else(|| fault(0, "no audio found")));
     }
     if samples < track.samples {
-        return Err(fault(samples, "the rest is missing"));
+        return Err(fault(samples, "the file is truncated"));
     }
     Ok(mono.end())
 }

@@ -753,7 +753,7 @@ impl Inner {
         }
         for thread in self.threads.lock().drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a media worker ended in a panic");
+                tracing::error!("media worker panicked");
             }
         }
     }

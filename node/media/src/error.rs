@@ -10,10 +10,10 @@ use crate::LegKey;
 #[non_exhaustive]
 pub enum StartError {
     /// No worker, or more than [`crate::limits::WORKERS_MAX`].
-    #[error("{0} media workers: 1 to {max} are possible", max = crate::limits::WORKERS_MAX)]
+    #[error("invalid number of media workers {0}: use 1 to {max}", max = crate::limits::WORKERS_MAX)]
     Workers(usize),
     /// The port range holds no even port with its odd neighbour.
-    #[error("the RTP port range {first}-{last} holds no pair of an even port and the next one")]
+    #[error("the RTP port range {first}-{last} contains no even/odd port pair")]
     Ports {
         /// First port of the range given.
         first: u16,
@@ -21,7 +21,7 @@ pub enum StartError {
         last: u16,
     },
     /// A thread, poller or wake-up could not be made.
-    #[error("a media worker could not start: {0}")]
+    #[error("cannot start a media worker: {0}")]
     Io(#[from] io::Error),
 }
 
@@ -30,7 +30,7 @@ pub enum StartError {
 #[non_exhaustive]
 pub enum OpenError {
     /// The leg is open already; its ports are unchanged.
-    #[error("{0} is open already")]
+    #[error("{0} is already open")]
     AlreadyOpen(LegKey),
     /// Every port pair of this local address is in use.
     #[error("all {pairs} RTP port pairs of {local} are in use")]
@@ -41,7 +41,7 @@ pub enum OpenError {
         pairs: usize,
     },
     /// As many port pairs are in use as the process has descriptors for.
-    #[error("{0} RTP port pairs are in use, as many as this process has descriptors for")]
+    #[error("file descriptor limit reached with {0} RTP port pairs in use")]
     TooManyPorts(usize),
     /// The wanted port is in use by another leg of ours.
     #[error("RTP port {port} of {local} is in use by another leg")]
@@ -66,10 +66,10 @@ pub enum OpenError {
     #[error("more than {max} local addresses", max = crate::limits::LOCAL_ADDRESSES_MAX)]
     TooManyAddresses,
     /// Every worker serves its maximum of legs.
-    #[error("the media workers serve their maximum of legs")]
+    #[error("the media workers have reached their leg limit")]
     TooManyLegs,
     /// The worker's command queue is full; try again.
-    #[error("the media worker has too many commands waiting")]
+    #[error("the media worker's command queue is full")]
     Overloaded,
     /// The engine was stopped.
     #[error("the media engine is stopped")]
@@ -93,7 +93,7 @@ pub enum MediaError {
     #[error("{0} has no telephone-event payload type")]
     NoTelephoneEvents(LegKey),
     /// The worker's command queue is full; try again.
-    #[error("the media worker has too many commands waiting")]
+    #[error("the media worker's command queue is full")]
     Overloaded,
     /// The engine was stopped.
     #[error("the media engine is stopped")]

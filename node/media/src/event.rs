@@ -239,5 +239,5 @@ impl EventReceiver {
 
 /// No event arrived in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("no media event in time")]
+#[error("timed out waiting for a media event")]
 pub struct TimedOut;

@@ -41,7 +41,7 @@ pub(crate) fn is_opus(bytes: &[u8]) -> bool {
 pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     let mut packets = PacketReader::new(Cursor::new(bytes));
     let unread = |why: &OggReadError| match why {
-        OggReadError::ReadError(_) => "the file ends too early".to_owned(),
+        OggReadError::ReadError(_) => "unexpected end of file".to_owned(),
         _ => why.to_string(),
     };
     let head = packets
@@ -68,7 +68,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     sound.truncate(usize::try_from(end).unwrap_or(usize::MAX));
     sound.drain(..before.min(sound.len()));
     if sound.is_empty() {
-        return Err(fault(0, "there is none"));
+        return Err(fault(0, "no audio found"));
     }
     Ok(sound)
 }
@@ -80,7 +80,7 @@ fn fault(samples: usize, why: &str) -> ClipError {
 /// Reads the first packet. Returns the samples that are not heard, and a decoder.
 fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if head.len() < HEAD {
-        return Err(fault(0, "the header is cut off"));
+        return Err(fault(0, "truncated header"));
     }
     let byte = |place: usize| head.get(place).copied().unwrap_or(0);
     let unsupported = |field: &'static str, place: usize| ClipError::Unsupported {
@@ -349,7 +349,7 @@ mod tests {
         let cut = read(&whole[..whole.len() / 2]).expect_err("cut off");
         let cut = cut.to_string();
         assert!(
-            cut.contains(" s of sound: ") && !cut.contains("0.000"),
+            cut.contains(" s of audio: ") && !cut.contains("0.000"),
             "{cut}"
         );
         let mut changed = whole;

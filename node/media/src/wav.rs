@@ -18,16 +18,16 @@ pub enum ClipError {
     #[error("the file is empty")]
     Empty,
     /// Larger than [`limits::WAV_BYTES_MAX`].
-    #[error("the file has {bytes} bytes, {max} are possible", max = limits::WAV_BYTES_MAX)]
+    #[error("the file is {bytes} bytes; the maximum is {max}", max = limits::WAV_BYTES_MAX)]
     TooLarge {
         /// Size of the file.
         bytes: usize,
     },
     /// None of the forms that are read.
-    #[error("neither WAV, FLAC, MP3 nor Ogg")]
+    #[error("unsupported audio format: use WAV, FLAC, MP3 or Ogg")]
     Unknown,
     /// Compressed sound that cannot be decoded.
-    #[error("damaged after {seconds} s of sound: {why}")]
+    #[error("corrupt after {seconds} s of audio: {why}")]
     Damaged {
         /// The sound before the fault, in seconds with three decimals.
         seconds: String,
@@ -83,13 +83,13 @@ pub enum ClipError {
         offset: usize,
     },
     /// The file has a header but no samples.
-    #[error("no sound: the `data` chunk at byte {offset} is empty")]
+    #[error("no audio: the `data` chunk at byte {offset} is empty")]
     NoSound {
         /// Position of the chunk.
         offset: usize,
     },
     /// Longer than [`limits::CLIP_SECONDS_MAX`].
-    #[error("{seconds} s long, {max} s are possible", max = limits::CLIP_SECONDS_MAX)]
+    #[error("the audio is {seconds} s long; the maximum is {max} s", max = limits::CLIP_SECONDS_MAX)]
     TooLong {
         /// Length of the sound.
         seconds: u64,

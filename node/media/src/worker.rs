@@ -166,8 +166,8 @@ pub(crate) fn spawn(parts: Parts) -> io::Result<JoinHandle<()>> {
         {
             tracing::info!(
                 %error,
-                "sound has no priority over other work, so it may stutter on a busy machine; for priority the \
-                 daemon needs LimitNICE=-10 in its unit, or `ulimit -e 30`"
+                "cannot raise media thread priority, so audio may be choppy under load; set \
+                 LimitNICE=-10 in the systemd unit, or `ulimit -e 30`"
             );
         }
         Worker::new(parts, poller, Instant::now()).run();
@@ -262,7 +262,7 @@ impl Worker {
                 self.sink.tally.panics += 1;
                 // No backoff: it would interrupt the audio of all other calls.
                 crashes.record("media");
-                tracing::error!(event = "panic", "a round of a media worker was abandoned");
+                tracing::error!(event = "panic", "media worker iteration aborted");
                 self.enter_all(Instant::now());
             }
             self.totals.publish(&mut self.sink.tally);
@@ -560,7 +560,7 @@ impl Worker {
         self.slots.insert(key, slot);
         self.sink.tally.legs += 1;
         if let Err(error) = added {
-            tracing::error!(%key, %error, "a media leg cannot be polled; it is closed");
+            tracing::error!(%key, %error, "cannot poll media leg; closing it");
             self.close(slot, now);
             return;
         }
@@ -585,7 +585,7 @@ impl Worker {
         // Tick numbers of this worker mean nothing at the next one.
         leg.due = None;
         if reply.try_send(leg).is_err() {
-            tracing::error!(%key, "a media leg was given away to nobody");
+            tracing::error!(%key, "media leg handed off to an unavailable worker");
         }
     }
 

@@ -55,7 +55,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
                 text,
             };
             if let Err(why) = way.send(letter, Vec::new()).await {
-                let what = format!("alarm notifications cannot be sent: {why}");
+                let what = format!("cannot send alarm notifications: {why}");
                 let next = "check [mail] in the node file, and the mail server";
                 context.conditions.raise(
                     code::MAIL_REFUSED,

@@ -155,7 +155,7 @@ impl Post {
 
     async fn send(&self, due: &Due) -> Result<(), String> {
         let Some((server, from)) = &self.way else {
-            return Err("the node file has no mail server".to_owned());
+            return Err("no mail server is configured in the node file".to_owned());
         };
         let sending = async {
             let sound = self.sound(due.row.id).await?;
@@ -164,7 +164,7 @@ impl Post {
             sent.map_err(|why| why.to_string())
         };
         let sent = tokio::time::timeout(limits::MAIL_SENT, sending).await;
-        sent.unwrap_or_else(|_| Err("it takes too long".to_owned()))
+        sent.unwrap_or_else(|_| Err("timed out".to_owned()))
     }
 
     /// The sound of a message as a WAV file with one channel.
@@ -172,7 +172,7 @@ impl Post {
         let catalog = self.context.recordings();
         let layout = Layout::find(&catalog.cluster, id).await;
         if layout.parts.is_empty() {
-            return Err("no node that is up has its sound".to_owned());
+            return Err("no reachable node has the audio".to_owned());
         }
         let sound = layout.mixed(&catalog, id, &(0..layout.samples)).await;
         Ok(Clip::from_pcm(sound).to_wav())
@@ -191,7 +191,7 @@ impl Post {
             .propose(&command, limits::COMMIT_DEADLINE);
         let noted = noting.await;
         if let Err(why) = &noted {
-            tracing::debug!(%why, "it is not noted yet that a message was sent by e-mail");
+            tracing::debug!(%why, "cannot mark voicemail as e-mailed yet");
         }
         noted.is_ok()
     }
@@ -200,11 +200,11 @@ impl Post {
         // The mail server may have written anything into it.
         let why = why.replace(char::is_control, " ");
         let what = format!(
-            "a message for {} cannot be sent by e-mail: {why}",
+            "cannot e-mail a voicemail for {}: {why}",
             due.row.mailbox
         );
         let next =
-            "check [mail] in the node file, and `email` of the mailbox; the message is still there";
+            "check [mail] in the node file and the voicemail box's `email`; the message remains in the box";
         let (conditions, code) = (&self.context.conditions, code::MAIL_REFUSED);
         conditions.raise(code, ALARM, Severity::Warning, what, next);
     }
@@ -221,8 +221,8 @@ pub(crate) fn rest(failed: u32) -> Duration {
 /// A message as it is sent.
 fn letter(due: &Due, from: &Address, sound: Vec<u8>) -> Result<Message, String> {
     let row = &due.row;
-    let to: Address = due.to.parse().map_err(|_| "`email` is no address")?;
-    let wav = ContentType::parse("audio/wav").map_err(|_| "a WAV file has no type")?;
+    let to: Address = due.to.parse().map_err(|_| "invalid address in `email`")?;
+    let wav = ContentType::parse("audio/wav").map_err(|_| "invalid attachment MIME type")?;
     let (subject, text) = words(due);
     let body = MultiPart::mixed()
         .singlepart(SinglePart::plain(text))
@@ -254,8 +254,8 @@ fn words(due: &Due) -> (String, String) {
         Language::En => {
             let number = number.unwrap_or_else(|| "an unknown number".to_owned());
             (
-                format!("Message from {number}"),
-                format!("{number} has left a message for {mailbox}.\n\n{left_at}, {seconds} s\n"),
+                format!("Voicemail from {number}"),
+                format!("New voicemail for {mailbox} from {number}.\n\n{left_at}, {seconds} s\n"),
             )
         }
         Language::Zh => {
@@ -365,7 +365,7 @@ mod tests {
         let mut due = due();
         due.row.from.number = "+4930555".to_owned();
         let (subject, text) = words(&due);
-        assert_eq!(subject, "Message from +4930555");
+        assert_eq!(subject, "Voicemail from +4930555");
         assert!(
             text.contains("for 1001") && text.contains(", 12 s"),
             "{text}"

@@ -186,7 +186,7 @@ impl Sender {
     fn post(&self) -> Result<Post, String> {
         let spec = &self.hook.spec;
         let key = self.hook.secret.as_deref().and_then(signing_key);
-        let key = key.ok_or("its secret is missing; apply the site with its files again")?;
+        let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
         let authorities = authorities(spec.authorities.as_deref().unwrap_or_default())?;
         Ok(Post::new(&spec.url, key, spec.inside, &authorities))
     }
@@ -210,7 +210,7 @@ impl Sender {
                 let is_slow = self.context.now() >= event.at.plus(limits::WEBHOOK_SLOW_MS);
                 self.deliver(post, &key, event, place).await;
                 if is_slow {
-                    self.tell("it is more than an hour behind");
+                    self.tell("delivery is more than an hour behind");
                 }
                 place.has_sent = true;
             }
@@ -331,7 +331,7 @@ impl Sender {
                 },
                 Err(why) => why,
             };
-            tracing::debug!(webhook = name, why, "an event is sent again");
+            tracing::debug!(webhook = name, why, "retrying webhook delivery");
             if self.context.now() >= at.plus(limits::WEBHOOK_LATE_MS) {
                 self.tell(&why);
             }
@@ -370,8 +370,8 @@ impl Sender {
     fn tell(&self, why: &str) {
         let why = why.replace(char::is_control, " ");
         let name = self.hook.name.as_str();
-        let what = format!("events do not reach the webhook {name}: {why}");
-        let next = "see the page of this code; they are sent again by themselves";
+        let what = format!("cannot deliver events to webhook {name}: {why}");
+        let next = "run `strowger explain` with this code; delivery is retried automatically";
         let conditions = &self.context.conditions;
         conditions.raise(code::WEBHOOK_DOWN, name, Severity::Warning, what, next);
     }

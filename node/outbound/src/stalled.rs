@@ -89,12 +89,12 @@ fn tell(context: &NodeContext, idle: &Idle) {
     let name = idle.name.as_str();
     let why = match idle.why {
         Some(why) => why.words(),
-        None => "agents are free, and take no task",
+        None => "agents are Ready but are not requesting tasks",
     };
     let what = format!(
-        "campaign {name}: customers are due, and nobody has called for half an hour: {why}"
+        "campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}"
     );
-    let next = "see the page of this code; `strowger campaign pause` stops the campaign";
+    let next = "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
     let conditions = &context.conditions;
     conditions.raise(code::CAMPAIGN_IDLE, name, Severity::Warning, what, next);
 }

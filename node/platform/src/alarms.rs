@@ -94,7 +94,7 @@ impl Conditions {
     /// Clears the condition with this code and key, if there is one.
     pub fn clear(&self, code: &'static str, key: &str) {
         if self.0.held.lock().remove(&(code, key.to_owned())).is_some() {
-            tracing::info!(code, key, "alarm is over");
+            tracing::info!(code, key, "alarm cleared");
             self.0.changed.notify_one();
         }
     }
@@ -203,7 +203,7 @@ pub async fn run(
             };
             // Not committed: the next round reports it again.
             if let Err(why) = commands.propose(&command, PROPOSE).await {
-                tracing::debug!(%why, "the others do not know the alarms of this node yet");
+                tracing::debug!(%why, "cannot replicate this node's alarms yet");
             }
             tokio::time::sleep(PAUSE).await;
         }

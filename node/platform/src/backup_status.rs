@@ -59,7 +59,7 @@ pub fn key_saved(data: &Path) {
 fn replace(data: &Path, note: Backups) {
     // A longer one could not be read again.
     if let Err(why) = write(data, &note.bounded()) {
-        eprintln!("the node does not learn of this backup: {why}");
+        eprintln!("cannot record the backup status: {why}");
     }
 }
 

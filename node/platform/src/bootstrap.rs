@@ -41,7 +41,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
             JoinError::OtherNode(_) | JoinError::NodeTaken(_) => {
                 "delete the node file or correct its [node] id, and use the same token again"
             }
-            _ => "make a new token with `strowger node invite` and use it once, in time",
+            _ => "create a new token with `strowger node invite`; tokens are single-use and expire",
         };
         Fault::of(code::START, &error, next)
     })?;
@@ -58,7 +58,7 @@ pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), Fault> {
     let identity = Identity::load(&config.data).map_err(|error| of_identity(&error))?;
     if identity.node != config.id {
         let what = format!(
-            "the data folder belongs to node {}, not {}",
+            "the data directory belongs to node {}, not {}",
             identity.node, config.id
         );
         let next = "correct [node] id or data";
@@ -104,15 +104,15 @@ fn prepare(config: &NodeConfig) -> Result<(), Fault> {
 }
 
 fn of_data(path: &Path, error: &std::io::Error) -> Fault {
-    let next = "make the folder writable, or correct [node] data";
+    let next = "make the directory writable, or correct [node] data";
     Fault::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
 }
 
 fn of_identity(error: &IdentityError) -> Fault {
     let next = match error {
         IdentityError::Missing(_) => "run `strowgerd init` or `strowgerd join` first",
-        IdentityError::Exists(_) => "run it, or name another data folder",
-        _ => "see the page of this code",
+        IdentityError::Exists(_) => "start the existing node, or specify another data directory",
+        _ => "run `strowger explain` with this code",
     };
     Fault::of(code::DATA_FOLDER, error, next)
 }

@@ -121,7 +121,7 @@ impl Certificate {
             now: Box::new(move || names.clone()),
             make: by_cluster(identity, Addresses::Usual),
             is_private: true,
-            next: "restart the daemon of this node when it has no calls",
+            next: "restart this node when it has no calls",
         };
         Self::new(source, wall()).map(Arc::new)
     }
@@ -143,7 +143,7 @@ impl Certificate {
             now: Box::new(names),
             make: by_cluster(identity, Addresses::AlsoAsNames),
             is_private: true,
-            next: "restart the daemon of this node when it has no calls",
+            next: "restart this node when it has no calls",
         };
         let Some(tls) = tls else {
             return Self::new(ours, wall()).map(Arc::new);
@@ -154,7 +154,7 @@ impl Certificate {
             now: Box::new(move || state_of(&changed)),
             make: Box::new(move |_, _| read(&tls)),
             is_private: false,
-            next: "correct the files that [tls] of the node file names",
+            next: "check the files set under [tls] in the node file",
         };
         let served = serve(&theirs, wall()).or_else(|_| {
             // The first look finds that it was made of something else, and tells why.
@@ -191,10 +191,10 @@ impl Certificate {
     fn look(&self, now: TimeMs, conditions: &Conditions) {
         let protocol = self.source.protocol;
         if let Err(why) = self.renew(now) {
-            return self.tell(now, conditions, &format!("has no successor: {why}"));
+            return self.tell(now, conditions, &format!("cannot be renewed: {why}"));
         }
         if self.ends().since(now) < limits::CERTIFICATE_ENDS_MS {
-            self.tell(now, conditions, "has no successor yet");
+            self.tell(now, conditions, "has not been renewed yet");
         } else {
             conditions.clear(code::CERTIFICATE, protocol);
         }
@@ -207,7 +207,7 @@ impl Certificate {
             let until = served.ends;
             *self.served.lock() = served;
             let protocol = self.source.protocol;
-            tracing::info!(%until, "{protocol} has a new certificate");
+            tracing::info!(%until, "loaded a new certificate for {protocol}");
         }
         Ok(())
     }
@@ -236,7 +236,7 @@ impl Certificate {
         } else {
             Severity::Warning
         };
-        let what = format!("the certificate for {protocol} ends {ends} and {why}");
+        let what = format!("the certificate for {protocol} expires {ends} and {why}");
         let next = self.source.next;
         conditions.raise(code::CERTIFICATE, protocol, severity, what, next);
     }
@@ -266,7 +266,7 @@ fn is_issuer(key: &CertifiedKey, name: &[u8]) -> bool {
 }
 
 fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
-    let own = key.cert.first().ok_or("there is none")?;
+    let own = key.cert.first().ok_or("no certificate found")?;
     let (_, own) = X509Certificate::from_der(own.as_ref()).map_err(|error| error.to_string())?;
     let ends = u64::try_from(own.validity().not_after.timestamp()).unwrap_or_default();
     Ok(TimeMs(ends.saturating_mul(1_000)))
@@ -292,7 +292,7 @@ fn read(files: &Tls) -> Result<CertifiedKey, String> {
         let length = std::fs::metadata(file).map(|about| about.len());
         match length {
             Ok(length) if length > limits::CERTIFICATE_BYTES_MAX => {
-                Err(named(file, "it is too long".to_owned()))
+                Err(named(file, "file too large".to_owned()))
             }
             Ok(_) => std::fs::read(file).map_err(|error| named(file, error.to_string())),
             Err(error) => Err(named(file, error.to_string())),
@@ -304,7 +304,7 @@ fn read(files: &Tls) -> Result<CertifiedKey, String> {
     if chain.is_empty() {
         return Err(named(
             &files.certificate,
-            "it has no certificate".to_owned(),
+            "no certificate found".to_owned(),
         ));
     }
     let key = PrivateKeyDer::from_pem_slice(&key);
@@ -539,6 +539,6 @@ mod tests {
         assert!(conditions.list().is_empty());
         certificate.look(wall().plus(80 * DAY_MS), &conditions);
         let told = conditions.list();
-        assert!(told[0].what.ends_with("has no successor yet"), "{told:?}");
+        assert!(told[0].what.ends_with("has not been renewed yet"), "{told:?}");
     }
 }

@@ -86,13 +86,13 @@ pub fn shares() -> Shares {
 pub fn raise() -> Result<Shares, Fault> {
     let few = |what: String| Fault::new(code::DESCRIPTORS, what, NEXT);
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)
-        .map_err(|error| few(format!("the limit of open files cannot be read: {error}")))?;
+        .map_err(|error| few(format!("cannot read the open file limit: {error}")))?;
     let raised = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
     let limit = if raised.is_ok() { hard } else { soft };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if limit < LEAST {
         return Err(few(format!(
-            "this process may open {limit} files, and needs {LEAST} at least"
+            "the open file limit is {limit}; at least {LEAST} is required"
         )));
     }
     let low = (0..CLOSED_LAST).filter_map(|_| File::open("/").ok());
@@ -104,7 +104,7 @@ pub fn raise() -> Result<Shares, Fault> {
         limit,
         sip,
         rtp_pairs,
-        "files that may be open, and what they are shared for"
+        "file descriptor budget"
     );
     Ok(shares)
 }
@@ -141,14 +141,14 @@ pub fn tell(conditions: &Conditions) {
     } = shares();
     if limit < FEW {
         let what = format!(
-            "the daemon may open {limit} files: enough for {sip} TCP connections and {rtp_pairs} \
-             legs of calls at once"
+            "the open file limit of {limit} allows only {sip} TCP connections and {rtp_pairs} \
+             concurrent call legs"
         );
         conditions.raise(code::DESCRIPTORS, "", Severity::Warning, what, NEXT);
     }
 }
 
-const NEXT: &str = "raise the limit of open files (LimitNOFILE= of the service, or `ulimit -Hn`)";
+const NEXT: &str = "raise the open file limit (LimitNOFILE= in the systemd unit, or `ulimit -Hn`)";
 
 #[cfg(test)]
 mod tests {

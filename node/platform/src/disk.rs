@@ -134,7 +134,7 @@ impl DiskWatch {
         let reserve = self.folder.join(RESERVE);
         if room.free < room.reserve() / 2 {
             if std::fs::remove_file(&reserve).is_ok() {
-                tracing::warn!(free_mb, "the reserve on the disk is given up");
+                tracing::warn!(free_mb, "reserved disk space released");
             }
         } else if now == Disk::Fine && !reserve.exists() {
             // If this fails, the node merely has no reserve.
@@ -182,7 +182,7 @@ pub fn takes_writes(folder: &Path) -> Result<(), String> {
     let room = Room::of(folder).unwrap_or(room);
     if room.free < room.start_mark() {
         return Err(format!(
-            "{}: {} MB are free on the disk, {} MB are needed",
+            "{}: {} MB of disk space free, {} MB required",
             folder.display(),
             room.free / MIB,
             room.start_mark() / MIB
@@ -218,13 +218,13 @@ pub async fn wait_for_room(folder: &Path) {
         let found = tokio::task::spawn_blocking(move || takes_writes(&path)).await;
         let Ok(Err(why)) = found else {
             if looked > 0 {
-                tracing::info!("the disk takes writes again");
+                tracing::info!("disk is writable again");
             }
             return;
         };
         if looked % SAY_AGAIN == 0 {
-            let next = "make room on the disk; this node starts by itself then";
-            tracing::error!(code = code::DISK_WAIT, why, next, "this node waits");
+            let next = "free up disk space; the node then starts automatically";
+            tracing::error!(code = code::DISK_WAIT, why, next, "waiting for a writable disk");
             let said = format!("{} {why}; {next}", code::DISK_WAIT);
             crate::systemd::status(&said);
             eprintln!("{said}");

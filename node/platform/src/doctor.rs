@@ -15,13 +15,13 @@ use crate::blobs::BlobStore;
 use crate::fault::{Fault, code, printable};
 
 /// The remedy for damaged rows and log entries.
-const REJOIN: &str = "keep a copy of the folder for analysis, remove the node from the cluster, remove its \
-                      data folder and node file, and join it anew: everything comes from its peers";
+const REJOIN: &str = "keep a copy of the data directory for analysis, remove the node from the cluster, delete its \
+ data directory and node file, and rejoin: it resyncs from its peers";
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Output {
-    /// Lines of `name value` pairs for people and programs.
+    /// Lines of `name value` pairs.
     #[default]
     Table,
     /// One JSON object.
@@ -64,7 +64,7 @@ pub fn run(data: &Path, output: Output) -> Result<(), Fault> {
     match survey.wrong {
         0 => Ok(()),
         wrong => {
-            let what = format!("{wrong} things are wrong with this data");
+            let what = format!("problems found in the data directory: {wrong}");
             Err(Fault::new(code::DATA_UNWELL, what, REJOIN).at(data.display().to_string()))
         }
     }
@@ -79,7 +79,7 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
         }
         if state.meta.feature_level > FEATURE_LEVEL {
             let what = format!(
-                "feature level {} is in force, this version knows {FEATURE_LEVEL}",
+                "the data is at feature level {}, but this version supports up to {FEATURE_LEVEL}",
                 state.meta.feature_level
             );
             survey.note("state", what);
@@ -87,7 +87,7 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
         if let Some(applied) = survey.applied
             && state.meta.index > applied
         {
-            let what = format!("it stands at entry {}, after {applied}", state.meta.index);
+            let what = format!("the state is at entry {}, ahead of applied index {applied}", state.meta.index);
             survey.note("state", what);
         }
     }
@@ -108,7 +108,7 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
     let sites = state.sites.values();
     for id in sites.flat_map(|row| row.site.blobs.keys()) {
         if !store.path(*id).exists() {
-            let what = "a site names this sound file; the node fetches it when it runs";
+            let what = "a configured audio file is missing; the node fetches it once started";
             survey.note(format!("blob {id}"), what);
         }
     }

@@ -369,28 +369,29 @@ fn in_shell(path: &Path) -> String {
 fn remedy(code: &str) -> Option<&'static str> {
     match code {
         "SW0403" => Some(
-            "keep a copy of its data folder for analysis; then remove the node with `strowger node remove`, \
-             clear this machine with `rm -r /var/lib/strowger/data /etc/strowger/node.toml`, and join it anew",
+            "keep a copy of the data directory for analysis; then remove the node with `strowger \
+             node remove`, reset this host with `rm -r /var/lib/strowger/data \
+             /etc/strowger/node.toml`, and rejoin",
         ),
         "SW0404" => Some(
-            "to bring the machine back, end its node (`systemctl stop strowgerd`), run \
-             `rm -r /var/lib/strowger/data /etc/strowger/node.toml`, and then `strowgerd join --token TOKEN` with \
-             the token that `strowger node invite` prints on another machine",
+            "to rejoin, stop the node (`systemctl stop strowgerd`), run `rm -r \
+             /var/lib/strowger/data /etc/strowger/node.toml`, and then `strowgerd join --token \
+             TOKEN` with a token from `strowger node invite` on another node",
         ),
         "SW0407" | "SW0426" => Some(
-            "remove the node with `strowger node remove` on another machine, clear this one with \
-             `rm -r /var/lib/strowger/data /etc/strowger/node.toml`, and join it anew",
+            "run `strowger node remove` on another node, reset this host with `rm -r \
+             /var/lib/strowger/data /etc/strowger/node.toml`, and rejoin",
         ),
-        "SW0427" => Some("install the version the other nodes run, and start it on the same data"),
+        "SW0427" => Some("install the version the other nodes run, and restart with the same data directory"),
         "SW0410" => Some("run `strowgerd init` or `strowgerd join` first"),
-        "SW0411" => Some("run it, or name another data folder"),
+        "SW0411" => Some("start the existing node, or specify another data directory"),
         "SW0413" => Some("convert it with `strowgerd migrate --from DIR --to NEW_DIR`"),
-        "SW0420" => Some("end that one, or name another data folder"),
+        "SW0420" => Some("stop the other daemon, or specify another data directory"),
         "SW0423" => Some(
-            "if this machine has a new address, tell the node with `strowgerd move OLD=NEW`; \
-             otherwise end the program that has the port",
+            "if this host's IP address changed, run `strowgerd move OLD=NEW`; otherwise stop the \
+             process using the port",
         ),
-        code::DISK_FAILED => Some("make room on the disk, or replace it, and start the node again"),
+        code::DISK_FAILED => Some("free up disk space or replace the disk, then restart the node"),
         _ => None,
     }
 }
@@ -476,7 +477,7 @@ mod tests {
         assert_eq!(fault.what, "nobody answers: x");
         assert_eq!(Fault::of(code::START, &"odd: x", "look").code, code::START);
         let running = Fault::of(code::START, &"SW0420: another daemon", "look");
-        assert!(running.next.starts_with("end that one"), "{running}");
+        assert!(running.next.starts_with("stop the other daemon"), "{running}");
         let elsewhere = Fault::of(code::START, &"SW0423: the port cannot be bound", "look");
         assert!(elsewhere.next.contains("strowgerd move"), "{elsewhere}");
     }

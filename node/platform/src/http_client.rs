@@ -5,7 +5,7 @@ use rustls_pki_types::pem::PemObject;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// The words for an answer that came too late, or not at all.
-pub const LATE: &str = "no answer in time";
+pub const LATE: &str = "timed out";
 
 /// A client that follows no redirects. Without `authorities`, hosts prove who they are by the certificates
 /// that browsers take as well.
@@ -39,9 +39,9 @@ pub fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
 pub fn words(why: &ureq::Error) -> String {
     match why {
         ureq::Error::Timeout(_) => LATE.to_owned(),
-        ureq::Error::HostNotFound => "the name of its host cannot be found".to_owned(),
-        ureq::Error::BodyExceedsLimit(_) => "its answer is too long".to_owned(),
-        ureq::Error::BadUri(_) => "its address is wrong".to_owned(),
+        ureq::Error::HostNotFound => "cannot resolve the hostname".to_owned(),
+        ureq::Error::BodyExceedsLimit(_) => "response too large".to_owned(),
+        ureq::Error::BadUri(_) => "invalid URL".to_owned(),
         other => other.to_string(),
     }
 }

@@ -28,7 +28,7 @@ use crate::masking::Mask;
 pub fn start(log: &Log) -> Result<(), Fault> {
     let file = log.file.as_ref().map(|path| {
         LogFile::new(log, path).map_err(|error| {
-            let next = "correct [log] file, or make the folder writable";
+            let next = "correct [log] file, or make the directory writable";
             Fault::new(code::LOG_FILE, error.to_string(), next).at(path.display().to_string())
         })
     });
@@ -88,7 +88,7 @@ fn targets(level: LevelFilter) -> Targets {
 fn log_panics() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        let message = panic.payload_as_str().unwrap_or("without a message");
+        let message = panic.payload_as_str().unwrap_or("no panic message");
         let place = panic
             .location()
             .map(ToString::to_string)
@@ -163,8 +163,8 @@ pub fn reopen() {
     if let Some(log) = CURRENT.get() {
         let done = log.lock().reopen();
         match done {
-            Ok(()) => tracing::info!("the log file was opened anew"),
-            Err(error) => tracing::warn!(%error, "the log file cannot be opened anew"),
+            Ok(()) => tracing::info!("log file reopened"),
+            Err(error) => tracing::warn!(%error, "cannot reopen the log file"),
         }
     }
 }

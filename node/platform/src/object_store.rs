@@ -155,7 +155,7 @@ impl Archive {
             if blake3::hash(&content).to_hex().as_str() != checksum {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidData,
-                    format!("{name} fails its checksum"),
+                    format!("checksum mismatch in {name}"),
                 ));
             }
             Ok(content)

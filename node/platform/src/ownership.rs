@@ -42,8 +42,8 @@ impl Owner {
     pub fn named(name: &str) -> Result<Self, Fault> {
         let users = std::fs::read_to_string(USERS).unwrap_or_default();
         Self::find(name, &users).ok_or_else(|| {
-            let what = format!("there is no user \"{name}\" in {USERS}");
-            let next = "make the user first, or write its numbers, such as 1001:1001";
+            let what = format!("user \"{name}\" not found in {USERS}");
+            let next = "create the user first, or specify UID:GID, such as 1001:1001";
             Fault::new(code::USAGE, what, next)
         })
     }

@@ -159,7 +159,7 @@ impl Manager {
 
     fn send(&self, message: &str) {
         if let Err(error) = self.socket.send_to_addr(message.as_bytes(), &self.to) {
-            tracing::warn!(%error, message, "the service manager takes no message");
+            tracing::warn!(%error, message, "cannot notify systemd");
         }
     }
 }

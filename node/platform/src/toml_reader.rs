@@ -99,7 +99,7 @@ impl<'t> Source<'t> {
             let offset = error.span().map(|span: Range<usize>| span.start);
             let what = misread::told(self.text, offset, error.message());
             let place = self.place(offset.unwrap_or(0));
-            Fault::new(self.codes.syntax, what, "correct the TOML").at(place)
+            Fault::new(self.codes.syntax, what, "correct the TOML syntax").at(place)
         })
     }
 
@@ -212,13 +212,9 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     fn wrong_type(&self, key: &str, wanted: &str, found: Found<'_, '_>) -> Fault {
-        let kind = match found.value.get_ref().type_str() {
-            "string" => "text",
-            "integer" => "whole number",
-            kind => kind,
-        };
-        let what = format!("`{key}` in {} is a {kind}", self.name);
-        self.wrong(found, what, format!("write {wanted}"))
+        let kind = found.value.get_ref().type_str();
+        let what = format!("`{key}` in {} has the wrong type ({kind})", self.name);
+        self.wrong(found, what, format!("use {wanted}"))
     }
 
     /// A sub-table such as `[node]`.
@@ -295,7 +291,7 @@ impl<'d, 't> Section<'d, 't> {
         self.text(key)?.ok_or_else(|| {
             Fault::new(
                 self.source.codes.value,
-                format!("{} lacks `{key}`", self.name),
+                format!("{} is missing `{key}`", self.name),
                 format!("add {key} = \"…\""),
             )
             .at(self.place())
@@ -315,14 +311,14 @@ impl<'d, 't> Section<'d, 't> {
             return Ok(None);
         };
         let DeValue::Integer(digits) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, &format!("{key} = a whole number"), found));
+            return Err(self.wrong_type(key, &format!("{key} = an integer"), found));
         };
         let number = i128::from_str_radix(digits.as_str(), digits.radix()).ok();
         match number.and_then(|number| u64::try_from(number).ok()) {
             Some(number) if range.contains(&number) => Ok(Some(self.at(found, number))),
             _ => Err(self.wrong(
                 found,
-                format!("`{key}` in {} is {}", self.name, digits.as_str()),
+                format!("`{key}` in {} is out of range: {}", self.name, digits.as_str()),
                 format!("use {} to {}", range.start(), range.end()),
             )),
         }
@@ -359,7 +355,7 @@ impl<'d, 't> Section<'d, 't> {
             };
             let level = u64::from_str_radix(digits.as_str(), digits.radix()).ok();
             let level = level.filter(|level| range.contains(level)).ok_or_else(|| {
-                let what = format!("`{}` in {key} is {}", name.value, digits.as_str());
+                let what = format!("`{}` in {key} has the invalid value {}", name.value, digits.as_str());
                 let next = format!("use {} to {}", range.start(), range.end());
                 self.wrong(found, what, next)
             })?;
@@ -493,7 +489,7 @@ pub fn unknown_key<'k>(
 ) -> Fault {
     let next = match nearest(key, known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
-        None => format!("known are {}", known.collect::<Vec<_>>().join(", ")),
+        None => format!("valid keys: {}", known.collect::<Vec<_>>().join(", ")),
     };
     Fault::new(code, format!("unknown key `{key}` in {section}"), next)
 }
@@ -561,7 +557,7 @@ mod tests {
         let fault = root.number("a", 6..=9).expect_err("range");
         assert_eq!(
             fault.to_string(),
-            "SW0203 f.toml:1: `a` in the file is 5; use 6 to 9"
+            "SW0203 f.toml:1: `a` in the file is out of range: 5; use 6 to 9"
         );
         assert_eq!(
             root.number("b", 0..=9).expect_err("type").place.as_deref(),

@@ -89,7 +89,7 @@ impl Catalog {
         let content = match &self.archive {
             Some(archive) => archive.get(object).await,
             None => Err(io::Error::other(
-                "this node's file has no [archive] section",
+                "the node file has no [archive] section",
             )),
         };
         match content {
@@ -102,7 +102,7 @@ impl Catalog {
                 })
             }
             Err(why) => {
-                tracing::warn!(%id, %why, "an archived recording cannot be read");
+                tracing::warn!(%id, %why, "cannot read archived recording");
                 Some(Layout::find(&self.cluster, id).await)
                     .filter(|local| !local.parts.is_empty())
                     .ok_or(why)
@@ -174,7 +174,7 @@ impl Catalog {
     async fn propose(&self, command: &Command) {
         let deadline = limits::RECORDED_DEADLINE;
         if let Err(why) = self.commands.propose(command, deadline).await {
-            tracing::debug!(%why, "the others do not know of the sound of recordings yet");
+            tracing::debug!(%why, "cannot commit recording locations yet");
         }
     }
 }

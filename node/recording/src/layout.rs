@@ -309,7 +309,7 @@ impl Fetched {
             self.passage = Some(passage.to_vec());
             return true;
         }
-        tracing::error!(%id, node, "a passage of a recording is damaged");
+        tracing::error!(%id, node, "recording chunk is corrupt");
         self.damaged.push(node);
         false
     }

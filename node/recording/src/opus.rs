@@ -33,7 +33,7 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
 /// Sends the whole file to a reader, as fast as it takes it.
 pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Reader) {
     if let Err(why) = encode(&catalog, id, &layout, &reader, |part| Ok(part.silence())).await {
-        tracing::error!(%id, %why, "a recording cannot be encoded");
+        tracing::error!(%id, %why, "cannot encode recording");
         // The reader may have gone as well.
         let _ = reader.send(Err(why)).await;
     }

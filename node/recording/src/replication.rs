@@ -449,8 +449,8 @@ impl Copier {
             code::RECORDINGS_UNCOPIED,
             "",
             Severity::Warning,
-            format!("{single} recordings have only one copy"),
-            "wait: other nodes make new ones, if they are up and have room on their disks",
+            format!("{single} recordings have only one replica"),
+            "they are re-replicated automatically; check that other nodes are up and have free disk space",
         );
     }
 }

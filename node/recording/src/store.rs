@@ -147,7 +147,7 @@ impl Store {
         let path = self.path(id);
         let _one_at_a_time = self.writing.lock();
         if let Err(why) = std::fs::remove_file(&path) {
-            tracing::warn!(%id, %why, "a recording could not be deleted");
+            tracing::warn!(%id, %why, "cannot delete recording");
         }
         // It stays as long as other recordings are in it.
         let _ = std::fs::remove_dir(path.parent().unwrap_or(&self.folder));

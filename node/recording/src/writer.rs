@@ -175,7 +175,7 @@ impl Recordings {
             && passages.iter().all(|one| {
                 let added = self.store.add(one.recording, &one.passage);
                 if let Err(why) = &added {
-                    tracing::warn!(id = %one.recording, %why, "a recording cannot be written");
+                    tracing::warn!(id = %one.recording, %why, "cannot write recording");
                 }
                 added.is_ok()
             })
@@ -312,7 +312,7 @@ impl Keeper {
             self.recordings.hear(&recorded);
             let waits = self.record(recorded, copies);
             if waits.is_some_and(|waits| keyless.try_send(waits).is_err()) {
-                tracing::warn!("sound is lost: no majority agrees to the keys of new recordings");
+                tracing::warn!("recording audio lost: no quorum to commit new encryption keys");
             }
         }
     }
@@ -375,7 +375,7 @@ impl Keeper {
             "",
             Severity::Critical,
             "this node cannot store recordings or voicemail",
-            "make room on its disk",
+            "free up disk space on the node",
         );
     }
 
@@ -387,8 +387,8 @@ impl Keeper {
             code::RECORDING_SINGLE,
             "",
             Severity::Warning,
-            "no other node takes copies of the recordings made here",
-            "start the other nodes, or make room on their disks",
+            "this node cannot replicate its recordings to any other node",
+            "start the other nodes, or free up disk space on them",
         );
     }
 
@@ -442,8 +442,8 @@ impl Keeper {
             let swept = tokio::task::spawn_blocking(move || own.sweep_now(&woken));
             match swept.await {
                 Ok(0) => {}
-                Ok(count) => tracing::info!(count, "the sound of old recordings is deleted"),
-                Err(why) => tracing::error!(%why, "old recordings could not be looked for"),
+                Ok(count) => tracing::info!(count, "deleted the audio of expired recordings"),
+                Err(why) => tracing::error!(%why, "cannot scan for expired recordings"),
             }
         }
     }

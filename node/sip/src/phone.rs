@@ -52,7 +52,7 @@ pub enum PhoneError {
     #[error(transparent)]
     Request(#[from] RequestError),
     /// The exchange refused.
-    #[error("refused with {status} {reason}")]
+    #[error("rejected with {status} {reason}")]
     Refused {
         /// Status.
         status: u16,

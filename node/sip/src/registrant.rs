@@ -284,12 +284,12 @@ impl Registrant {
         }
         let answer = words(response);
         let why = match realm {
-            _ if self.challenges > 0 => format!("{answer}: user or password is wrong"),
+            _ if self.challenges > 0 => format!("{answer}: wrong username or password"),
             Some(realm) => {
                 let realm = cut(&realm);
-                format!("{answer}: it asks for the password of another realm, {realm}")
+                format!("{answer}: challenge for another realm, {realm}")
             }
-            None => format!("{answer}: it asks for no password that can be given"),
+            None => format!("{answer}: no usable authentication challenge"),
         };
         self.may_be_locked();
         self.failed(now, chance, why, response.headers.retry_after());

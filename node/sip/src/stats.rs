@@ -27,23 +27,23 @@ macro_rules! causes {
 }
 
 causes! {
-    RateLimited "rate_limited" "The source sends faster than its limit.",
-    Malformed "malformed" "Not parseable; answered 400 where that was possible.",
+    RateLimited "rate_limited" "The source exceeded its rate limit.",
+    Malformed "malformed" "Malformed message; answered with 400 where possible.",
     MisroutedResponse "misrouted_response" "A response whose top Via is not ours.",
-    UnmatchedResponse "unmatched_response" "A response that belongs to nothing here.",
-    TooEarly "too_early" "A request of a caller who is just being taken up from another node.",
-    UnmatchedAck "unmatched_ack" "An ACK that belongs to nothing here.",
+    UnmatchedResponse "unmatched_response" "A response that matches no transaction.",
+    TooEarly "too_early" "A request for a call that is still failing over from another node.",
+    UnmatchedAck "unmatched_ack" "An ACK that matches no transaction or dialog.",
     TableFull "table_full" "The transaction or leg table is full.",
-    Overload "overload" "A new call while too many others wait; it got 503.",
-    Quiet "quiet" "Held back because this node lost its lease.",
-    SendFailed "send_failed" "The socket did not take it.",
-    NotBound "not_bound" "The local address is not bound here and nobody forwarded it.",
+    Overload "overload" "A new call rejected with 503 because the backlog is full.",
+    Quiet "quiet" "Suppressed because this node lost its lease.",
+    SendFailed "send_failed" "The socket send failed.",
+    NotBound "not_bound" "The local address is not bound on this node and the message was not forwarded.",
     WriteQueueFull "write_queue_full" "The peer reads its connection too slowly.",
     ConnectionLimit "connection_limit" "Too many connections.",
-    ConnectionFailed "connection_failed" "An outgoing connection could not be made.",
-    HandshakeFailed "handshake_failed" "A peer did not agree on TLS or WebSocket, or not in time.",
-    LegFlooded "leg_flooded" "More within one dialog than its leg takes; requests got 503.",
-    BadFrame "bad_frame" "A stream that cannot be framed; its connection is closed.",
+    ConnectionFailed "connection_failed" "An outbound connection failed.",
+    HandshakeFailed "handshake_failed" "The TLS or WebSocket handshake failed or timed out.",
+    LegFlooded "leg_flooded" "The in-dialog message limit was exceeded; requests were rejected with 503.",
+    BadFrame "bad_frame" "Framing error; the connection was closed.",
 }
 
 /// Counters of one endpoint.

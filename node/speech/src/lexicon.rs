@@ -2,7 +2,8 @@
 //!
 //! Such a folder has the file `words` with the name of each word and its text, the file `rules` that puts them together,
 //! and, if somebody has spoken them, recordings. The file `said` has examples, which are compared with what the rules
-//! make. `docs/languages.md` describes them. The program brings the folders of `node/sounds`; a site may have others.
+//! make. `docs/operators/prompt-languages.md` describes them.
+//! The program brings the folders of `node/sounds`; a site may have others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,9 +82,9 @@ fn check_size(text: &str) -> Result<(), WordsError> {
     let letters = limits::TEXT_LETTERS_MAX;
     for (count, (line, word)) in (1..).zip(lines(text)) {
         let what = if count > limits::FOLDER_WORDS_MAX {
-            format!("there are more than {} words", limits::FOLDER_WORDS_MAX)
+            format!("more than {} words", limits::FOLDER_WORDS_MAX)
         } else if word.chars().count() > letters {
-            format!("this word has more than {letters} letters")
+            format!("the word is longer than {letters} characters")
         } else {
             continue;
         };
@@ -131,12 +132,12 @@ impl<'t> Lexicon<'t> {
             Some((ValueKind::parse(kind)?, value, wanted.trim()))
         });
         let Some((kind, value, wanted)) = parts else {
-            return Err("write an example such as `number 12 = twelve`".to_owned());
+            return Err("expected an example such as `number 12 = twelve`".to_owned());
         };
         match self.in_writing(kind, value) {
             Some(said) if said == wanted => Ok(()),
-            Some(said) => Err(format!("{value} is \"{said}\" by the rules")),
-            None => Err(format!("the rules do not say {value}")),
+            Some(said) => Err(format!("the rules render {value} as \"{said}\"")),
+            None => Err(format!("the rules cannot render {value}")),
         }
     }
 
@@ -155,7 +156,7 @@ impl<'t> Lexicon<'t> {
         let mut names: BTreeSet<&'t str> = BTreeSet::new();
         for set in kind.rules() {
             if !self.rules.has(set) {
-                let what = format!("there are no rules `%{set}`");
+                let what = format!("unknown rule set `%{set}`");
                 return Err(WordsError::of_rules(1, what));
             }
             names.extend(self.rules.words(set));
@@ -179,7 +180,7 @@ impl<'t> Lexicon<'t> {
             None => Err(WordsError {
                 file: "words",
                 line: 1,
-                what: format!("the word `{name}` is missing, which the rules name"),
+                what: format!("the rules refer to the missing word `{name}`"),
             }),
         });
         found.collect()
@@ -194,12 +195,12 @@ impl<'t> Lexicon<'t> {
         let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
         for number in numbers {
             let Some(words) = self.rules.say(NUMBER, number) else {
-                let what = format!("`%{NUMBER}` does not say {number}");
+                let what = format!("`%{NUMBER}` cannot render {number}");
                 return Err(WordsError::of_rules(1, what));
             };
             all.extend(words.iter().copied().filter(|word| *word != JOINT));
             if let Some(other) = known.insert(words, number) {
-                let what = format!("`%{NUMBER}` says {number} like {other}");
+                let what = format!("`%{NUMBER}` renders {number} the same as {other}");
                 return Err(WordsError::of_rules(1, what));
             }
         }
@@ -248,7 +249,7 @@ mod tests {
         let needed = |currency| lexicon.needed(ValueKind::Money(Some(currency)));
         assert!(needed(Currency::Eur).is_ok());
         let told = needed(Currency::Usd).expect_err("no rules");
-        assert_eq!(told.to_string(), "rules:1: there are no rules `%usd`");
+        assert_eq!(told.to_string(), "rules:1: unknown rule set `%usd`");
     }
 
     #[test]
@@ -272,21 +273,21 @@ mod tests {
                     said: "number 1 = une",
                     ..right
                 },
-                "said:1: 1 is \"un\"",
+                "said:1: the rules render 1 as \"un\"",
             ),
             (
                 Folder {
                     said: "\nnumber x = une",
                     ..right
                 },
-                "said:2: the rules do not say x",
+                "said:2: the rules cannot render x",
             ),
             (
                 Folder {
                     said: "one = un",
                     ..right
                 },
-                "said:1: write an example",
+                "said:1: expected an example",
             ),
         ] {
             let told = Lexicon::read(&folder).map(|_| ()).expect_err(wanted);
@@ -303,9 +304,9 @@ mod tests {
         }
         let lexicon = Lexicon::read(&right).expect("valid");
         let told = lexicon.needed(ValueKind::Date).expect_err("no rules");
-        assert_eq!(told.to_string(), "rules:1: there are no rules `%date`");
+        assert_eq!(told.to_string(), "rules:1: unknown rule set `%date`");
         let told = lexicon.needed(ValueKind::Digits).expect_err("no 3");
-        assert_eq!(told.to_string(), "rules:1: `%number` says 3 like 2");
+        assert_eq!(told.to_string(), "rules:1: `%number` renders 3 the same as 2");
         let short = Folder {
             rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
             words: "0 zéro",
@@ -315,7 +316,7 @@ mod tests {
         let told = lexicon.needed(ValueKind::Text).expect_err("no 1");
         assert_eq!(
             told.to_string(),
-            "words:1: the word `1` is missing, which the rules name"
+            "words:1: the rules refer to the missing word `1`"
         );
     }
 }

@@ -119,7 +119,7 @@ impl Sounds {
                 Some(clip)
             }
             Err(why) => {
-                warn!(blob = %id, %why, "a sound that was accepted cannot be read");
+                warn!(blob = %id, %why, "cannot decode stored audio file");
                 self.clips.write().unreadable.insert(id);
                 None
             }

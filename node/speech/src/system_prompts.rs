@@ -183,7 +183,7 @@ impl Speech {
         let recording = self.recordings.get(&(language, word))?;
         let decode = || {
             Clip::from_wav(recording.wav)
-                .inspect_err(|why| warn!(?language, word, %why, "a recording cannot be read"))
+                .inspect_err(|why| warn!(?language, word, %why, "cannot read system prompt"))
                 .ok()
         };
         recording.decoded.get_or_init(decode).as_ref()

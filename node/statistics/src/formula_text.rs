@@ -16,20 +16,20 @@ fn seconds(ms: u64) -> String {
 /// Says which callers are divided by which.
 pub(super) fn service_level(rule: Rule) -> String {
     let within = rule.target_ms.map_or_else(
-        || "within the target of their queue".to_owned(),
+        || "within the queue's target".to_owned(),
         |target| format!("within {}", seconds(target)),
     );
     let short = rule.short_ms.map_or_else(
-        || "soon".to_owned(),
+        || "within the short-abandon threshold".to_owned(),
         |short| format!("within {}", seconds(short)),
     );
     match rule.formula {
         Formula::A => format!("answered {within}, divided by all answered"),
         Formula::B => {
-            format!("answered or gave up {within}, divided by all who were answered or gave up")
+            format!("answered or abandoned {within}, divided by all answered or abandoned")
         }
         Formula::C => {
-            format!("answered {within}, divided by all offered without those who gave up {short}")
+            format!("answered {within}, divided by all offered except those abandoned {short}")
         }
         Formula::D => format!("answered {within}, divided by all offered"),
     }
@@ -49,11 +49,11 @@ mod tests {
         for (rule, words) in [
             (
                 rule(Formula::C, Some(20_000), Some(5_000)),
-                "answered within 20 s, divided by all offered without those who gave up within 5 s",
+                "answered within 20 s, divided by all offered except those abandoned within 5 s",
             ),
             (
                 rule(Formula::D, None, None),
-                "answered within the target of their queue, divided by all offered",
+                "answered within the queue's target, divided by all offered",
             ),
             (
                 rule(Formula::A, Some(1_500), None),

@@ -30,7 +30,7 @@ use strowger_core::statistics::tally::{
 };
 use strowger_core::time::TimeMs;
 
-/// The subjects of figures.
+/// What statistics are grouped by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Of {
@@ -41,9 +41,9 @@ pub enum Of {
     Agent,
     /// Each team.
     Team,
-    /// Each client company: the sum of its queues.
+    /// Each client: the sum of its queues.
     Client,
-    /// Each tier of customers with a goal for the wait. A caller counts when the wait is over.
+    /// Each VIP tier with a wait target. A call is counted when its wait ends.
     Tier,
     /// Each tenant.
     Tenant,
@@ -66,20 +66,20 @@ impl Of {
     }
 }
 
-/// Length of the intervals.
+/// Interval length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum By {
-    /// A quarter of an hour.
+    /// 15 minutes.
     #[default]
     Quarter,
     /// An hour.
     Hour,
-    /// A day of the tenant's time zone.
+    /// A day in the tenant's time zone.
     Day,
-    /// A month of the tenant's time zone.
+    /// A month in the tenant's time zone.
     Month,
-    /// All the time that is asked for, as one interval. It begins with a quarter of an hour.
+    /// The entire requested range as one interval, starting on a 15-minute boundary.
     Whole,
 }
 
@@ -580,7 +580,7 @@ pub fn zone_of(state: &State, tenant: &TenantId) -> TimeZone {
 /// One response would have to read too many quarters of an hour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "more than {} quarters of an hour would have to be read",
+    "the query covers more than {} 15-minute intervals",
     limits::QUARTERS_READ_MAX
 )]
 pub struct TooMany;

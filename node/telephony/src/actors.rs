@@ -113,10 +113,10 @@ impl Effects for NodeEffects {
             Alarm::TrunkRejects(response) => (
                 code::TRUNK_REFUSES,
                 Severity::Critical,
-                format!("trunk {name} refuses our calls: {}", printable(response)),
+                format!("trunk {name} is rejecting outbound calls: {}", printable(response)),
                 format!(
-                    "ask the carrier; check account, caller_id, numbers and codecs of the trunk. Until then \
-                    `strowger trunk off {name}` spares callers the attempt"
+                    "contact the carrier; check the trunk's account, caller_id, numbers and \
+                     codecs. Meanwhile, `strowger trunk off {name}` takes it out of service"
                 ),
             ),
             Alarm::TrunkQuality(percent) => (
@@ -129,9 +129,10 @@ impl Effects for NodeEffects {
                 code::QUEUE_UNREACHED,
                 Severity::Critical,
                 format!(
-                    "callers of queue {name} reach nobody: no agent is signed in, and overflow extension {extension} is not registered"
+                    "calls to queue {name} cannot be answered: no agent is signed in, and \
+                     overflow extension {extension} is not registered"
                 ),
-                "sign in with *11, register a phone there, or overflow to voicemail".to_owned(),
+                "sign in with *11, register a phone on that extension, or overflow to voicemail".to_owned(),
             ),
         };
         match is_active {

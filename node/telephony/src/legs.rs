@@ -438,7 +438,7 @@ pub(super) fn report(shared: &Shared, leg: LegId, event: LegEvent) {
     };
     let event = match event {
         LegEvent::Ended { cause, .. } if entry.ended => {
-            debug!(%leg, ?cause, "a leg ended twice");
+            debug!(%leg, ?cause, "leg already ended");
             return;
         }
         LegEvent::Ended {
@@ -506,12 +506,12 @@ fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             taken.map_err(|why| (srtp_policy::cause_of(&why), why.to_string()))
         }
         None => {
-            let why = String::from("the answer carries no description");
+            let why = String::from("the response has no SDP");
             Err((Cause::NO_CODEC, why))
         }
     };
     if let Err((cause, why)) = taken {
-        info!(%leg, %why, "an answer cannot be taken");
+        info!(%leg, %why, "unacceptable SDP answer");
         end_sip(shared, leg, Some(cause.q850));
         return report(shared, leg, ended(cause));
     }
@@ -537,7 +537,7 @@ fn end_sip(shared: &Shared, leg: LegId, q850: Option<u16>) {
 pub(super) fn log_refusal(leg: LegId, result: Result<(), strowger_sip::leg::LegError>) {
     if let Err(why) = result {
         // The leg has changed its state meanwhile; its own event is on its way.
-        debug!(%leg, %why, "a leg did not take a command");
+        debug!(%leg, %why, "leg rejected a command");
     }
 }
 

@@ -28,7 +28,7 @@ pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
     let config = NodeConfig::load(file)?;
     bootstrap::load(&config)?;
     let failed = |error: &dyn std::fmt::Display| {
-        let next = "see the page of this code; `strowgerd doctor --data` tells what is wrong";
+        let next = "run `strowger explain` with this code; `strowgerd doctor --data` checks the data directory";
         let fault = Fault::of(code::DATA_FOLDER, error, next);
         let fault = fault.of_node(&config.file, &config.data);
         fault.at(config.data.display().to_string())
@@ -44,7 +44,7 @@ pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
     print!("{}", consequences(&recovery));
     if !force {
         let what = "nothing was changed";
-        let next = "say it again with --force when the other nodes are lost for good";
+        let next = "rerun with --force if the other nodes are permanently lost";
         return Err(Fault::new(code::RECOVER_UNFORCED, what, next));
     }
     let lives: Vec<(NodeId, u64)> = {
@@ -81,20 +81,18 @@ fn consequences(recovery: &Recovery) -> String {
     let (node, lost) = (NodeId(recovery.node), list(&recovery.lost));
     format!(
         "{node} becomes the only voter of its cluster. This means:\n\
-         - Kept is what {node} has: its log up to entry {last} (term {term}; it knew entries up \
-           to {committed} to be committed).\n\
-         - Lost is what only {lost} had: registrations, calls, records and changes that were \
-           acknowledged in the last moments and had not reached {node}. Should one of them still \
-           be readable, look at it with `strowgerd doctor --data` first: recover the node whose \
-           log reaches furthest.\n\
-         - {lost} are removed from the voters; run `strowger node remove` for each afterwards, so \
-           that their recordings count as lost. They must not be started on their old data where they cannot reach \
-           {node}: two of them together would be a second exchange with the same numbers. Where \
-           they reach it they are refused (SW0404). Remove their data folders and node files, and join \
-           them anew.\n\
-         - Calls of {lost} go on at {node} as after any death of a node, if their phones still \
-           send.\n\
-         - Until other nodes have joined, the death of {node} ends everything.\n",
+         - The log of {node} is kept, up to entry {last} (term {term}; known to be committed up \
+         to {committed}).\n\
+         - Data held only by {lost} is lost: recently acknowledged registrations, calls, records \
+         and changes not yet replicated to {node}. If any of their disks is still readable, check \
+         it with `strowgerd doctor --data` first, and recover the node with the most recent log.\n\
+         - {lost} are removed from the voters; run `strowger node remove` for each afterwards to \
+         mark their recordings as lost. Never start them with their old data while they cannot \
+         reach {node}: two of them could form a second cluster with the same numbers (split \
+         brain). If they can reach it, they are rejected (SW0404). Delete their data directories \
+         and node files, and rejoin them.\n\
+         - Calls on {lost} fail over to {node} if their phones are still sending audio.\n\
+         - Until other nodes join, {node} is a single point of failure.\n",
         last = recovery.last,
         term = recovery.term,
         committed = recovery.committed,

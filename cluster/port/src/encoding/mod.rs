@@ -40,7 +40,7 @@ const DEPTH_MAX: usize = 96;
 #[non_exhaustive]
 pub enum EncodingError {
     /// So many bytes follow the record.
-    #[error("{0} bytes follow the record")]
+    #[error("{0} trailing bytes after the record")]
     Trailing(u64),
     /// The record ends too early, is nested too deeply, or has values of another type.
     #[error("{0}")]

@@ -57,7 +57,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
 }
 
 fn read_key(options: &MigrateOptions) -> Result<Option<SealKey>, Fault> {
-    let next = "give the file that `strowgerd backup --key-to` wrote as --key, or drop the passwords with --without-key";
+    let next = "set --key to the file written by `strowgerd backup --key-to`, or drop the passwords with --without-key";
     let Some(file) = &options.key else {
         let what = "the passwords in this backup are encrypted";
         return options

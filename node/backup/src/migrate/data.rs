@@ -76,7 +76,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
 
 fn read_identity(from: &Path) -> Result<Identity, Fault> {
     if !from.join("identity").exists() {
-        let next = "give the directory that [node] data names in the node file as --from";
+        let next = "set --from to the data directory ([node] data in the node file)";
         return Err(failed(from, &"not a data directory or a backup", next));
     }
     match identity::read_encoded(from).map_err(|error| unreadable(from, &error))? {
@@ -138,7 +138,7 @@ fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, St
     let blobs = BlobStore::new(data.join("blobs"));
     let mut needed = state.sites.values().flat_map(|row| row.site.blobs.keys());
     if let Some(missing) = needed.find(|id| !blobs.path(**id).exists()) {
-        return Err(format!("the node lacks the site's audio file {missing}"));
+        return Err(format!("audio file {missing} is missing on this node"));
     }
     match state.check().first() {
         Some(broken) => Err(format!("the state is inconsistent: {broken}")),

@@ -83,7 +83,7 @@ fn prepare_target(from: &Path, to: &Path) -> Result<(), Fault> {
     let source = source.map_err(|error| failed(from, &error, "check the path given as --from"))?;
     let target = std::path::absolute(to).map_err(|error| unwritable(to, &error))?;
     let existing = target.ancestors().find_map(|path| path.canonicalize().ok());
-    let next = "give a new or empty directory outside the source as --to";
+    let next = "set --to to a new or empty directory outside the source";
     if existing.is_some_and(|path| path.starts_with(&source)) {
         return Err(failed(to, &"the target is inside the source", next));
     }
@@ -158,6 +158,6 @@ fn already_current(path: &Path) -> Fault {
     failed(
         path,
         &"it is already in the current format",
-        "use it as it is",
+        "no migration is needed",
     )
 }

@@ -33,7 +33,7 @@ pub fn mapped(
 ) -> Result<Mapped, String> {
     let look_up = spec.card.as_ref();
     let look_up = look_up.and_then(|look_up| site.look_ups.get(look_up));
-    let look_up = look_up.ok_or("the site has no look-up for it")?;
+    let look_up = look_up.ok_or("no lookup is configured for this CRM")?;
     let columns = spec.columns(&look_up.fields);
     let headings = customer_kind(site).headings();
     let names = columns.iter().map(|(here, _)| here.as_bytes());
@@ -45,7 +45,7 @@ pub fn mapped(
         .collect();
     let mut row = header.line(0, texts.into_iter())?;
     let missing = columns.iter().filter(|(_, there)| text(there).is_empty());
-    let missing = missing.map(|(_, there)| format!("the answer has no {there}"));
+    let missing = missing.map(|(_, there)| format!("the response has no {there}"));
     let mut doubts: Vec<String> = missing.collect();
     leave_out(site, &mut row, &mut doubts);
     if !row.id.is_empty() {
@@ -70,7 +70,7 @@ fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
     row.numbers.retain(|number| {
         let is_number = numbering::e164(&site.numbering, number).is_some();
         if !is_number {
-            doubts.push(format!("\"{number}\" is no telephone number"));
+            doubts.push(format!("invalid phone number \"{number}\""));
         }
         is_number
     });
@@ -84,7 +84,7 @@ fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
         let client = ClientName::from(client.as_str());
         !site.clients.contains_key(&client)
     });
-    doubts.extend(client.map(|client| format!("the site has no client company {client}")));
+    doubts.extend(client.map(|client| format!("unknown client {client}")));
 }
 
 /// The client company whose customers are in this system, if it is for one alone.
@@ -99,10 +99,10 @@ fn client_of<'s>(site: &'s Site, spec: &'s CrmSpec) -> Option<&'s ClientName> {
 fn without_effect(site: &Site, profile: &Profile) -> Vec<String> {
     let tier = profile.tier.as_ref();
     let tier = tier.filter(|tier| !site.tiers.contains_key(*tier));
-    let tier = tier.map(|tier| format!("the site has no [[tier]] {tier}, so it gives no priority"));
+    let tier = tier.map(|tier| format!("unknown [[tier]] {tier}: no priority applies"));
     let owner = profile.owner.as_ref();
     let owner = owner.filter(|owner| !site.agents.contains_key(*owner));
-    let owner = owner.map(|owner| format!("no agent has the id {owner}, so nobody is preferred"));
+    let owner = owner.map(|owner| format!("unknown agent {owner}: no preferred agent applies"));
     tier.into_iter().chain(owner).collect()
 }
 

@@ -116,7 +116,7 @@ impl Cards {
             .propose(&command, limits::COMMIT_DEADLINE)
             .await
         {
-            tracing::debug!(%why, call = %asked.call, "the card of a caller is lost");
+            tracing::debug!(%why, call = %asked.call, "cannot commit screen pop data");
         }
     }
 
@@ -140,7 +140,7 @@ impl Cards {
                 tracing::warn!(
                     crm,
                     why,
-                    "an answer is no customer: try `strowger customer fetch`"
+                    "CRM response is not a valid customer: try `strowger customer fetch`"
                 );
                 None
             }

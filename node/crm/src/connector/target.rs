@@ -37,13 +37,13 @@ impl Place {
     /// # Errors
     /// Why nothing can be written there.
     pub(super) fn of(name: &CrmName, spec: &CrmSpec, secret: Option<&str>) -> Result<Self, String> {
-        let secret = secret.ok_or("its secret is missing; apply the site with its files again")?;
+        let secret = secret.ok_or("secret missing; reapply the site file with its secret files")?;
         let vouching: Vec<CertificateDer<'_>> =
             authorities(spec.authorities.as_deref().unwrap_or_default())?;
         match &spec.calls {
-            None => Err("the site names no place for calls".to_owned()),
+            None => Err("no write-back destination (`calls`) is configured".to_owned()),
             Some(CallsTo::Url(url)) => {
-                let key = signing_key(secret).ok_or("its secret is not complete")?;
+                let key = signing_key(secret).ok_or("invalid signing secret")?;
                 let post = Post::new(url, key, spec.inside, &vouching);
                 Ok(Self::Http(Arc::new(post)))
             }

@@ -248,7 +248,7 @@ impl Writer {
         tracing::debug!(
             crm = self.target.name.as_str(),
             why,
-            "a call is written again"
+            "retrying CRM write-back"
         );
         self.parties.failed(owed.party, turn);
         turn.oldest.get_or_insert((owed.since, why));
@@ -317,14 +317,14 @@ impl Writer {
         let counting = tokio::task::spawn_blocking(move || waiting(&*rows, &prefix, done));
         let count = counting.await.unwrap_or_default();
         let count = match count {
-            limits::OWED_COUNTED.. => format!("{} calls or more wait", limits::OWED_COUNTED),
-            1 => "1 call waits".to_owned(),
-            count => format!("{count} calls wait"),
+            limits::OWED_COUNTED.. => format!("{} or more calls are waiting", limits::OWED_COUNTED),
+            1 => "1 call is waiting".to_owned(),
+            count => format!("{count} calls are waiting"),
         };
         let why = why.replace(char::is_control, " ");
         let name = self.target.name.as_str();
-        let what = format!("{count} to be written to the system {name}: {why}");
-        let next = "see the page of this code; they are written as soon as it takes them";
+        let what = format!("{count} for write-back to CRM {name}: {why}");
+        let next = "run `strowger explain` with this code; write-back is retried automatically";
         let conditions = &self.context.conditions;
         conditions.raise(code::CALLS_UNWRITTEN, name, Severity::Warning, what, next);
     }

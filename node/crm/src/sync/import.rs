@@ -90,7 +90,7 @@ impl<'o> Taking<'o> {
         };
         match self.runtime.block_on(waiting) {
             None => Err(Stop::Left),
-            Some(Err(_)) => Err(Stop::Failed("it does not answer in time".to_owned())),
+            Some(Err(_)) => Err(Stop::Failed("the source timed out".to_owned())),
             Some(Ok(done)) => done.map_err(Stop::Failed),
         }
     }
@@ -105,7 +105,7 @@ impl<'o> Taking<'o> {
     ) -> Result<(), Stop> {
         if self.batch.columns != *columns {
             if columns.len() > IMPORT_COLUMNS {
-                let what = format!("it has more than {IMPORT_COLUMNS} columns");
+                let what = format!("the source has more than {IMPORT_COLUMNS} columns");
                 return Err(Stop::Failed(what));
             }
             if self.batch.count > 0 {
@@ -131,9 +131,9 @@ impl<'o> Taking<'o> {
             self.commit(None)?;
         }
         let what = if self.refused > limits::COPY_REFUSED {
-            format!("more than {} rows are refused", limits::COPY_REFUSED)
+            format!("more than {} rows were rejected", limits::COPY_REFUSED)
         } else if self.batch.offset + self.batch.count > limits::COPY_ROWS {
-            format!("it has more than {} rows", limits::COPY_ROWS)
+            format!("the source has more than {} rows", limits::COPY_ROWS)
         } else {
             return Ok(());
         };
@@ -152,7 +152,7 @@ impl<'o> Taking<'o> {
             format!("customer {id}: {why}")
         };
         if !self.seen.insert(self.hasher.hash_one(&id)) && !id.is_empty() {
-            return Err(about("the id is there twice".to_owned()));
+            return Err(about("duplicate ID".to_owned()));
         }
         let profile = line_profile(&self.job.site, row).map_err(about)?;
         let known = read_customer(&*self.rows, &self.job.tenant, &profile.id);
@@ -188,10 +188,10 @@ impl<'o> Taking<'o> {
             return Err(Stop::Left);
         }
         if Instant::now() > self.until {
-            return Err(Stop::Failed("it takes too long".to_owned()));
+            return Err(Stop::Failed("the sync timed out".to_owned()));
         }
         if !context.gauges.has_room() {
-            let why = "the disks of the nodes are nearly full, so nothing new is taken";
+            let why = "the nodes' disks are nearly full, so writes are rejected";
             return Err(Stop::Failed(why.to_owned()));
         }
         let next = ImportBatch {

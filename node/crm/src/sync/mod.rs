@@ -164,7 +164,7 @@ async fn copy(context: &Arc<NodeContext>, job: Job) {
     }
     // The host may have written anything into it.
     let why = why.replace(char::is_control, " ");
-    tracing::warn!(copy = name.as_str(), why, "customers cannot be copied");
+    tracing::warn!(copy = name.as_str(), why, "CRM sync failed");
     let change = CrmChange::Copy {
         copy: name,
         note: CopyNote::Failed(why),
@@ -197,8 +197,8 @@ fn tell(context: &NodeContext, jobs: &[Job], told: &mut BTreeSet<CopyName>) {
     });
     for job in failing {
         let why = job.row.as_ref().map_or("", |row| row.failure.as_str());
-        let what = format!("the customers of {} cannot be copied: {why}", job.name);
-        let next = "look at their source; `strowger customer copy` tries it now. The customers stay as they are";
+        let what = format!("CRM sync {} failed: {why}", job.name);
+        let next = "check the source, then retry with `strowger customer copy`. Existing customers are kept";
         let (name, conditions) = (job.name.as_str(), &context.conditions);
         conditions.raise(code::COPY_FAILS, name, Severity::Warning, what, next);
         told.insert(job.name.clone());

@@ -58,7 +58,7 @@ fn secret(context: &NodeContext, job: &Job) -> Result<Option<String>, Stop> {
         let vault = &context.vault;
         vault.open_look_up(&job.tenant, (&name, &host), &sealed)
     };
-    let missing = "its secret is missing; apply the site with its files again";
+    let missing = "secret missing; reapply the site file with its secret files";
     match sealed.and_then(open) {
         Some(secret) => Ok(Some(secret)),
         None => Err(Stop::Failed(missing.to_owned())),
@@ -94,10 +94,10 @@ fn from_url(
         (200, _) => {}
         (304, Some(mark)) => return taking.end(mark, None),
         (300..=399, _) => {
-            let why = format!("it leads elsewhere, which is not followed (HTTP {status})");
+            let why = format!("redirect not followed (HTTP {status})");
             return Err(Stop::Failed(why));
         }
-        _ => return Err(Stop::Failed(format!("it answers with HTTP {status}"))),
+        _ => return Err(Stop::Failed(format!("the server returned HTTP {status}"))),
     }
     let state = |header: &str, condition: &str| {
         let state = answer.headers().get(header)?.to_str().ok()?;
@@ -116,11 +116,11 @@ fn from_file(mut taking: Taking<'_>, name: &str) -> Result<(), Stop> {
     let node = taking.context.cluster.node();
     let missing = |why: Error| {
         let path = path.display();
-        Stop::Failed(format!("{path} on the machine of node {node}: {why}"))
+        Stop::Failed(format!("{path} on node {node}: {why}"))
     };
     let about = std::fs::metadata(&path).map_err(missing)?;
     if !about.is_file() {
-        return Err(missing(Error::other("it is no file")));
+        return Err(missing(Error::other("not a regular file")));
     }
     let changed = about.modified().map_err(missing)?;
     let changed = changed.duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -145,7 +145,7 @@ impl<R: Read> Read for Bounded<R> {
             return Err(Error::other("a row is too long; a quote may be missing"));
         }
         if self.all > limits::COPY_BYTES {
-            return Err(Error::other("it is too long"));
+            return Err(Error::other("the source exceeds the size limit"));
         }
         let read = self.table.read(buffer)?;
         self.all += u64::try_from(read).unwrap_or(u64::MAX);
@@ -225,7 +225,7 @@ fn line_of(
     row: &Map<String, Value>,
 ) -> Result<CustomerLine, String> {
     let texts = row.iter().map(|(name, value)| {
-        text(value).ok_or_else(|| format!("{name} has more than single values"))
+        text(value).ok_or_else(|| format!("{name} contains nested values"))
     });
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
     columns.line(number, texts.iter().map(String::as_bytes))

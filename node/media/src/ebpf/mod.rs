@@ -92,11 +92,10 @@ impl KernelRelay {
     pub(crate) fn start(own: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
         let started = Self::load(own);
         match &started {
-            Ok(_) => tracing::info!("the kernel is ready to relay the sound of ordinary talks"),
+            Ok(_) => tracing::info!("kernel RTP relay (eBPF) enabled"),
             Err(error) => tracing::info!(
                 %error,
-                "the daemon relays all sound itself; for the kernel to do it, the daemon needs Linux 5.12 and the \
-                 capabilities CAP_BPF and CAP_NET_ADMIN"
+                "relaying RTP in user space; the kernel relay requires Linux 5.12, CAP_BPF and CAP_NET_ADMIN"
             ),
         }
         started.ok()
@@ -212,7 +211,7 @@ impl Keeper {
             tracing::warn!(
                 interface,
                 %error,
-                "the kernel cannot relay sound at this interface, so the daemon does"
+                "kernel relay unavailable on this interface; relaying RTP in user space"
             );
         }
         attached.is_ok()

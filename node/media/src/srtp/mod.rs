@@ -33,10 +33,10 @@ const REPORTS_MAX: u32 = 1 << 31;
 #[non_exhaustive]
 pub enum Unopened {
     /// It was not encrypted with the agreed key, or was changed on its way.
-    #[error("not encrypted with the agreed key")]
+    #[error("SRTP authentication failed")]
     Forged,
     /// It has come before, or is too old to tell.
-    #[error("has come before")]
+    #[error("replayed packet")]
     Repeated,
 }
 

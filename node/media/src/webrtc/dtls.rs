@@ -73,9 +73,9 @@ pub fn fingerprint() -> Option<[u8; 32]> {
 /// Why a handshake has failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failed {
-    #[error("its certificate is not the one that signalling named")]
+    #[error("the certificate does not match the SDP fingerprint")]
     OtherCertificate,
-    #[error("it has not agreed on keys that we can use")]
+    #[error("no usable SRTP keys were negotiated")]
     NoKeys,
     #[error(transparent)]
     Protocol(#[from] dimpl::Error),

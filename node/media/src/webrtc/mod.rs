@@ -171,7 +171,7 @@ impl Link {
                 keys.map_or(Taken::Done, Taken::Agreed)
             }
             Err(why) => {
-                tracing::debug!(%source, %why, "a handshake with a browser has failed");
+                tracing::debug!(%source, %why, "DTLS handshake failed");
                 Taken::Done
             }
         }
@@ -194,7 +194,7 @@ impl Link {
             let _ = socket.send_to(bytes, to);
         });
         if let Err(why) = gone_on {
-            tracing::debug!(%to, %why, "a browser does not go on with its handshake");
+            tracing::debug!(%to, %why, "DTLS handshake stalled");
             self.handshake = None;
         }
     }

@@ -142,7 +142,7 @@ impl Blobs {
                 if self.repair_one(&cluster, id).await {
                     complete.insert(id);
                 } else if !is_early {
-                    tracing::warn!(blob = %id, "no reachable node holds this sound file");
+                    tracing::warn!(blob = %id, "no reachable node has this audio file");
                 }
             }
             let pause = if is_early {
@@ -168,7 +168,7 @@ impl Blobs {
                 && member.node != cluster.node()
                 && self.fetch_from(cluster, member.node, id).await
             {
-                tracing::info!(blob = %id, from = member.node, "sound file fetched");
+                tracing::info!(blob = %id, from = member.node, "audio file fetched");
                 return true;
             }
         }

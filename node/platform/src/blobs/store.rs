@@ -32,7 +32,7 @@ impl Examined {
             Ok(bytes) if *blake3::hash(&bytes).as_bytes() == id.0 => {
                 Ok(u64::try_from(bytes.len()).unwrap_or(u64::MAX))
             }
-            Ok(_) => Err("its content does not fit its name".to_owned()),
+            Ok(_) => Err("checksum mismatch".to_owned()),
         };
         Self { path, id, content }
     }
@@ -104,7 +104,7 @@ impl BlobStore {
         if *blake3::hash(&bytes).as_bytes() == id.0 {
             return Some(bytes);
         }
-        tracing::error!(blob = %id, "a sound file was damaged on disk and is fetched anew");
+        tracing::error!(blob = %id, "audio file is corrupt on disk; fetching it again");
         let _ = std::fs::remove_file(&path);
         None
     }

@@ -43,7 +43,7 @@ pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Optio
             let next = "set either `directory`, or `endpoint` with the S3 keys";
             return Err(invalid(
                 &section.place(),
-                "it needs exactly one destination",
+                "exactly one archive destination is required",
                 next,
             ));
         }
@@ -78,7 +78,7 @@ fn read_s3(
             invalid(
                 &file.place,
                 &format!("cannot read {}: {why}", file.value),
-                "let the daemon's user read it",
+                "make it readable by the daemon's user",
             )
         };
         std::fs::read_to_string(folder.join(&file.value)).map_err(unreadable)
@@ -88,7 +88,7 @@ fn read_s3(
         return Err(invalid(
             &bucket.place,
             "invalid bucket name",
-            "write the name alone, without a path",
+            "use the bucket name without a path",
         ));
     }
     let region = region.map_or_else(|| "us-east-1".to_owned(), |region| region.value);
@@ -104,7 +104,7 @@ fn read_s3(
             invalid(
                 &file.place,
                 "`ca_file` has no certificate",
-                "name a PEM file",
+                "specify a PEM file",
             )
         })
     });
@@ -113,7 +113,7 @@ fn read_s3(
             invalid(
                 &endpoint.place,
                 "`endpoint` is not an HTTP or HTTPS URL",
-                "write it like \"https://s3.example.com\"",
+                "use a URL such as \"https://s3.example.com\"",
             )
         })?,
         credentials: Credentials::new(

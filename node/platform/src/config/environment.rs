@@ -34,8 +34,8 @@ pub(super) fn overrides(variables: &[(String, String)]) -> Result<Vec<Override<'
                 .strip_prefix(PREFIX)
                 .and_then(|rest| rest.split_once("__"));
             let (section, key) = name.ok_or_else(|| {
-                let what = "the variable names no section and key";
-                let next = "write STROWGER__SECTION__KEY, such as STROWGER__LISTEN__API";
+                let what = "the environment variable name lacks a section and key";
+                let next = "use STROWGER__SECTION__KEY, such as STROWGER__LISTEN__API";
                 Fault::new(code::NODE_FILE_UNKNOWN_KEY, what, next).at(variable.clone())
             })?;
             let value = DeValue::parse(text)

@@ -27,18 +27,18 @@ const CODES: Codes = Codes {
 /// How something is written here that other servers call `key` in such a section.
 fn ours(section: &str, key: &str) -> Option<&'static str> {
     match (section, key) {
-        ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("write `data`"),
-        ("[node]", "number" | "node" | "name") => Some("write `id`, a number"),
+        ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("use `data`"),
+        ("[node]", "number" | "node" | "name") => Some("use `id`, an integer"),
         ("[listen]", "port" | "sip" | "sip_port" | "bindport") => {
-            Some("write `sip_udp` and `sip_tcp`")
+            Some("use `sip_udp` and `sip_tcp`")
         }
-        ("[listen]", "host" | "ip" | "bind" | "bindaddr" | "interface") => Some("write `address`"),
-        ("[listen]", "http" | "https" | "http_port" | "web") => Some("write `api`"),
+        ("[listen]", "host" | "ip" | "bind" | "bindaddr" | "interface") => Some("use `address`"),
+        ("[listen]", "http" | "https" | "http_port" | "web") => Some("use `api`"),
         ("[listen]", "rtpstart" | "rtpend" | "rtp_start" | "rtp_end" | "rtp_ports") => {
-            Some("write `rtp = \"20000-29999\"`")
+            Some("use `rtp = \"20000-29999\"`")
         }
-        ("[log]", "path" | "filename" | "logfile") => Some("write `file`"),
-        ("[log]", "verbosity" | "debug" | "verbose") => Some("write `level`"),
+        ("[log]", "path" | "filename" | "logfile") => Some("use `file`"),
+        ("[log]", "verbosity" | "debug" | "verbose") => Some("use `level`"),
         _ => None,
     }
 }
@@ -213,7 +213,7 @@ impl NodeConfig {
     /// A [`Fault`] with file and line, or with the name of the variable.
     pub fn load(file: &Path) -> Result<Self, Fault> {
         let unreadable = |why: String| {
-            let next = "name a node file with --config; `strowgerd init` writes one";
+            let next = "specify a node file with --config; `strowgerd init` creates one";
             Fault::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
         };
         let length = std::fs::metadata(file)
@@ -221,7 +221,7 @@ impl NodeConfig {
             .len();
         if length > limits::NODE_FILE_BYTES_MAX {
             return Err(unreadable(format!(
-                "{length} bytes are too many for a node file"
+                "the node file is too large ({length} bytes)"
             )));
         }
         let text = std::fs::read_to_string(file).map_err(|error| unreadable(error.to_string()))?;
@@ -264,7 +264,7 @@ fn read(
     let mut node = root.section("node")?.unwrap_or_else(|| empty("[node]"));
     let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
-        Fault::new(code::NODE_FILE_VALUE, "[node] lacks `id`", "add id = 1").at(node.place())
+        Fault::new(code::NODE_FILE_VALUE, "[node] is missing `id`", "add id = 1").at(node.place())
     })?;
     let data = folder.join(
         node.text("data")?
@@ -311,8 +311,8 @@ fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>,
     let texts = section.texts("moved")?.unwrap_or_default();
     let pairs = texts.iter().map(|text| {
         moved_pair(&text.value).ok_or_else(|| {
-            let what = format!("`moved` has \"{}\"", text.value);
-            let next = "write OLD=NEW, such as \"192.0.2.12=198.51.100.12\"";
+            let what = format!("invalid entry \"{}\" in `moved`", text.value);
+            let next = "use OLD=NEW, such as \"192.0.2.12=198.51.100.12\"";
             Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
         })
     });
@@ -328,8 +328,8 @@ pub fn moved_pair(text: &str) -> Option<(IpAddr, IpAddr)> {
 fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, Fault> {
     let texts = section.texts("name_servers")?.unwrap_or_default();
     if let Some(text) = texts.get(limits::NAME_SERVERS_MAX) {
-        let next = format!("name at most {}", limits::NAME_SERVERS_MAX);
-        let fault = Fault::new(code::NODE_FILE_VALUE, "too many name servers", next);
+        let next = format!("list at most {}", limits::NAME_SERVERS_MAX);
+        let fault = Fault::new(code::NODE_FILE_VALUE, "too many DNS servers", next);
         return Err(fault.at(text.place.clone()));
     }
     let servers = texts.iter().map(|text| {
@@ -337,7 +337,7 @@ fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, F
         let address = text.value.parse::<IpAddr>();
         match address {
             Ok(address) => Ok(SocketAddr::new(address, 53)),
-            Err(_) => parsed(text, "the address of a name server such as \"192.0.2.53\""),
+            Err(_) => parsed(text, "a DNS server address such as \"192.0.2.53\""),
         }
     });
     servers.collect()
@@ -347,7 +347,7 @@ fn read_voice(section: &mut Section<'_, '_>) -> Result<String, Fault> {
     match section.text("voice")? {
         None => Ok(USUAL_PROGRAM.to_owned()),
         Some(command) if command.value.trim().is_empty() => {
-            let next = format!("write \"{USUAL_PROGRAM}\", or remove the line");
+            let next = format!("use \"{USUAL_PROGRAM}\", or remove the line");
             let fault = Fault::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
             Err(fault.at(command.place))
         }
@@ -365,8 +365,8 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
     };
     let own: IpAddr = parsed(&address, "an IP address such as \"192.0.2.1\"")?;
     if own.is_unspecified() || own.is_multicast() {
-        let what = format!("\"{own}\" is no address that other nodes can reach");
-        let next = "write this machine's own address, such as \"192.0.2.1\"";
+        let what = format!("\"{own}\" is not an address that other nodes can reach");
+        let next = "use this host's IP address, such as \"192.0.2.1\"";
         return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(address.place));
     }
     let listen = Listen {
@@ -403,8 +403,8 @@ fn port_range(text: &At<String>) -> Result<RangeInclusive<u16>, Fault> {
         (first >= 1_024u16 && first < last).then_some(first..=last)
     });
     range.ok_or_else(|| {
-        let what = format!("`rtp` is \"{}\"", text.value);
-        let next = "write first-last above 1023, such as \"20000-29999\"";
+        let what = format!("invalid `rtp` port range \"{}\"", text.value);
+        let next = "use FIRST-LAST with ports above 1023, such as \"20000-29999\"";
         Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
     })
 }
@@ -431,7 +431,7 @@ fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<Log, Fault> 
         Some(text) => {
             let known = Level::NAMES.iter().find(|(name, _)| *name == text.value);
             known.map(|(_, level)| *level).ok_or_else(|| {
-                let what = format!("`level` is \"{}\"", text.value);
+                let what = format!("invalid log `level` \"{}\"", text.value);
                 let next = "use error, warn, info, debug or trace";
                 Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place)
             })?
@@ -467,32 +467,32 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
         Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place))
     };
     if !mail_server::is_server(&server.value) {
-        let what = "`server` in [mail] is no mail server".to_owned();
-        let next = "write such as \"smtps://mail.example\"";
+        let what = "`server` in [mail] is not a valid SMTP URL".to_owned();
+        let next = "use a URL such as \"smtps://mail.example\"";
         return wrong(what, next, server.place);
     }
     let Some(from) = from.filter(|from| mail_server::is_address(&from.value)) else {
-        let next = "write such as from = \"exchange@example.com\"";
-        return wrong("e-mail needs a sender".to_owned(), next, server.place);
+        let next = "set an address such as from = \"pbx@example.com\"";
+        return wrong("[mail] requires a valid sender address".to_owned(), next, server.place);
     };
     let login = match (user, file) {
         (None, None) => None,
         (Some(user), Some(_)) if !mail_server::may_have_password(&server.value) => {
-            let what = "the password would go to the mail server unencrypted".to_owned();
+            let what = "the SMTP password would be sent unencrypted".to_owned();
             let next =
-                "write such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
+                "use a URL such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
             return wrong(what, next, user.place);
         }
         (Some(user), Some(file)) => match std::fs::read_to_string(folder.join(&file.value)) {
             Ok(password) => Some((user.value, password.trim_end().to_owned())),
             Err(error) => {
-                let what = format!("`password_file` cannot be read: {error}");
-                return wrong(what, "let the daemon's user read it", file.place);
+                let what = format!("cannot read `password_file`: {error}");
+                return wrong(what, "make it readable by the daemon's user", file.place);
             }
         },
         (Some(one), None) | (None, Some(one)) => {
-            let what = "a login needs `user` and `password_file`".to_owned();
-            return wrong(what, "write both, or none", one.place);
+            let what = "SMTP authentication requires `user` and `password_file`".to_owned();
+            return wrong(what, "set both or neither", one.place);
         }
     };
     Ok(Some(Mail {
@@ -536,7 +536,7 @@ fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Tls>,
         })),
         (Some(one), None) | (None, Some(one)) => {
             let what = "[tls] needs `certificate` and `key`";
-            let fault = Fault::new(code::NODE_FILE_VALUE, what, "write both, or none");
+            let fault = Fault::new(code::NODE_FILE_VALUE, what, "set both or neither");
             Err(fault.at(one.place))
         }
     }
@@ -545,7 +545,7 @@ fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Tls>,
 fn parsed<T: std::str::FromStr>(text: &At<String>, wanted: &str) -> Result<T, Fault> {
     text.value.parse().map_err(|_| {
         let what = format!("\"{}\" is not {wanted}", text.value);
-        Fault::new(code::NODE_FILE_VALUE, what, "correct it").at(text.place.clone())
+        Fault::new(code::NODE_FILE_VALUE, what, "correct the value").at(text.place.clone())
     })
 }
 

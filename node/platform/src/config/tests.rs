@@ -56,7 +56,7 @@ fn documented_node_file_has_the_default_values() {
     assert_eq!(documented, parse(short, &[]).expect("valid"));
     // A variable that is like no key is refused with the names of all keys.
     let fault = parse(short, &[("STROWGER__ZZZZZZZZ__QQQQQQQQ", "1")]).expect_err("unknown");
-    let names = fault.next.strip_prefix("known are ").expect("all names");
+    let names = fault.next.strip_prefix("valid keys: ").expect("all names");
     let example: toml::Table = format!("[node]{example}").parse().expect("TOML");
     for name in names.split(", ") {
         let (section, key) = name.split_once('.').expect(name);
@@ -167,7 +167,7 @@ fn mistakes_are_named_with_their_place() {
             edit("api = 8080", "api = \"x\""),
             "SW0104",
             "node.toml:12",
-            "whole number",
+            "an integer",
         ),
         (
             edit("20000-29999", "29999-20000"),
@@ -211,7 +211,7 @@ fn mistakes_are_named_with_their_place() {
             parse(FULL, &[("STROWGER__LISTEN__API", "x")]),
             "SW0104",
             "STROWGER__LISTEN__API",
-            "whole number",
+            "an integer",
         ),
     ];
     for (result, code, place, words) in table {
@@ -243,10 +243,10 @@ fn a_missing_file_is_named() {
 fn incomplete_archive_sections_are_refused() {
     let s3 = "access_key = 'a'\nsecret_key_file = '/dev/null'\n";
     for (keys, error) in [
-        ("after_days = 7".to_owned(), "exactly one destination"),
+        ("after_days = 7".to_owned(), "exactly one archive destination"),
         (
             "directory = 'a'\nbucket = 'b'".to_owned(),
-            "exactly one destination",
+            "exactly one archive destination",
         ),
         ("directroy = 'a'\nafter_days = 7".to_owned(), "directroy"),
         (

@@ -54,10 +54,10 @@ pub enum StartError {
     #[error("too many legs")]
     TooManyLegs,
     /// The token names a leg that is here already.
-    #[error("the leg exists already")]
+    #[error("the leg already exists")]
     Exists,
     /// The INVITE was answered already, or has timed out.
-    #[error("the INVITE is gone")]
+    #[error("the INVITE transaction has ended")]
     Gone,
 }
 
@@ -66,7 +66,7 @@ pub enum StartError {
 #[non_exhaustive]
 pub enum RequestError {
     /// No final response in 64·T1.
-    #[error("no response in time")]
+    #[error("transaction timed out")]
     Timeout,
     /// The transaction table is full.
     #[error("too many transactions")]

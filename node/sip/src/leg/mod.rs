@@ -183,10 +183,10 @@ pub enum LegError {
     #[error("no such leg")]
     Gone,
     /// The command does not fit the leg's state.
-    #[error("not possible in this state of the leg")]
+    #[error("not allowed in the current leg state")]
     WrongState,
     /// Another INVITE or request of the same kind is not finished.
-    #[error("another exchange is under way")]
+    #[error("another transaction is in progress")]
     Busy,
 }
 

@@ -187,7 +187,7 @@ fn a_wrong_password_waits_longer_and_says_so() {
     let again = "Digest realm=\"lines\", nonce=\"2\"";
     assert_eq!(bench.answer(401, &[(www.clone(), again)]), seconds(40));
     let said = &bench.registrant.state().answer;
-    assert_eq!(said, "401 Unauthorized: user or password is wrong");
+    assert_eq!(said, "401 Unauthorized: wrong username or password");
     // The realm was learnt; another one gets nothing.
     let thief = "Digest realm=\"thief\", nonce=\"3\"";
     bench.answer(401, &[(www, thief)]);

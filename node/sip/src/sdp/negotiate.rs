@@ -103,23 +103,23 @@ pub enum Refused {
     #[error("no audio over RTP/AVP or RTP/SAVP in the offer")]
     NoAudio,
     /// Encrypted audio only, and we want none for this leg.
-    #[error("only encrypted audio is offered, and encryption is off for this line")]
+    #[error("only SRTP is offered, but it is disabled for this extension or trunk")]
     Encrypted,
     /// No encrypted audio, and this leg needs it.
-    #[error("audio has to be encrypted on this line (SRTP with keys in the SDP)")]
+    #[error("SRTP (SDES) is required for this extension or trunk")]
     InTheClear,
     /// Encrypted audio without a key that we can use.
-    #[error("no key of a known kind for the encrypted audio")]
+    #[error("no supported SRTP crypto suite")]
     NoCommonSuite,
     /// None of our codecs.
     #[error("no common codec")]
     NoCommonCodec,
     /// A browser has left out what it needs: credentials for checks, a SHA-256 of its certificate, or
     /// reports at the port of the sound.
-    #[error("no ICE credentials, SHA-256 fingerprint or rtcp-mux of a browser")]
+    #[error("WebRTC requires ICE credentials, a SHA-256 fingerprint and rtcp-mux")]
     NotWhole,
     /// We have offered fax, and the answer has none.
-    #[error("no fax over UDPTL in the answer")]
+    #[error("no T.38 (UDPTL) in the answer")]
     NoFax,
 }
 

@@ -113,7 +113,7 @@ impl<'t> Reader<'t> {
             }
             "m" => {
                 if self.sections.len() >= limits::SDP_MEDIA_MAX {
-                    return Err("too many media");
+                    return Err("too many media sections");
                 }
                 self.sections.push(section(value)?);
             }
@@ -187,7 +187,7 @@ impl Section<'_> {
         let mut media = self.media;
         let address = self.own_address.or(address);
         if address.is_none() && media.port != 0 {
-            return Err("no c= line for a medium");
+            return Err("no c= line for a media section");
         }
         let (ip, hold) = address.unwrap_or((None, false));
         media.address = ip;

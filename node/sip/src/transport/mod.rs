@@ -86,7 +86,7 @@ impl Flow {
 #[non_exhaustive]
 pub enum BindError {
     /// The address is bound here already.
-    #[error("{0} is bound already")]
+    #[error("{0} is already bound")]
     AlreadyBound(IpAddr),
     /// The operating system refused.
     #[error("cannot bind {protocol} {address}: {source}")]
@@ -293,7 +293,7 @@ impl Transport {
                 (Some(bound), tokio::spawn(accepting))
             }
             Err(why) => {
-                tracing::debug!(%why, "a port is tried again");
+                tracing::debug!(%why, "retrying port bind");
                 self.taken.lock().insert(address);
                 // We may connect from there, though nobody can connect to it.
                 self.tcp.add_local(address);
@@ -370,7 +370,7 @@ impl Transport {
         if closed > 0 {
             tracing::debug!(
                 closed,
-                "peers have to prove who they are when they connect again"
+                "closed connections so that peers re-authenticate"
             );
         }
     }
@@ -400,7 +400,7 @@ impl Transport {
     pub(crate) fn sweep(&self) {
         let closed = self.tcp.sweep(Instant::now(), |ip| self.guard.is_peer(ip));
         if closed > 0 {
-            tracing::debug!(closed, "idle connections are closed");
+            tracing::debug!(closed, "closed idle connections");
         }
     }
 

@@ -127,7 +127,7 @@ impl Server {
 fn name_of(host: &str) -> Result<ServerName<'static>, String> {
     let host = host.trim_matches(['[', ']']).trim_end_matches('.');
     let name = ServerName::try_from(host.to_owned());
-    name.map_err(|_| format!("{host} is no name that a certificate can have"))
+    name.map_err(|_| format!("{host} is not a valid TLS server name"))
 }
 
 /// A far end that connects to us, and has to prove who it is: by the certificate that it also shows as a server.
@@ -275,15 +275,15 @@ pub(super) async fn greet(
 fn words(why: &CertificateError) -> String {
     let text = match why {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
-            "its certificate has ended"
+            "the certificate has expired"
         }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
-            "its certificate is not valid yet"
+            "the certificate is not yet valid"
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "its certificate is for another host"
+            "the certificate does not match the hostname"
         }
-        CertificateError::UnknownIssuer => "nobody known here has signed its certificate",
+        CertificateError::UnknownIssuer => "the certificate is signed by an unknown CA",
         other => return other.to_string(),
     };
     text.to_owned()

@@ -73,7 +73,7 @@ fn admit(
     let offered = offered.filter_map(|value| value.to_str().ok());
     let mut offered = offered.flat_map(|value| value.split(','));
     if !offered.any(|one| one.trim().eq_ignore_ascii_case(SUBPROTOCOL)) {
-        let why = "only the subprotocol sip is spoken here";
+        let why = "only the sip subprotocol is supported";
         return Err(refusal(StatusCode::BAD_REQUEST, why));
     }
     let origin = headers.get("Origin").map(|value| value.to_str());
@@ -83,7 +83,7 @@ fn admit(
         Some(Err(_)) => false,
     };
     if !is_admitted {
-        let why = "phones on pages of this origin are not admitted; see `origins` in the site file";
+        let why = "origin not allowed; see `origins` in the site file";
         return Err(refusal(StatusCode::FORBIDDEN, why));
     }
     let chosen = HeaderValue::from_static(SUBPROTOCOL);

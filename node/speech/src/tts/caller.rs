@@ -37,13 +37,13 @@ impl CallerVoice<'_> {
         let mut samples: Vec<i16> = Vec::new();
         for part in &text.parts {
             if samples.len() >= limits::TEXT_SAMPLES_MAX {
-                warn!("the end of a text is left out, because it lasts too long");
+                warn!("TTS prompt too long; truncated");
                 break;
             }
             match part {
                 SpokenPart::Sound(id) => match self.sounds.clip(*id) {
                     Some(clip) => samples.extend_from_slice(clip.pcm()),
-                    None => warn!(sound = %id, "a part of a text is missing on this node"),
+                    None => warn!(sound = %id, "TTS prompt segment missing on this node"),
                 },
                 SpokenPart::Value(kind, value) => {
                     samples.extend(self.say(text, (*kind, value.as_str())).await);
@@ -80,7 +80,7 @@ impl CallerVoice<'_> {
             Ok(clip) => clip.pcm().to_vec(),
             // The value itself may be about a person, and stays out of the log.
             Err(why) => {
-                warn!(code = code::SPEECH, %why, "a value cannot be spoken to a caller");
+                warn!(code = code::SPEECH, %why, "TTS failed for a prompt variable");
                 let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
                 let own = own.and_then(|word| self.samples(&[word.sound]));
                 own.unwrap_or_else(|| self.speech.sound(language, &[NOT_SPOKEN]))

@@ -34,7 +34,7 @@ pub async fn run(voices: Arc<Voices>, state: SharedState, conditions: Conditions
             continue;
         }
         let pause = if let Err(why) = try_all(&voices, &needed).await {
-            let what = format!("values in texts cannot be spoken to callers: {why}");
+            let what = format!("TTS is unavailable for prompt variables: {why}");
             conditions.raise(code::SPEECH, KEY, Severity::Warning, what, why.remedy());
             WHILE_FAILING
         } else {

@@ -248,7 +248,7 @@ async fn texts_without_time_are_left_for_the_next_request() {
         voice.unfinished()
     });
     let left = speaking.await.expect("no panic").expect("two are left");
-    let told = "2 of 3 texts of this site are still to be spoken";
+    let told = "2 of 3 TTS prompts are not synthesised yet";
     assert_eq!((&*left.code, &*left.what), (code::TEXTS_LEFT, told));
 }
 

@@ -138,7 +138,7 @@ pub enum VoiceError {
     #[error("{0} is not installed on this node")]
     Missing(String),
     /// The program failed.
-    #[error("{program} says: {why}")]
+    #[error("{program} failed: {why}")]
     Failed {
         /// Its name.
         program: String,
@@ -146,16 +146,16 @@ pub enum VoiceError {
         why: String,
     },
     /// It did not end in time.
-    #[error("it takes longer than {} s", .0.as_secs())]
+    #[error("timed out after {} s", .0.as_secs())]
     Late(Duration),
     /// Its sound is longer than can be stored.
-    #[error("it gives more than {} MiB of sound", limits::SPEECH_BYTES_MAX >> 20)]
+    #[error("the TTS engine produced more than {} MiB of audio", limits::SPEECH_BYTES_MAX >> 20)]
     TooLong,
     /// It gave no sound that can be played.
-    #[error("its sound cannot be played: {0}")]
+    #[error("the TTS engine produced invalid audio: {0}")]
     Sound(#[from] ClipError),
     /// It gave silence.
-    #[error("it gives no sound")]
+    #[error("the TTS engine produced no audio")]
     Silence,
 }
 
@@ -164,11 +164,11 @@ impl VoiceError {
     fn remedy(&self) -> &'static str {
         match self {
             Self::Missing(program) if USUAL_PROGRAM.starts_with(program.as_str()) => {
-                "run `apt install espeak-ng` there; or record the text, and name its file with `play`"
+                "run `apt install espeak-ng` on that node, or record the prompt and set `play` to its file"
             }
             Self::Missing(_) => "install it, or correct `voice` in the node file",
             Self::Failed { .. } | Self::Sound(_) | Self::Silence => {
-                "check `voice` in the site and in the node file"
+                "check `voice` in the site file and the node file"
             }
             Self::Late(_) => "shorten the text, or check `voice` in the node file",
             Self::TooLong => "shorten the text",
@@ -178,7 +178,7 @@ impl VoiceError {
     /// The same for an operator.
     pub fn fault(&self, text: &str) -> Fault {
         let beginning: String = text.chars().take(40).collect();
-        let what = format!("the text \"{beginning}\" cannot be spoken: {self}");
+        let what = format!("TTS failed for \"{beginning}\": {self}");
         Fault::new(code::SPEECH, what, self.remedy())
     }
 }

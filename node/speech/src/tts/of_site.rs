@@ -84,8 +84,8 @@ impl SiteVoice {
     /// Says how many texts are left. Such a site must not be applied. `None` once all are spoken.
     pub fn unfinished(&self) -> Option<Fault> {
         let (left, texts) = (self.left.get(), self.texts.get());
-        let what = format!("{left} of {texts} texts of this site are still to be spoken");
-        let next = "apply it again: those that were spoken so far are kept";
+        let what = format!("{left} of {texts} TTS prompts are not synthesised yet");
+        let next = "reapply the site file: finished prompts are cached";
         (left > 0).then(|| Fault::new(code::TEXTS_LEFT, what, next))
     }
 }

@@ -90,12 +90,13 @@ impl Carriers {
                 continue;
             }
             let what = format!(
-                "the last {} talks over trunk {name} had no sound from the carrier",
+                "the last {} calls on trunk {name} had no audio from the carrier",
                 talks.len()
             );
             let next = format!(
-                "open {ports} (UDP) in the firewall for the carrier, and lead them to the service addresses; behind a \
-                 router, write its address into `[public]` of the site"
+                "open {ports} (UDP) to the carrier in the firewall and forward them to the \
+                 service addresses; behind NAT, set the public address under `[public]` in the \
+                 site file"
             );
             conditions.raise(
                 code::NO_SOUND,
@@ -139,7 +140,7 @@ impl Soundless {
         let nodes: BTreeSet<NodeId> = self.talks.values().map(|talk| talk.node).collect();
         let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
         let what = format!(
-            "talks have no sound in either direction: the last {} at {}",
+            "no audio in either direction on the last {} calls on {}",
             self.talks.len(),
             nodes.join(", ")
         );
@@ -153,7 +154,7 @@ impl Soundless {
 /// The ports of the sound, in words.
 fn named(ports: Option<RangeInclusive<u16>>) -> String {
     ports.map_or_else(
-        || "the ports of `[listen] rtp`".to_owned(),
+        || "the `[listen] rtp` ports".to_owned(),
         |ports| format!("ports {} to {}", ports.start(), ports.end()),
     )
 }
@@ -283,7 +284,7 @@ mod tests {
         let night = TimeMs(10 * 3_600 * SECOND);
         soundless.note(Seen::default(), night);
         let all = told(&soundless).join("\n");
-        let what = "SW0644 talks have no sound in either direction: the last 3 at node_1, node_2;";
+        let what = "SW0644 no audio in either direction on the last 3 calls on node_1, node_2;";
         assert!(all.starts_with(what), "{all}");
         assert!(all.contains("ports 20000 to 29999 (UDP)"), "{all}");
         soundless.note(heard(3), night);
@@ -305,7 +306,7 @@ mod tests {
             conditions.list().into_iter().next().map(|one| one.what)
         };
         assert_eq!([1, 2].map(|call| told(call, false)), [None, None]);
-        let what = "the last 3 talks over trunk telco had no sound from the carrier";
+        let what = "the last 3 calls on trunk telco had no audio from the carrier";
         assert_eq!(told(3, false).as_deref(), Some(what));
         assert_eq!(told(4, true), None);
         assert_eq!(told(5, false), None, "it takes three again");

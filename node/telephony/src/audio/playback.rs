@@ -83,7 +83,7 @@ fn take(shared: &Shared, event: &Event) {
             for_ms,
             packets_received,
         } => {
-            debug!(%leg, for_ms, "no audio from the far end");
+            debug!(%leg, for_ms, "no RTP from the remote party");
             if let Some(id) = leg_of(*leg) {
                 rtp_timeout::begins(shared, id, *packets_received);
             }

@@ -369,7 +369,7 @@ impl Quality {
         counts.has_phone_alarm = poor.is_some();
         if let Some(percent) = poor {
             let what = format!("poor audio quality from phones: {percent} % of the last minute");
-            let next = "check the network between the phones and this machine, and its load";
+            let next = "check the network between the phones and this node, and the node's load";
             conditions.raise(code::SOUNDS_BAD, "", Severity::Warning, what, next);
         } else {
             conditions.clear(code::SOUNDS_BAD, "");
@@ -485,7 +485,7 @@ fn alarm(shared: &Shared, one_way: &[OneWay], told: &mut BTreeSet<CallId>) {
         };
         told.insert(one.call);
         let call = one.call.to_string();
-        let next = format!("ask whether the phone is muted; `strowger call show {call}`");
+        let next = format!("check whether the phone is muted; `strowger call show {call}`");
         conditions.raise(code::ONE_WAY, call, Severity::Warning, what, next);
     }
 }
@@ -508,8 +508,8 @@ fn in_words(state: &State, one: &OneWay) -> Option<String> {
     };
     let deaf = name(one.deaf)?;
     Some(match one.silent {
-        Some(silent) => format!("no sound from {}: {deaf} hears nothing", name(silent)?),
-        None => format!("{deaf} hears nothing: no sound arrives at that phone"),
+        Some(silent) => format!("no audio from {}: {deaf} hears nothing", name(silent)?),
+        None => format!("{deaf} hears nothing: no audio reaches that phone"),
     })
 }
 

@@ -418,7 +418,7 @@ pub async fn run(shared: Arc<Shared>) {
                 Due::Ask => legs::log_refusal(leg, sip.options()),
                 Due::Offer => legs::ask_for_call(&shared, leg),
                 Due::GiveUp => {
-                    info!(%leg, "a far end sends nothing and does not answer: its leg is over");
+                    info!(%leg, "RTP timeout and no SIP response; ending the leg");
                     legs::log_refusal(leg, sip.give_up());
                 }
             }

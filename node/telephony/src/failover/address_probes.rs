@@ -91,9 +91,9 @@ pub async fn run(shared: Arc<Shared>) {
                 code::ADDRESS_SILENT,
                 address.to_string(),
                 Severity::Critical,
-                format!("{address} at {holder} does not answer SIP: nobody can call there"),
+                format!("{address} on {holder} is not responding to SIP: calls to it fail"),
                 format!(
-                    "open port {port} in the firewall of {holder}; until then: `strowger node drain {holder}`"
+                    "open port {port} in the firewall on {holder}; meanwhile, run `strowger node drain {holder}`"
                 ),
             );
         }

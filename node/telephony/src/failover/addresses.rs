@@ -167,7 +167,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
         }
         match take(shared, row).await {
             Ok(()) => {
-                info!(%address, "service address taken");
+                info!(%address, "service address acquired");
                 notes.kept.remove(address);
                 notes.trouble.remove(address);
                 let (shared, address, epoch) = (Arc::clone(shared), *address, row.epoch);
@@ -285,7 +285,7 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
     notes.trouble.insert(address, now);
     if bar != Bar::NotHere {
         let next = bar.next();
-        warn!(code = code::BIND, %address, why, next, "a service address cannot be had");
+        warn!(code = code::BIND, %address, why, next, "cannot acquire service address");
     }
     // The nodes of a demonstration share all of 127.0.0.0/8. If the port is taken there, another
     // of these nodes has it and is about to end.
@@ -310,8 +310,8 @@ async fn give_up(shared: &Shared, address: IpAddr, why: Bar) {
         why,
     };
     match shared.commands.propose(&command, PROPOSE).await {
-        Ok(_) => info!(%address, "the others know that this node cannot have a service address"),
-        Err(why) => debug!(%address, %why, "nobody hears yet that an address is not here"),
+        Ok(_) => info!(%address, "service address reported as unavailable on this node"),
+        Err(why) => debug!(%address, %why, "cannot report service address as unavailable yet"),
     }
 }
 
@@ -365,7 +365,7 @@ async fn leave_vanished(shared: &Shared) {
             Some(LiftError::NoNetwork(_))
         );
         if on_wire && !interface::is_here(address) && shared.cluster.may_act() {
-            warn!(code = code::BIND, %address, "a service address is gone from its interface");
+            warn!(code = code::BIND, %address, "service address disappeared from its interface");
             endpoint.unbind(address).await;
         }
     }
@@ -387,8 +387,8 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
     for port in taken {
         let since = *known.entry(port).or_insert_with(Instant::now);
         if since.elapsed() >= PATIENCE {
-            let what = format!("{port} is not free: no phone or browser can connect there");
-            let next = "end the program that has it, or give this node another port in node.toml";
+            let what = format!("{port} is already in use: phones and browsers cannot connect to it");
+            let next = "stop the process using it, or set another port in node.toml";
             let severity = Severity::Warning;
             let conditions = &shared.conditions;
             conditions.raise(code::BIND, key(&port), severity, what, next);
@@ -411,10 +411,10 @@ fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
         known.insert(address);
         let mac = mac.map(|byte| format!("{byte:02x}")).join(":");
         let what = format!(
-            "another machine, {mac}, uses the service address {address} too: phones reach now this node, now \
-             that machine"
+            "IP address conflict: {mac} also uses service address {address}, so phones reach this \
+             node only intermittently"
         );
-        let next = "give that machine another address; the switch knows at which port it is";
+        let next = "change that host's IP address; find it in the network switch's MAC table";
         let (key, severity) = (address.to_string(), Severity::Critical);
         conditions.raise(code::ADDRESS_USED_TWICE, key, severity, what, next);
     }
@@ -502,8 +502,8 @@ async fn say_free(shared: &Shared, address: IpAddr) {
         address,
     };
     match shared.commands.propose(&command, PROPOSE).await {
-        Ok(_) => info!(%address, "this node can have a service address again"),
-        Err(why) => debug!(%address, %why, "nobody hears yet that an address is free"),
+        Ok(_) => info!(%address, "service address available on this node again"),
+        Err(why) => debug!(%address, %why, "cannot report service address as available yet"),
     }
 }
 
@@ -581,8 +581,8 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
     if ports.is_empty() {
         return;
     }
-    debug!(%address, ports = ports.len(), "ports are kept for legs to be taken up");
+    debug!(%address, ports = ports.len(), "RTP ports reserved for failover");
     if let Err(why) = shared.engine.keep_ports(address, ports) {
-        debug!(%address, %why, "no port can be kept for legs to be taken up");
+        debug!(%address, %why, "cannot reserve RTP ports for failover");
     }
 }

@@ -45,15 +45,15 @@ fn tell(shared: &Shared, disk: Disk) {
     let free = shared.disk.free().unwrap_or_default();
     let free_mb = free >> 20;
     if disk == Disk::Full {
-        let what = format!("the disk is nearly full ({free_mb} MB left): it refuses new work");
-        let next = "make room on the disk; new work is taken again by itself";
+        let what = format!("the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes");
+        let next = "free up disk space; the node resumes automatically";
         conditions.raise(code::DISK_FULL, "disk", Severity::Critical, what, next);
     } else {
         conditions.clear(code::DISK_FULL, "disk");
     }
     if disk == Disk::Low {
-        let what = format!("little room is left on the disk ({free_mb} MB)");
-        let next = "make room, before new calls are refused";
+        let what = format!("low disk space ({free_mb} MB left)");
+        let next = "free up disk space before new calls are rejected";
         let severity = if free < STORE_NEEDS {
             Severity::Critical
         } else {
@@ -106,7 +106,7 @@ pub async fn run(shared: Arc<Shared>) {
                 host,
             };
             if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-                debug!(%why, "nobody hears yet what this machine is like");
+                debug!(%why, "cannot commit host status yet");
             }
         }
         let has_plenty = shared.disk.free().is_some_and(|free| free >= PLENTY);

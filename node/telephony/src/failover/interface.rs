@@ -68,15 +68,15 @@ pub const QUESTIONS: Duration = Duration::from_secs(10);
 pub enum LiftError {
     /// No interface that is up reaches its network.
     #[error(
-        "{0} lies in the network of no interface of this machine; service addresses are in \
-         that of the nodes, or the site says takeover = \"reinvite\""
+        "{0} is not in the subnet of any local interface; use service addresses in the nodes' \
+         subnet, or set takeover = \"reinvite\""
     )]
     NoNetwork(IpAddr),
     /// The interface that reaches its network is down or has no carrier.
-    #[error("the interface in the network of {0} is down or unplugged")]
+    #[error("the interface for {0} is down or has no link")]
     LinkDown(IpAddr),
     /// Another machine answers there.
-    #[error("another machine answers at {0}: {1:02x?}")]
+    #[error("IP address conflict: {0} is in use by {1:02x?}")]
     Answers(IpAddr, Mac),
     /// The daemon may not do it.
     #[error(
@@ -201,7 +201,7 @@ impl Interfaces {
         self.yielded.lock().remove(&address);
         if self.lifted.lock().insert(address, nic).is_none() {
             self.rivals.forget(address);
-            info!(%address, interface = nic.index, "a service address is put on an interface");
+            info!(%address, interface = nic.index, "service address added to interface");
         }
         let interfaces = Arc::clone(self);
         tokio::spawn(async move {
@@ -228,7 +228,7 @@ impl Interfaces {
                 &nic.link,
                 MsgFlags::MSG_DONTWAIT,
             ) {
-                debug!(%address, %error, "a probe is not sent");
+                debug!(%address, %error, "cannot send address probe");
             }
             tokio::time::sleep(PROBE_PAUSE).await;
             answered = self.asked.lock().get(&address).copied().flatten();
@@ -252,7 +252,7 @@ impl Interfaces {
         for (address, nic) in &*self.lifted.lock() {
             let frame = question(*address, nic.mac);
             if let Err(error) = sendto(socket, &frame, &nic.link, MsgFlags::MSG_DONTWAIT) {
-                debug!(%address, %error, "a question to the neighbours is not sent");
+                debug!(%address, %error, "cannot send ARP/NDP request");
             }
         }
     }
@@ -276,7 +276,7 @@ impl Interfaces {
             && has_lifetime(&message)
             && let Err(why) = self.lift(address).await
         {
-            warn!(code = "SW0107", %address, %why, "a service address cannot be kept");
+            warn!(code = "SW0107", %address, %why, "cannot renew service address");
         }
     }
 
@@ -322,7 +322,7 @@ impl Interfaces {
                 continue;
             }
             if let Err(why) = put(&kernel.handle, address, nic).await {
-                warn!(code = "SW0107", %address, %why, "a service address cannot be kept");
+                warn!(code = "SW0107", %address, %why, "cannot renew service address");
             }
         }
     }
@@ -344,7 +344,7 @@ impl Interfaces {
             if let Ok(Some(message)) = find(&kernel.handle, address, nic).await
                 && has_lifetime(&message)
             {
-                info!(%address, "a service address left by an earlier process is removed");
+                info!(%address, "removed a stale service address left by a previous process");
                 self.remove(address, nic).await;
             }
         }
@@ -361,9 +361,9 @@ impl Interfaces {
             Err(error) => Err(error),
         };
         match removed {
-            Ok(()) => info!(%address, "a service address is off its interface"),
+            Ok(()) => info!(%address, "service address removed from interface"),
             // The address disappears by itself when its lifetime ends.
-            Err(error) => debug!(%address, %error, "a service address stays for a moment"),
+            Err(error) => debug!(%address, %error, "cannot remove service address; it expires shortly"),
         }
     }
 
@@ -389,7 +389,7 @@ impl Interfaces {
         let socket = kernel.wire.as_raw_fd();
         for frame in announcements(address, nic.mac) {
             if let Err(error) = sendto(socket, &frame, &nic.link, MsgFlags::MSG_DONTWAIT) {
-                warn!(code = "SW0107", %address, %error, "a service address is not announced");
+                warn!(code = "SW0107", %address, %error, "cannot announce service address");
             }
         }
     }
@@ -405,11 +405,11 @@ impl Interfaces {
                 let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol));
                 let socket = socket.map(|socket| Socket::from(closed_last(socket.into())));
                 let socket = socket.map(Arc::new);
-                socket.map_err(refused("a socket for neighbours"))
+                socket.map_err(refused("opening an ARP/NDP socket"))
             };
             let (four, six) = (socket(ARP)?, socket(IPV6)?);
             six.attach_filter(&only_neighbours())
-                .map_err(refused("listening to neighbours"))?;
+                .map_err(refused("listening for ARP/NDP"))?;
             let wire = Arc::clone(&four);
             // Their own threads: tokio waits for no sockets of this kind.
             for (name, ear) in [("arp", four), ("neighbours", six)] {
@@ -417,7 +417,7 @@ impl Interfaces {
                 std::thread::Builder::new()
                     .name(name.to_owned())
                     .spawn(move || listen_on(&ear, &heard, &asked))
-                    .map_err(refused("a thread for neighbours"))?;
+                    .map_err(refused("starting the ARP/NDP thread"))?;
             }
             Ok(Kernel { handle, wire })
         };
@@ -437,13 +437,13 @@ impl Interfaces {
                 continue;
             }
             if sure() {
-                debug!(%address, "another machine announces a service address held here");
+                debug!(%address, "another host announced a service address held by this node");
                 self.rivals.heard(address, mac, Instant::now());
                 self.say(address, nic);
                 // If both machines are sure, they must not flood the network.
                 tokio::time::sleep(Duration::from_millis(100)).await;
             } else if self.lifted.lock().remove(&address).is_some() {
-                warn!(%address, "another node announces this service address: it is given up");
+                warn!(%address, "another node announced this service address; releasing it");
                 self.yielded.lock().insert(address);
                 self.remove(address, nic).await;
             }
@@ -501,7 +501,7 @@ pub fn unreachable(address: IpAddr) -> Option<LiftError> {
 /// The interface that reaches the network of `address`.
 fn nic_of(address: IpAddr) -> Result<Nic, LiftError> {
     let all = getifaddrs()
-        .map_err(|error| LiftError::of("reading the list of interfaces", &error.into()))?;
+        .map_err(|error| LiftError::of("listing interfaces", &error.into()))?;
     let all: Vec<_> = all.collect();
     let reaches = |interface: &&InterfaceAddress| {
         let network = network_of(interface);
@@ -548,7 +548,7 @@ async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), LiftError
     let attributes = &mut message.attributes;
     attributes.push(AddressAttribute::CacheInfo(lifetime));
     let put = request.execute().await;
-    put.map_err(|error| LiftError::of_netlink("putting an address on an interface", &error))
+    put.map_err(|error| LiftError::of_netlink("adding an address to an interface", &error))
 }
 
 async fn find(

@@ -120,7 +120,7 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
             None => cluster_duties.announce().await,
             Some(why) if noted.is_none_or(|at: Instant| at.elapsed() > TELL_AGAIN) => {
                 noted = Some(Instant::now());
-                warn!(code = code::OWN_ADDRESS, why, "this node may not come up");
+                warn!(code = code::OWN_ADDRESS, why, "node cannot enter service");
             }
             Some(_) => {}
         }
@@ -163,7 +163,7 @@ async fn hours(shared: Arc<Shared>) {
                 times: business_hours::times(&row.site, now),
             };
             if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-                debug!(%why, "opening hours are not worked out further yet");
+                debug!(%why, "cannot extend the business hours schedule yet");
             }
         }
     }
@@ -198,13 +198,13 @@ async fn lease(shared: Arc<Shared>) {
             quiet = !valid;
             endpoint.set_quiet(quiet);
             if lost && shared.cluster.is_ending() {
-                info!("lease given up: this node ends");
+                info!("lease released: shutting down");
             } else if lost {
-                warn!("without a lease: this node sends no SIP, audio goes on");
+                warn!("lease lost: SIP sending suspended, audio continues");
             } else if quiet {
-                info!("no lease yet: this node sends no SIP");
+                info!("no lease yet: SIP sending suspended");
             } else {
-                info!("lease held: this node sends SIP");
+                info!("lease acquired: SIP sending enabled");
             }
         }
         // Its end is not missed: a lease that ends soon is waited for.

@@ -88,7 +88,7 @@ pub fn tell_all(shared: &Arc<Shared>) -> bool {
         rows
     };
     if !rows.is_empty() {
-        info!(legs = rows.len(), "telling far ends of lost calls");
+        info!(legs = rows.len(), "tearing down orphaned legs");
     }
     for (row, address) in rows {
         told.insert(row.leg);
@@ -126,7 +126,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                 let ended = endpoint.end_moved_dialog(moved, epoch, q850, credentials.as_ref());
                 match ended.await {
                     Ok(_) => over(&shared, row.leg),
-                    Err(why) => debug!(leg = %row.leg, %why, "a far end was told in vain"),
+                    Err(why) => debug!(leg = %row.leg, %why, "cannot tear down orphaned leg"),
                 }
             });
         }
@@ -152,8 +152,8 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address
     let headers = [(HeaderName::Reason, ReasonValue::q850(row.cause.q850))];
     match refused.map(|leg| leg.reject(480, "", &headers)) {
         Ok(Ok(())) => {}
-        Ok(Err(why)) => debug!(leg = %row.leg, %why, "a caller is not to be refused any more"),
-        Err(why) => debug!(leg = %row.leg, %why, "a caller cannot be refused"),
+        Ok(Err(why)) => debug!(leg = %row.leg, %why, "too late to reject orphaned INVITE"),
+        Err(why) => debug!(leg = %row.leg, %why, "cannot reject orphaned INVITE"),
     }
     over(shared, row.leg);
 }

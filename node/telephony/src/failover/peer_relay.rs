@@ -224,7 +224,7 @@ pub(crate) fn send(shared: &Shared, to: NodeId, forward: &Forward) -> bool {
     match shared.cluster.send(to.0, body) {
         Ok(()) => true,
         Err(why) => {
-            debug!(node = %to, %why, "a SIP message cannot be forwarded");
+            debug!(node = %to, %why, "cannot forward SIP message");
             false
         }
     }
@@ -254,11 +254,11 @@ pub fn take_in(shared: &Arc<Shared>, body: &[u8]) -> bool {
         }
         Ok(Forward::Send { flow, bytes }) => {
             if !endpoint.send_raw(&flow, &Bytes::from(bytes)) {
-                debug!(local = %flow.local, "asked to send from an address not held here");
+                debug!(local = %flow.local, "cannot send from an address this node does not hold");
             }
         }
         Ok(Forward::Sound { legs }) => shared.quality.take_in(legs, Instant::now()),
-        Err(why) => debug!(%why, "a forwarded SIP message cannot be read"),
+        Err(why) => debug!(%why, "cannot decode forwarded SIP message"),
     }
     true
 }

@@ -74,16 +74,15 @@ pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
             Err(why) => {
                 static SAID: Once = Once::new();
                 SAID.call_once(|| {
-                    info!(%why, "phones over TCP and TLS are not told when their node has died; \
-                                 the daemon needs the capability CAP_NET_RAW for that");
+                    info!(%why, "cannot reset phones' TCP and TLS connections after a node failure: CAP_NET_RAW is required");
                 });
                 return;
             }
         };
-        debug!(%address, phones = lost.len(), "phones are told that their connection is lost");
+        debug!(%address, phones = lost.len(), "resetting stale phone connections");
         for (count, ends) in (1..).zip(lost) {
             if let Err(why) = send(&socket, ends) {
-                debug!(phone = %ends.1, %why, "a phone is not told that its connection is lost");
+                debug!(phone = %ends.1, %why, "cannot reset stale phone connection");
             }
             if count % BURST == 0 {
                 tokio::time::sleep(PAUSE).await;

@@ -113,7 +113,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         let due = acks.due(legs, now, (ACK_MAX, LOOK));
         for (leg, sip) in answered {
             if due.contains(&leg) && is_unheard(&shared, leg).await {
-                info!(%leg, "a caller neither acknowledges the answer nor sends audio: the leg is over");
+                info!(%leg, "no ACK or RTP from the caller; ending the leg");
                 log_refusal(leg, sip.give_up());
             }
         }
@@ -140,7 +140,7 @@ async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
         rings
     });
     if still_rings == Some(true) {
-        info!(%leg, "the phone of a caller is gone while the call rings: the call is over");
+        info!(%leg, "caller became unreachable while ringing; ending the call");
         NodeLegs::new(shared).end(leg, Cause::SILENCE);
     }
 }

@@ -213,7 +213,7 @@ pub(super) fn settle(shared: &Shared, leg: LegId, keys: &str, party: KeysFor) {
 fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
     for other in info::peers(shared, leg) {
         if !pass(shared, other, one) {
-            debug!(leg = %other, "a key does not reach the far end of a leg");
+            debug!(leg = %other, "cannot relay DTMF digit");
         }
     }
 }
@@ -253,7 +253,7 @@ fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
         Way::Told => {
             let told = sip.info(info::KEY_TYPE, info::key_body(press));
             if let Err(why) = told {
-                debug!(leg = %to, %why, "a leg did not take a key");
+                debug!(leg = %to, %why, "cannot send DTMF digit");
             }
             true
         }

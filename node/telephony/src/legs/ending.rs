@@ -20,7 +20,7 @@ const ENDING_TRUNK: Duration = Duration::from_secs(5);
 /// The words that the caller's phone shows beside the status; empty for the usual ones.
 pub(super) fn words(cause: Cause) -> &'static str {
     match cause {
-        Cause::NOT_FORWARDED => "Forwarded to nobody",
+        Cause::NOT_FORWARDED => "Forwarding Failed",
         _ => "",
     }
 }

@@ -117,7 +117,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::Crossed { sdp } => late_notice::crossed(shared, leg, sdp.as_deref()),
         SipEvent::Acked { sdp: Some(sdp) } => {
             if let Err(why) = accept(shared, leg, &sdp) {
-                info!(%leg, %why, "the answer in an ACK cannot be taken");
+                info!(%leg, %why, "unacceptable SDP answer in ACK");
                 return end_sip(shared, leg, Some(65));
             }
             renewed(shared, leg);
@@ -174,14 +174,14 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::ReinviteAnswered { sdp: Some(sdp) } => renegotiation::answered(shared, leg, &sdp),
         SipEvent::ReinviteFailed { status } => resume::not_told(shared, leg, status),
         SipEvent::AckTimeout => {
-            info!(%leg, "no ACK came; the leg is being ended");
+            info!(%leg, "ACK timeout; ending the leg");
             missing_ack::answer_lost(shared, leg);
             let refuse = |entry: &mut Entry| entry.refused = Some(Cause::SILENCE);
             shared.legs.with(leg, refuse);
         }
         SipEvent::Acked { sdp: None } => {
             if shared.legs.with(leg, |entry| entry.has_agreed()) == Some(false) {
-                info!(%leg, "our offer was acknowledged without an answer");
+                info!(%leg, "ACK has no SDP answer");
                 return end_sip(shared, leg, Some(65));
             }
             renegotiation::keep_early(shared, leg);
@@ -198,6 +198,6 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::ReinviteAnswered { sdp: None } => {
             fax::answered(shared, leg, "");
         }
-        _ => debug!(%leg, "a report of a kind not known here"),
+        _ => debug!(%leg, "unknown leg event"),
     }
 }

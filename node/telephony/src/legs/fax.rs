@@ -136,7 +136,7 @@ fn deny(shared: &Shared, leg: LegId, status: u16) {
         entry.sip.clone()
     });
     if let Some(sip) = asks.flatten() {
-        debug!(%leg, status, "a far end does not get what it asks for");
+        debug!(%leg, status, "rejecting relayed re-INVITE");
         log_refusal(leg, sip.reject_reinvite(status));
     }
 }
@@ -184,7 +184,7 @@ pub(super) fn answered(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool {
     let is_agreed = taken.is_ok();
     match taken {
         Ok(()) => renewed(shared, leg),
-        Err(why) => info!(%leg, %why, "an answer to a change cannot be taken"),
+        Err(why) => info!(%leg, %why, "unacceptable SDP answer to re-INVITE"),
     }
     match reason {
         Offered::FaxFor(asks) if is_agreed => grant(shared, asks, leg),
@@ -262,7 +262,7 @@ pub(super) fn follow(shared: &Arc<Shared>, leg: LegId) {
     });
     let fitting = fitting.flatten().unwrap_or_default();
     if !fitting.is_empty() {
-        debug!(leg = %other, "a far end is asked for G.711, which the other one has");
+        debug!(leg = %other, "renegotiating to G.711 to match the other leg");
         let propose = |session: &mut Session| session.propose_sound(fitting);
         offer(shared, other, Offered::Sound, propose);
     }

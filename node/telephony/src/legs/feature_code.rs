@@ -48,7 +48,7 @@ async fn say(shared: &Shared, report: &Report, said: &Said) -> Vec<i16> {
             .speak_for_all(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => return clip.pcm().to_vec(),
-            Err(why) => debug!(%why, "a name is said by its place"),
+            Err(why) => debug!(%why, "TTS failed for a name; announcing its number instead"),
         }
     }
     shared.speech.reported(report.language, said)

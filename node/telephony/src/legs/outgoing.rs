@@ -94,7 +94,7 @@ impl LegTable {
             return;
         }
         *noted = (Some(Instant::now()), 0);
-        warn!(code = "SW0301", %leg, %why, others, "a leg has no audio and ends");
+        warn!(code = "SW0301", %leg, %why, others, "cannot set up media; ending the leg");
     }
 }
 
@@ -137,7 +137,7 @@ fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<P
     }
     let ports = shared.extensions.take_ports(&own, 1);
     if ports.is_none() {
-        debug!(%leg, caller = %own.1, "a phone is not rung: the caller has too many ports");
+        debug!(%leg, caller = %own.1, "not ringing phone: the caller has reached its RTP port limit");
     }
     ports.map(Some).ok_or(Cause::CONGESTION)
 }
@@ -369,7 +369,7 @@ impl NodeLegs {
         let sip = endpoint
             .invite(spec, leg_events::sink(shared, leg))
             .map_err(|why| {
-                warn!(%leg, %why, "a leg cannot be made");
+                warn!(%leg, %why, "cannot create leg");
                 Cause::CONGESTION
             })?;
         if let Some((next, _)) = patience {

@@ -142,7 +142,7 @@ impl NodeLegs {
             }
         };
         if let Err(why) = changed {
-            debug!(%leg, %why, "what a leg hears did not change");
+            debug!(%leg, %why, "cannot change playback");
         }
         if matches!(audio, Audio::Bridge(_) | Audio::Mix(_)) {
             connected_party::tell(&self.shared, leg);
@@ -204,7 +204,7 @@ impl NodeLegs {
             Audio::Silence | Audio::Bridge(_) | Audio::Mix(_) => None,
         };
         let Some(length) = begun else {
-            warn!(%leg, audio = told(&audio), "a sound is missing on this node; going on without it");
+            warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");
             return report(shared, leg, LegEvent::Played(audio));
         };
         shared
@@ -225,7 +225,7 @@ impl NodeLegs {
             while let Some(heard) = shared.legs.with(leg, state).flatten() {
                 tokio::time::sleep(length + SLACK).await;
                 if heard && let Some((call, audio)) = shared.legs.played(leg, token) {
-                    warn!(%leg, audio = told(&audio), "the end of a sound was not reported");
+                    warn!(%leg, audio = told(&audio), "no playback completion event");
                     playback::tell(&shared, call, leg, audio);
                 }
             }
@@ -236,7 +236,7 @@ impl NodeLegs {
 /// The name of a sound for the log. Values in a text may be a customer's.
 fn told(audio: &Audio) -> String {
     match audio {
-        Audio::Text(..) => "a text with values".to_owned(),
+        Audio::Text(..) => "TTS prompt with variables".to_owned(),
         other => format!("{other:?}"),
     }
 }

@@ -131,7 +131,7 @@ async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
     let talks = opened.await.len();
     if talks > 0 {
         let took_ms = began.elapsed().as_secs_f64() * 1_000.0;
-        info!(%node, talks, took_ms, "ports are ready for the talks of a node that may be gone");
+        info!(%node, talks, took_ms, "RTP ports pre-warmed for the calls of a suspected failed node");
     }
 }
 

@@ -44,7 +44,7 @@ impl NodeLegs {
         let key = writer::key_of(tape.recording, tape.epoch);
         let at = samples(tape.began_at, now);
         if let Err(why) = self.shared.recorder.record(key, at, [customers, others]) {
-            warn!(recording = %tape.recording, %why, "a call is not recorded");
+            warn!(recording = %tape.recording, %why, "cannot record call");
         }
     }
 

@@ -93,7 +93,7 @@ pub(super) fn asked(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             }
         }
         Some(Err(why)) => {
-            debug!(%leg, %why, "a change of session is refused");
+            debug!(%leg, %why, "session renegotiation rejected");
             log_refusal(leg, sip.reject_reinvite(488));
         }
         None => log_refusal(leg, sip.reject_reinvite(500)),
@@ -109,7 +109,7 @@ pub(super) fn asked_early(shared: &Shared, leg: LegId, sdp: &str) {
     let answer = shared.legs.with(leg, |entry| {
         let session = entry.session.as_mut()?;
         if let Err(why) = session.consider(sdp) {
-            debug!(%leg, %why, "an early change of session is refused");
+            debug!(%leg, %why, "early session renegotiation rejected");
             return None;
         }
         session.agree(&shared.engine)
@@ -159,7 +159,7 @@ pub(crate) fn ask_for_call(shared: &Shared, leg: LegId) {
         Some((sip, entry.session.as_ref()?.in_force()?))
     });
     if let Some((sip, offer)) = asked.flatten() {
-        debug!(%leg, "a silent far end is asked whether it knows the call");
+        debug!(%leg, "no RTP; probing the dialog");
         log_refusal(leg, sip.reinvite(Some(offer)));
     }
 }
@@ -192,7 +192,7 @@ pub(super) fn answered(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
     }
     if shared.legs.with(leg, |entry| entry.moved_at.is_some()) == Some(true) {
         if let Err(why) = accept(shared, leg, sdp) {
-            info!(%leg, %why, "an answer to our change cannot be taken");
+            info!(%leg, %why, "unacceptable SDP answer to re-INVITE");
             return end_sip(shared, leg, Some(65));
         }
         shared.legs.with(leg, |entry| entry.moved_at = None);
@@ -206,7 +206,7 @@ pub(super) fn answered(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
         Some(Ok(true)) => renewed(shared, leg),
         Some(Ok(false)) | None => {}
         // The session stays as it was agreed before.
-        Some(Err(why)) => debug!(%leg, %why, "an answer to our question cannot be taken"),
+        Some(Err(why)) => debug!(%leg, %why, "unacceptable SDP answer to dialog probe"),
     }
 }
 

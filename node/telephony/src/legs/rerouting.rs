@@ -91,7 +91,7 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
             .filter(|_| is_settled(entry))
     };
     let offer = shared.legs.with(leg, offer)??;
-    debug!(%leg, "the address that a far end knows is lost; it is told another one");
+    debug!(%leg, "local address lost; moving the leg to another address");
     log_refusal(leg, sip.reinvite_over(flow, offer));
     Some(())
 }

@@ -126,7 +126,7 @@ impl NodeLegs {
             Ok(()) => true,
             Err(Unresumed::Occupied) => false,
             Err(Unresumed::Unusable(why)) => {
-                warn!(code = "SW0302", %leg, %why, "what a leg has left behind cannot be resumed");
+                warn!(code = "SW0302", %leg, %why, "cannot resume leg from its checkpoint");
                 let entry = Entry::new(call.id, call.address, false, Offer::default());
                 self.shared.legs.insert(leg, entry);
                 report(&self.shared, leg, ended(Cause::FAILURE));
@@ -215,11 +215,11 @@ impl NodeLegs {
         let shared = &self.shared;
         let row = call
             .leg(leg)
-            .ok_or_else(|| unusable("its call has no such leg"))?;
+            .ok_or_else(|| unusable("the call has no such leg"))?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
         let known = Checkpoint::read_whole(bytes, &shared.vault);
         let (mut checkpoint, encryption) =
-            known.ok_or_else(|| unusable("no checkpoint that can be read"))?;
+            known.ok_or_else(|| unusable("no readable checkpoint"))?;
         let face = shared.face(call.address, checkpoint.flow().remote.ip());
         let face = face.unwrap_or(call.address);
         let is_doomed = |address: IpAddr| match when {
@@ -312,7 +312,7 @@ impl NodeLegs {
         let (shared, epoch) = (&self.shared, stored.epoch);
         let Some(row) = call.leg(leg) else {
             self.forget(leg);
-            return Err(unusable("its call has no such leg"));
+            return Err(unusable("the call has no such leg"));
         };
         let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
         let sink = leg_events::sink(shared, leg);
@@ -375,7 +375,7 @@ impl NodeLegs {
     ) -> Result<Session, Unresumed> {
         let ours = ours
             .as_deref()
-            .ok_or_else(|| unusable("no description of ours"))?;
+            .ok_or_else(|| unusable("no local SDP"))?;
         let role = match signalling {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,
@@ -388,7 +388,7 @@ impl NodeLegs {
         let session = Session::resume(&self.shared.engine, leg, terms, far, &heard, patient);
         session.map_err(|why| match why {
             SessionError::Open(_) if patient => {
-                debug!(%leg, %why, "a leg cannot have its ports yet");
+                debug!(%leg, %why, "cannot bind the leg's RTP ports yet");
                 Unresumed::Occupied
             }
             SessionError::Open(_) | SessionError::Negotiate(_) => unusable(why),
@@ -445,7 +445,7 @@ impl NodeLegs {
             return;
         }
         if let Some((_, offer)) = moved {
-            debug!(%leg, "a leg is not where it was; its far end is told");
+            debug!(%leg, "leg moved; sending re-INVITE");
             log_refusal(leg, sip.reinvite(Some(offer)));
         } else {
             ask_when_unheard(shared, leg);
@@ -522,7 +522,7 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
         let Some(sip) = shared.legs.sip(leg).filter(|_| packets == 0) else {
             return;
         };
-        debug!(%leg, "a far end is not heard after its node died; it is asked");
+        debug!(%leg, "no RTP after failover; probing the remote party");
         let may_be_silent = shared.legs.with(leg, |entry| {
             // Its BYE may have been lost with the node.
             entry.doubted = true;
@@ -550,7 +550,7 @@ fn described(
     Ok(match checkpoint {
         Checkpoint::Invite(mut kept) => {
             let invite = Revival::read(&kept.raw, kept.flow);
-            let invite = invite.ok_or_else(|| unusable("what was kept is no INVITE"))?;
+            let invite = invite.ok_or_else(|| unusable("the stored request is not an INVITE"))?;
             let (theirs, token) = (invite.sdp(), kept.token(leg));
             entry.offer = Offer::read(theirs.as_deref()).map_err(unusable)?;
             entry.answer = kept.answer.take();
@@ -597,7 +597,7 @@ pub(super) fn not_told(shared: &Arc<Shared>, leg: LegId, status: u16) {
             });
         }
         _ => {
-            warn!(code = "SW0303", %leg, status, "a far end does not follow its leg to another address");
+            warn!(code = "SW0303", %leg, status, "remote party did not accept the leg's new address");
             let cause = Cause::from_status(status);
             let refuse = |entry: &mut Entry| entry.refused = Some(cause);
             shared.legs.with(leg, refuse);

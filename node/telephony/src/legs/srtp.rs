@@ -237,8 +237,8 @@ fn alarm(shared: &Shared, unreadable: &[(CallId, LegId)], told: &mut BTreeSet<Ca
         let Some(party) = party else { continue };
         told.insert(*call);
         let call = call.to_string();
-        let what = format!("the sound of {party} cannot be read: it is encrypted with another key");
-        let next = format!("end the call and restart the phone; `strowger call show {call}`");
+        let what = format!("cannot decrypt audio from {party}: SRTP key mismatch");
+        let next = format!("hang up and restart the phone; `strowger call show {call}`");
         conditions.raise(code::WRONG_KEY, call, Severity::Warning, what, next);
     }
 }

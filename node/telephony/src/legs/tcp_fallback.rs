@@ -35,7 +35,7 @@ impl NodeLegs {
             if is_connected {
                 return own.send_invite(&call, leg);
             }
-            debug!(%leg, phone = %flow.remote, "a phone has no connection, and takes none");
+            debug!(%leg, phone = %flow.remote, "phone has no open connection and does not accept one");
             // It comes back by itself, and its agent has missed nothing.
             report(&own.shared, leg, ended(Cause::FAILURE));
         });

@@ -143,7 +143,7 @@ fn forwards(
                 let (first, last) = (range.start(), range.end());
                 format!("UDP {first}-{last} → {address}, the same ports")
             }
-            None => format!("no port is left for audio at {address}: widen `rtp` in node.toml"),
+            None => format!("no RTP ports left for {address}: widen `rtp` in node.toml"),
         });
     }
     lines
@@ -211,7 +211,7 @@ mod tests {
                 "UDP and TCP 5060 → 192.168.1.10:5060",
                 "UDP 20000-24999 → 192.168.1.10, the same ports",
                 "UDP and TCP 5061 → 192.168.1.11:5060",
-                "no port is left for audio at 192.168.1.11: widen `rtp` in node.toml",
+                "no RTP ports left for 192.168.1.11: widen `rtp` in node.toml",
             ]
         );
         let lines = forwards(&site(), ports(5_060, 5_070), audio);

@@ -263,7 +263,7 @@ impl Notifier {
             renewed: row.renewed,
         };
         if let Err(why) = self.shared.commands.propose(&command, PROPOSE).await {
-            debug!(extension = %row.by, %why, "a lost subscription is not ended yet");
+            debug!(extension = %row.by, %why, "cannot terminate orphaned subscription yet");
         }
     }
 }

@@ -138,10 +138,10 @@ fn tell(conditions: &Conditions, extension: &Extension, ended: &mut Ended) {
     ended.is_told = true;
     let Ended { phone, by, .. } = ended;
     let what = format!(
-        "the registration of the phone of {extension} at {phone} was ended from {by}, and the phone is still there"
+        "the registration of {extension} at {phone} was removed by {by}, but the phone is still reachable"
     );
     let next = format!(
-        "if no phone of {extension} is at {by}, somebody there knows its password: give it another one"
+        "if {extension} has no phone at {by}, its password is compromised: change it"
     );
     let severity = Severity::Warning;
     conditions.raise(

@@ -61,7 +61,7 @@ impl Unanswered {
                 %source,
                 extension,
                 count = most,
-                "a phone is asked for its password and does not answer"
+                "phone is not responding to authentication challenges"
             );
         }
         is_told

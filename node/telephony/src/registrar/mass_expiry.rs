@@ -88,19 +88,19 @@ impl PhonesGone {
             return conditions.clear(code::PHONES_GONE, KEY);
         }
         let (severity, what) = if here == 0 {
-            let what = format!("the phones of all {gone} extensions are gone: nobody can call");
+            let what = format!("all {gone} extensions lost their registrations: none can make calls");
             (Severity::Critical, what)
         } else {
             let all = gone + here;
             let what = format!(
-                "the phones of {gone} of {all} extensions are gone and have not signed off"
+                "{gone} of {all} extensions lost their registrations without unregistering"
             );
             (Severity::Warning, what)
         };
         let SipPorts { udp, tcp, tls, .. } = ports;
         let next = format!(
-            "look at the network of the phones; a firewall has to let UDP {udp}, TCP {tcp} and {tls} through to the \
-             service addresses"
+            "check the phones' network; firewalls must allow UDP {udp}, TCP {tcp} and {tls} to \
+             the service addresses"
         );
         conditions.raise(code::PHONES_GONE, KEY, severity, what, next);
     }
@@ -117,7 +117,7 @@ fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize)
     stranded.dedup();
     let addresses: Vec<String> = stranded.iter().map(IpAddr::to_string).collect();
     let what = format!(
-        "the phones of {count} of {all} extensions cannot call: the site no longer has {}",
+        "{count} of {all} extensions cannot make calls: their phones use {}, which is no longer configured",
         addresses.join(", ")
     );
     let severity = if count == all {
@@ -125,7 +125,7 @@ fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize)
     } else {
         Severity::Warning
     };
-    let next = "set them to a present service address, or put theirs back into `service_addresses`";
+    let next = "point the phones at a current service address, or restore theirs in `service_addresses`";
     conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
 }
 
@@ -221,13 +221,13 @@ mod tests {
 
     #[test]
     fn phones_that_are_lost_together_are_told_until_they_are_back() {
-        let all = "SW0645 critical the phones of all 4 extensions are gone: nobody can call";
+        let all = "SW0645 critical all 4 extensions lost their registrations: none can make calls";
         assert_eq!(told(&[(1_000, FOUR), (80_000, &[])]), [all]);
         let day = 86_400_000;
         let later: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (day, &[])];
         assert_eq!(told(later), [all], "they are still away");
         let most =
-            "SW0645 warning the phones of 3 of 4 extensions are gone and have not signed off";
+            "SW0645 warning 3 of 4 extensions lost their registrations without unregistering";
         assert_eq!(told(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
         let back: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];
         assert!(told(back).is_empty());

@@ -216,13 +216,13 @@ fn tell(conditions: &Conditions, phones: &BTreeMap<Phone, Tried>) {
     let each = each.collect::<Vec<_>>().join(", ");
     let what = match wrong.count() {
         0 => return conditions.clear(code::ACCOUNT_UNKNOWN, ""),
-        1 => format!("a phone logs in as an extension that the site does not have: {each}"),
+        1 => format!("a phone is trying to register as an unknown extension: {each}"),
         count => {
             let rest = if count > NAMED { ", …" } else { "" };
-            format!("{count} phones log in as extensions that the site does not have: {each}{rest}")
+            format!("{count} phones are trying to register as unknown extensions: {each}{rest}")
         }
     };
-    let next = "correct the number at the phone, or add the extension to the site";
+    let next = "correct the extension on the phone, or add it to the site file";
     conditions.raise(code::ACCOUNT_UNKNOWN, "", Severity::Warning, what, next);
 }
 
@@ -252,7 +252,7 @@ mod tests {
         let (unknown, conditions) = (Unknown::default(), Conditions::default());
         let phone = at("192.168.1.23:5060");
         unknown.tried(&conditions, phone, Some(&"1O01".into()));
-        let what = "a phone logs in as an extension that the site does not have: \
+        let what = "a phone is trying to register as an unknown extension: \
                     1O01 from 192.168.1.23";
         assert_eq!(told(&conditions).as_deref(), Some(what));
         unknown.corrected(&conditions, at("192.168.1.23:5062"));
@@ -291,7 +291,7 @@ mod tests {
             unknown.tried(&conditions, at("10.0.0.9:5060"), Some(&name));
         }
         let what = told(&conditions).expect("it is nearby");
-        assert!(what.starts_with("4 phones log in"), "{what}");
+        assert!(what.starts_with("4 phones are trying to register"), "{what}");
         assert!(what.ends_with(", …") && what.len() < 256, "{what}");
     }
 

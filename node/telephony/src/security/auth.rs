@@ -35,7 +35,7 @@ use crate::signalling::caller_id::Claim;
 use crate::trunk::{carrier, tls};
 
 /// Phones show this if they have to use encrypted signalling and do not.
-pub const NOT_SECURE: &str = "Only encrypted calls are taken here: use TLS";
+pub const NOT_SECURE: &str = "Encryption required: use TLS";
 
 /// The sender of a request, as far as it is known.
 pub enum Sender {

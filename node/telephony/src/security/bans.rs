@@ -167,7 +167,7 @@ async fn tell(shared: &Shared) {
         suspects,
     };
     if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-        debug!(%why, "sources that guess passwords are not told to the other nodes");
+        debug!(%why, "cannot replicate bans");
     }
 }
 

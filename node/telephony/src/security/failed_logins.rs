@@ -220,7 +220,7 @@ pub async fn report(shared: Arc<Shared>) {
             failed,
         };
         if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
-            debug!(%why, "failed logins are not told as events");
+            debug!(%why, "cannot commit failed-login events");
         }
     }
 }

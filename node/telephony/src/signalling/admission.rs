@@ -317,7 +317,7 @@ fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cau
 }
 
 fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, why: &str) {
-    debug!(%why, "an offer cannot be taken");
+    debug!(%why, "unacceptable SDP offer");
     let warning = format!("304 strowger \"{}\"", why.replace('"', "'"));
     let response = response.with(HeaderName::Other("Warning".into()), warning);
     shared.strangers.refuse(Refused::Description);
@@ -605,7 +605,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
                     legs::accepted(&shared, leg, sip);
                 }
                 Err(why) => {
-                    debug!(%call, %why, "the caller is gone before the call was his");
+                    debug!(%call, %why, "caller hung up during call admission");
                     legs::lost(&shared, leg);
                 }
             }
@@ -629,7 +629,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         }
         Ok(Reply::Refused(Refusal::Stale)) => leave_to_new_holder(&shared, invite, told),
         Ok(other) => {
-            debug!(?other, "a call was not admitted");
+            debug!(?other, "call not admitted");
             refuse(invite, 503, Some(41));
         }
         Err(CommandError::Unknown(request)) => {
@@ -640,7 +640,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         // This node has proposed so much since that the outcome is not stored any more.
         Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, 503, Some(41)),
         Err(_) => {
-            warn!("a reply to a new call cannot be read");
+            warn!("cannot decode call admission reply");
             refuse(invite, 500, Some(41));
         }
     }

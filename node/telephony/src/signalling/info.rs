@@ -27,7 +27,7 @@ pub fn pass(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Bytes)
         if let Some(sip) = shared.legs.sip(other)
             && let Err(why) = sip.info(content_type, body.clone())
         {
-            debug!(%leg, %why, "a leg did not take an INFO");
+            debug!(%leg, %why, "cannot send INFO");
         }
     }
 }

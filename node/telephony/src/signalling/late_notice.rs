@@ -168,7 +168,7 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
     // The leg may still hear what came before the answer.
     let _ = shared.engine.unbridge(key);
     if let Err(why) = shared.engine.play(key, words, Repeat::Once, token) {
-        debug!(%leg, %why, "an agent who answered too late cannot be told so");
+        debug!(%leg, %why, "cannot notify an agent who answered too late");
         shared
             .legs
             .with(leg, |entry| entry.late_notice.until = None);
@@ -190,6 +190,6 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
 fn end(leg: LegId, sip: &Leg, cause: Cause) {
     if let Err(why) = sip.bye(Some(cause.q850)) {
         // The far end has ended the leg already.
-        debug!(%leg, %why, "a leg did not take a BYE");
+        debug!(%leg, %why, "cannot send BYE");
     }
 }

@@ -77,7 +77,7 @@ async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
 fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
     if cdr.direction == Direction::Out {
         let what = format!(
-            "extension {} has called {} while there was no quorum",
+            "extension {} called {} while there was no quorum",
             cdr.from, cdr.to
         );
         let next = "send somebody to that phone, and somebody to meet the responders";

@@ -209,7 +209,7 @@ impl DnsCache {
                 name,
                 ?addresses,
                 ?protocol,
-                "a host of a trunk has these addresses"
+                "trunk host resolved"
             );
             known.insert(host.clone(), servers);
             self.changed.send_replace(());
@@ -259,7 +259,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) 
             Some(answer) = asking.join_next() => match answer {
                 Ok((host, found)) => note(&shared, &mut look_ups, &host, found),
                 Err(why) => {
-                    info!(%why, "a look-up has failed");
+                    info!(%why, "DNS lookup failed");
                     for own in look_ups.values_mut() {
                         own.due.get_or_insert(now + AGAIN);
                     }
@@ -317,7 +317,7 @@ async fn ask(
     let found = match resolver {
         Ok(resolver) => {
             let asking = resolver::look_up(&resolver, &host, before.as_ref());
-            let late = |_| Err("no name server answers in time".to_owned());
+            let late = |_| Err("DNS query timed out".to_owned());
             timeout(PATIENCE, asking).await.unwrap_or_else(late)
         }
         Err(why) => Err(why),
@@ -333,7 +333,7 @@ fn callable(found: Found, reached: Families) -> Result<Found, String> {
     }
     let family = if reached.four { "IPv6" } else { "IPv4" };
     Err(format!(
-        "it has {family} addresses only, and no service address is one"
+        "the host has only {family} addresses, but no service address is in that family"
     ))
 }
 
@@ -368,15 +368,15 @@ fn note(
 /// Tells operators that a name cannot be found.
 fn tell(conditions: &Conditions, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
     let (name, trunk) = (&host.name, &own.trunk);
-    let mut what = format!("the host {name} of trunk {trunk} cannot be found: {why}");
+    let mut what = format!("cannot resolve host {name} of trunk {trunk}: {why}");
     let (severity, patience) = if is_known {
-        what.push_str("; calls go to its last known addresses");
+        what.push_str("; using its last known addresses");
         (Severity::Warning, FAILURES_TOLD_LATE)
     } else {
         (Severity::Critical, FAILURES_TOLD)
     };
     if own.failures >= patience {
-        let next = "check the name in the site, and the name servers of this node";
+        let next = "check the hostname in the site file and this node's DNS servers";
         conditions.raise(code::NAME_UNKNOWN, name, severity, what, next);
     }
 }

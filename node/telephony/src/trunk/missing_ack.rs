@@ -86,10 +86,10 @@ impl Unacknowledged {
         lately.push(now);
         if are_many(lately, now) {
             let what = format!(
-                "our answers to calls over trunk {name} are not acknowledged: somebody may forge such calls"
+                "answered calls on trunk {name} receive no ACK: the INVITEs may be spoofed"
             );
-            let next = "if the carrier's calls break off after 5 s, look at the way of its packets; else let the router \
-                        drop those that only claim to be the carrier's";
+            let next = "if the carrier's calls drop after 5 s, check routing and NAT; otherwise filter \
+             packets that spoof the carrier's address at the router";
             let severity = Severity::Warning;
             conditions.raise(
                 code::TRUNK_UNACKNOWLEDGED,

@@ -207,14 +207,14 @@ impl Line {
             }
             told = self.tell(registrant.state()).await;
         }
-        info!(trunk = %self.plan.trunk.1, "the registration at a carrier has ended");
+        info!(trunk = %self.plan.trunk.1, "trunk unregistered");
     }
 
     /// The password left the exchange with its trunk, and an earlier site came back without it.
     async fn lacks_password(&self) {
         let registration = RegistrationState {
             is_failing: true,
-            answer: "the exchange has no password for it; apply the site file again".to_owned(),
+            answer: "no password is stored for this trunk; reapply the site file".to_owned(),
             ..RegistrationState::default()
         };
         while !self.tell(&registration).await {
@@ -342,7 +342,7 @@ impl Line {
         let tried = self.tried.lock().clone();
         let mut left = flows.iter().filter(|flow| !tried.contains(&flow.remote));
         let Some(flow) = left.next().or(flows.first()) else {
-            return Err(format!("no address is known of {}", request.uri.host));
+            return Err(format!("cannot resolve {}", request.uri.host));
         };
         let endpoint = shared.endpoint().ok_or("not started yet")?;
         let timeout = if flows.len() > 1 {
@@ -366,7 +366,7 @@ impl Line {
         {
             self.tried.lock().push(flow.remote);
         }
-        response.ok_or_else(|| format!("no answer from {}", flow.remote))
+        response.ok_or_else(|| format!("no response from {}", flow.remote))
     }
 
     /// Proposes how the registration stands, if the state does not say so already. False when it
@@ -406,9 +406,9 @@ impl Line {
         let (answer, address) = (&registration.answer, self.plan.address);
         // An earlier registration may still last while the registrar refuses to renew it.
         if registration.is_registered && !registration.is_failing {
-            info!(%trunk, answer, %address, "registered at a carrier");
+            info!(%trunk, answer, %address, "trunk registered");
         } else {
-            warn!(%trunk, answer, %address, "a carrier does not let us register");
+            warn!(%trunk, answer, %address, "trunk registration failed");
         }
         let command = Command::RegistrarSeen(RegistrarSeen {
             tenant,
@@ -424,7 +424,7 @@ impl Line {
         });
         let told = shared.commands.propose(&command, PROPOSE).await;
         if let Err(why) = &told {
-            debug!(%why, "how a registration stands is not committed yet");
+            debug!(%why, "cannot commit trunk registration status yet");
         }
         told.is_ok()
     }

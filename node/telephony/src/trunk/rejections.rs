@@ -99,9 +99,10 @@ impl Rejections {
         noted.stranger = Some((source, now));
         let most = STRANGER_CALLS_PER_SOURCE;
         let what = format!(
-            "calls from {source} are refused: an address that no trunk names may have {most} at once"
+            "calls from {source} are being rejected: an address that matches no trunk is limited \
+             to {most} concurrent calls"
         );
-        let next = "if it is a carrier's, add it to `sources` of the trunk and apply the site";
+        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         conditions.raise(code::CALLER_UNNAMED, "", Severity::Warning, what, next);
     }
 
@@ -114,9 +115,9 @@ impl Rejections {
     ) {
         let next = match server.1 {
             Some(_) => {
-                "correct the host in the site, or name the carrier's certificate in `ca_file`"
+                "correct the host in the site file, or set `ca_file` to the carrier's certificate"
             }
-            None => "let the far end show its certificate, or write shows_certificate = false",
+            None => "have the peer present a client certificate, or set shows_certificate = false",
         };
         let (key, severity) = (key_of(&server), Severity::Critical);
         conditions.raise(code::TRUNK_CERTIFICATE, key, severity, what, next);
@@ -138,12 +139,11 @@ impl Rejections {
         }
         let name = name_of(&phone);
         let cannot = match way {
-            Way::To => "be called",
-            Way::From => "call",
+            Way::To => "receive calls",
+            Way::From => "make calls",
         };
-        let what = format!("phone {name} cannot {cannot}: it refuses sound that is not encrypted");
-        let next = "set the phone to TLS and its extension to secure = \"wanted\", or SRTP at the phone to \
-                    \"optional\"";
+        let what = format!("phone {name} cannot {cannot}: it requires SRTP");
+        let next = "set the phone to TLS and its extension to secure = \"wanted\", or make SRTP optional on the phone";
         let severity = Severity::Warning;
         conditions.raise(code::CLEAR_REFUSED, name, severity, what, next);
         let before = noted.phones.get(&phone).map(|before| before.way);
@@ -435,7 +435,7 @@ mod tests {
         refusals.phone_takes(&conditions, &phone, Way::To);
         refusals.review(&conditions, &state(Secure::Off));
         let list = told(&conditions);
-        let what = "SW0640 phone 1005 at 192.0.2.1 cannot call: ";
+        let what = "SW0640 phone 1005 at 192.0.2.1 cannot make calls: ";
         assert!(list[0].starts_with(what), "although it rings: {list:?}");
         refusals.review(&conditions, &state(Secure::Wanted));
         assert!(told(&conditions).is_empty(), "its line has encryption now");

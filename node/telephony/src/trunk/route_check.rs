@@ -82,8 +82,8 @@ pub async fn run(shared: Arc<Shared>) {
                 code::NO_ROUTE,
                 route.key(),
                 Severity::Critical,
-                format!("calls from {to} to {from} cannot be answered: this machine has no route there ({why})"),
-                format!("mend it (`ip route get {to}`); until then: `strowger node drain {node}`"),
+                format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"),
+                format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"),
             );
         }
     }

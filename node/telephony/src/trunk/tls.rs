@@ -56,7 +56,7 @@ pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<Server> {
     let (roots, known) = trusted(beyond.authorities.as_deref());
     let server = Server::new(&beyond.host, roots, known, shared.shown.clone());
     server
-        .inspect_err(|why| warn!(trunk = %beyond.trunk, why, "a carrier cannot be called over TLS"))
+        .inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier"))
         .ok()
 }
 
@@ -97,7 +97,7 @@ pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
         let (roots, known) = trusted(own.as_deref());
         let authorities = names_in(&known);
         TlsClient::new(name.clone(), &hosts, roots, known)
-            .inspect_err(|why| warn!(trunk = %name, why, "its far end cannot prove itself"))
+            .inspect_err(|why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"))
             .ok()
             .map(|client| client.asked_for(authorities))
     });
@@ -143,7 +143,7 @@ pub fn is_proved(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flo
     let host = secure_hosts(spec, None).next();
     let host = host.map_or_else(String::new, |uri| uri.host);
     let what = format!(
-        "calls over trunk {trunk} are not taken: its far end connects without a certificate for {host}"
+        "inbound calls on trunk {trunk} are being rejected: the peer presents no client certificate for {host}"
     );
     let now = shared.state.read().meta.now;
     let refusals = &shared.refusals;
@@ -176,7 +176,7 @@ pub fn server_proved(shared: &Shared, remote: SocketAddr, outcome: Result<(), St
     };
     let (trunk, why) = (&server.0, printable(&why));
     let what = format!(
-        "trunk {trunk} is not called at {address}, which does not prove that it is {host}: {why}"
+        "outbound calls on trunk {trunk} skip {address}: TLS verification for {host} failed: {why}"
     );
     let now = shared.state.read().meta.now;
     let refusals = &shared.refusals;

@@ -57,9 +57,9 @@ impl LostCallers {
             return;
         }
         let (trunk, dialled) = (&number.0.1, printable(&number.1));
-        let what = format!("trunk {trunk} calls {dialled}, and the site has no such number: 404");
+        let what = format!("trunk {trunk} sent a call to unknown DID {dialled}: rejected with 404");
         let next = format!(
-            "if it is yours, add a [[number]] with number = \"{dialled}\" and a target to the site"
+            "if the DID is yours, add a [[number]] with number = \"{dialled}\" and a target to the site file"
         );
         let severity = Severity::Warning;
         conditions.raise(code::NUMBER_LACKING, key_of(&number), severity, what, next);
@@ -121,7 +121,7 @@ mod tests {
         }
         let all = told(&conditions).join("\n");
         assert!(
-            all.starts_with("SW0623 trunk telco calls +4930555019"),
+            all.starts_with("SW0623 trunk telco sent a call to unknown DID +4930555019"),
             "{all}"
         );
         assert!(all.contains("number = \"+4930555019\""), "{all}");

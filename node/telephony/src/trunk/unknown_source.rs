@@ -89,10 +89,10 @@ impl NoAccount {
         let calls: u64 = often.iter().map(|(_, asked)| u64::from(asked.calls)).sum();
         let number = printable(&last.number);
         let what = format!(
-            "{calls} calls to your numbers were refused with 401: the last from {source} to {number}, and no trunk \
-             names that address"
+            "{calls} calls to your DIDs were rejected with 401, most recently to {number} from \
+             {source}, which matches no trunk"
         );
-        let next = "if it is a carrier's, add it to `sources` of its trunk and apply the site";
+        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         let severity = Severity::Warning;
         conditions.raise(code::CALLER_NO_ACCOUNT, "", severity, what, next);
     }
@@ -141,7 +141,7 @@ mod tests {
             callers.asked(&site, (carrier, TimeMs(call)), NUMBER);
         }
         let what = told(&callers, "192.0.2.50", 20).expect("it is told");
-        let begin = "15 calls to your numbers were refused with 401: the last from 192.0.2.51 to +4930555010";
+        let begin = "15 calls to your DIDs were rejected with 401, most recently to +4930555010 from 192.0.2.51";
         assert!(what.starts_with(begin) && what.len() < 256, "{what}");
         assert_eq!(told(&callers, "192.0.2.51", 21), None);
         assert_eq!(told(&callers, "192.0.2.50", 22), None, "it is forgotten");

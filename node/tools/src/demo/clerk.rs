@@ -57,7 +57,7 @@ impl Words {
 
     /// The case is settled.
     fn settled(case: &str) -> Self {
-        let note = "The machine works again, and the customer is content";
+        let note = "Appliance working again; customer satisfied";
         Self {
             outcome: "settled",
             note: Some(note),
@@ -147,7 +147,7 @@ impl Clerk {
         match open {
             // Hers is settled by the call that was promised.
             Some(_) if customer == ANNA || chance < 40 => Words {
-                note: Some("Wants to know how far it is"),
+                note: Some("Asked for a status update"),
                 ..Words::of("question")
             },
             Some(case) => Words::settled(&case.id),
@@ -206,7 +206,7 @@ impl Clerk {
                 open.retain(|case| case.customer.as_deref() != Some(ANNA));
                 for case in stale(open) {
                     let path = format!("/v1/cases/{}", case.id);
-                    let close = json!({"state": "closed", "note": "Settled by letter"});
+                    let close = json!({"state": "closed", "note": "Resolved by e-mail"});
                     self.send("PATCH", &path, &close).await;
                 }
                 // The newest come first.
@@ -251,7 +251,7 @@ impl Clerk {
                 // The operator may have ended this node.
                 Err(AskError::Unreachable(..)) => {}
                 Err(error) => {
-                    tracing::debug!(%error, path, "not read");
+                    tracing::debug!(%error, path, "API read failed");
                     return None;
                 }
             }
@@ -265,7 +265,7 @@ impl Clerk {
                 Ok(_) => return,
                 Err(AskError::Unreachable(..)) => {}
                 Err(error) => {
-                    tracing::debug!(%error, path, "not written");
+                    tracing::debug!(%error, path, "API write failed");
                     return;
                 }
             }
@@ -347,7 +347,7 @@ mod tests {
             let case = case.expect("her complaint is always taken");
             assert_eq!(
                 (outcome.as_str(), case.subject.as_deref()),
-                ("complaint", Some("It leaks"))
+                ("complaint", Some("Leaking"))
             );
             assert_eq!(case.call_back.as_deref(), Some("1 day"));
             assert_eq!(case.fields["product"].as_deref(), Some("WM-7"));

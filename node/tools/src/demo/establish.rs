@@ -123,7 +123,7 @@ impl Exchange {
         sip.iter()
             .map(|address| address.ip().to_string())
             .find(|address| !held.contains(&address))
-            .map(|address| format!("nobody holds {address}"))
+            .map(|address| format!("no node holds {address}"))
     }
 
     /// Waits until every node is up and votes.
@@ -162,7 +162,7 @@ impl Exchange {
                     error.to_string()
                 }
                 Err(error) => {
-                    let next = "look into the log of node 1";
+                    let next = "check the log of node 1";
                     return Err(Fault::of(code::DEMO_NODE, &error, next));
                 }
             };
@@ -181,9 +181,9 @@ async fn patience(
     nodes.all_alive(folder)?;
     if Instant::now() > deadline {
         let limit = limits::DEMO_START_TIMEOUT.as_secs();
-        let what = format!("not all nodes serve within {limit} s: {waiting_for}");
+        let what = format!("the nodes were not ready within {limit} s: {waiting_for}");
         let log = folder.root().join("n1/log/strowgerd.log");
-        let next = format!("see {} and its neighbours", log.display());
+        let next = format!("see {} and the other nodes' logs", log.display());
         return Err(Fault::new(code::DEMO_NODE, what, next));
     }
     tokio::time::sleep(ASK).await;
@@ -197,7 +197,7 @@ fn votes(row: &Node) -> bool {
 fn unsettled(rows: &[Node]) -> String {
     let rows = rows.iter().filter(|row| !votes(row));
     let words: Vec<String> = rows
-        .map(|row| format!("{} is {} and {}", row.id, row.state, row.role))
+        .map(|row| format!("{} is {} ({})", row.id, row.state, row.role))
         .collect();
     if words.is_empty() {
         return "a node has not been seen yet".to_owned();
@@ -234,7 +234,7 @@ async fn join(folder: &Folder, number: u8, token: String) -> Result<(), Fault> {
     let joined: Result<Identity, JoinError> = joined.await.map_err(|error| refused(&error))?;
     let identity = joined.map_err(|error| refused(&error))?;
     if identity.node != u64::from(number) {
-        let what = format!("it was given number {}", identity.node);
+        let what = format!("the node was assigned ID {}", identity.node);
         return Err(refused(&what));
     }
     Ok(())

@@ -68,8 +68,8 @@ impl Folder {
             if error != nix::errno::Errno::EWOULDBLOCK {
                 return trouble(&marker, &error);
             }
-            let what = "another demonstration uses this folder";
-            let next = "end it, or name another folder with --dir";
+            let what = "another demo is using this directory";
+            let next = "stop it, or specify another directory with --dir";
             Fault::new(code::DEMO_FOLDER, what, next).at(root.display().to_string())
         })?;
         let folder = Self {
@@ -80,7 +80,7 @@ impl Folder {
         let present = (1..=NODES_MAX).filter(|number| folder.node_file(*number).is_file());
         let present = present.max().unwrap_or(0);
         if present > nodes && !fresh {
-            let what = format!("it was made for {present} nodes, not {nodes}");
+            let what = format!("the demo was created with {present} nodes, not {nodes}");
             let next = format!("use --nodes {present}, or --fresh to start over");
             let fault = Fault::new(code::DEMO_FOLDER, what, next);
             return Err(fault.at(folder.root.display().to_string()));
@@ -263,22 +263,22 @@ fn refuse_strangers(root: &Path) -> Result<(), Fault> {
     let entry = entry.map_err(|error| trouble(root, &error))?;
     let name = entry.file_name();
     let what = format!(
-        "the folder holds {} and is no demonstration's",
+        "not a demo directory: it contains {}",
         name.display()
     );
-    let next = "name an empty or new folder with --dir";
+    let next = "specify an empty or new directory with --dir";
     Err(Fault::new(code::DEMO_FOLDER, what, next).at(root.display().to_string()))
 }
 
 fn trouble(path: &Path, error: &dyn std::fmt::Display) -> Fault {
-    let next = "name a folder you may write to with --dir";
+    let next = "specify a writable directory with --dir";
     Fault::new(code::DEMO_FOLDER, error.to_string(), next).at(path.display().to_string())
 }
 
 fn node_file(number: u8) -> String {
     let address = address(number);
     format!(
-        "# Node {number} of the demonstration. A dead node is started again with\n\
+        "# Node {number} of the demo. To restart it, run\n\
          #   strowgerd run --config THIS_FILE\n\
          \n[node]\nid = {number}\ndata = \"data\"\n\
          \n[listen]\naddress = \"{address}\"\nsip_udp = {SIP_PORT}\nsip_tcp = {SIP_PORT}\n\
@@ -327,7 +327,7 @@ mod tests {
         let path = dir.path().join("demo");
         let first = Folder::open(&path, 3, false).expect("new");
         let fault = Folder::open(&path, 3, false).expect_err("in use");
-        assert!(fault.to_string().contains("another demonstration"));
+        assert!(fault.to_string().contains("another demo is"));
         drop(first);
         Folder::open(&path, 3, false).expect("free again");
     }

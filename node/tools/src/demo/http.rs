@@ -30,16 +30,16 @@ pub(super) struct Answer {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum AskError {
     /// The node cannot be reached or did not answer in time.
-    #[error("{0} does not answer: {1}")]
+    #[error("{0} is unreachable: {1}")]
     Unreachable(SocketAddr, String),
     /// The node refused.
     #[error("{}: {}", .1.code, .1.what)]
     Refused(u16, Problem),
     /// Rows of a table were refused.
-    #[error("{1} rows of {0} were refused")]
+    #[error("{1} rows of {0} were rejected")]
     Incomplete(String, u64),
     /// The response is not what our interface sends.
-    #[error("{0} answered what is not understood: {1}")]
+    #[error("unexpected response from {0}: {1}")]
     Strange(SocketAddr, String),
 }
 

@@ -117,7 +117,7 @@ impl Line {
             match timeout(REGISTER_PATIENCE, self.phone.register(EXPIRES_S)).await {
                 Ok(Ok(_)) => return true,
                 Ok(Err(error)) => {
-                    tracing::debug!(extension = self.spec.extension, %error, "not registered");
+                    tracing::debug!(extension = self.spec.extension, %error, "registration failed");
                 }
                 Err(_) => tracing::debug!(extension = self.spec.extension, "no answer"),
             }
@@ -138,7 +138,7 @@ impl Line {
                 true
             }
             Err(error) => {
-                tracing::debug!(extension = self.spec.extension, %error, "no socket");
+                tracing::debug!(extension = self.spec.extension, %error, "cannot open socket");
                 false
             }
         }

@@ -51,17 +51,16 @@ const WATCH: Duration = Duration::from_millis(500);
 /// The options of `strowgerd demo`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DemoOptions {
-    /// Folder of the demonstration, made when it is not there; unless given, strowger/demo in your
-    /// state folder (~/.local/state)
+    /// Demo directory, created if missing; defaults to strowger/demo in your state directory (~/.local/state)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Open no console
+    /// Do not open the console
     #[arg(long)]
     pub headless: bool,
-    /// Start over: remove what an earlier demonstration left in the folder
+    /// Delete the previous demo's data before starting
     #[arg(long)]
     pub fresh: bool,
-    /// Let no phones of the demonstration's own call
+    /// Disable simulated calls
     #[arg(long)]
     pub no_traffic: bool,
     /// Site file to apply instead of the sample
@@ -106,8 +105,8 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
     let home = named("HOME").filter(|folder| folder.is_absolute());
     let state = state.or_else(|| Some(home?.join(".local/state")));
     let Some(state) = state else {
-        let what = "this user has no home folder for the demonstration";
-        return Err(Fault::new(code::USAGE, what, "name a folder with --dir"));
+        let what = "this user has no home directory";
+        return Err(Fault::new(code::USAGE, what, "specify a directory with --dir"));
     };
     Ok(state.join("strowger/demo"))
 }
@@ -148,7 +147,7 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
     let (served, is_added) = tokio::join!(serving, adding);
     served?;
     if !is_added && let Err(why) = site.add_customers(exchange.first()).await {
-        screen::note(&format!("the customers of the sample are missing: {why}"));
+        screen::note(&format!("cannot load the sample customers: {why}"));
     }
     screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
     screen::note(&files_text(folder));
@@ -176,7 +175,7 @@ async fn watch(folder: &Folder, nodes: &mut Nodes) -> Result<(), Fault> {
         for number in nodes.departed() {
             let file = folder.node_file(number);
             screen::note(&format!(
-                "node {number} has ended; start it again with strowgerd run --config {}",
+                "node {number} exited; restart it with strowgerd run --config {}",
                 file.display()
             ));
         }
@@ -206,8 +205,8 @@ fn ready_line(folder: &Folder, urls: &[String], sip: &[SocketAddr]) -> String {
 /// The files that people need first, each with its purpose.
 fn files_text(folder: &Folder) -> String {
     format!(
-        "phones.csv   the password of each extension, for phones of yours: {}\n\
-         admin.token  lets commands in: export STROWGER_TOKEN_FILE={}",
+        "phones.csv   SIP passwords for your own phones: {}\n\
+         admin.token  API token for the CLI: export STROWGER_TOKEN_FILE={}",
         folder.phones_file().display(),
         folder.token_file().display()
     )
@@ -222,8 +221,8 @@ impl Stop {
     fn listen() -> Result<Self, Fault> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
-                let what = format!("cannot listen to signals: {error}");
-                Fault::new(code::START, what, "see what the system says")
+                let what = format!("cannot install signal handlers: {error}");
+                Fault::new(code::START, what, "fix the operating system error and retry")
             })
         };
         let signals = [

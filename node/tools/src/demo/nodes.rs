@@ -50,7 +50,7 @@ impl Nodes {
         }
         free_node(number)?;
         let failed = |error: std::io::Error| {
-            let next = "see what the system says";
+            let next = "fix the operating system error and retry";
             Fault::new(code::DEMO_NODE, error.to_string(), next).at(format!("node {number}"))
         };
         let words = private_file(&folder.start_log(number)).map_err(failed)?;
@@ -78,7 +78,7 @@ impl Nodes {
         for (number, child) in &mut self.children {
             if let Ok(Some(status)) = child.try_wait() {
                 let words = last_words(&folder.start_log(*number));
-                let what = format!("it ended with {status}: {words}");
+                let what = format!("the node exited with {status}: {words}");
                 let log = folder.node_folder(*number).join("log/strowgerd.log");
                 let next = format!("see {}", log.display());
                 let fault = Fault::new(code::DEMO_NODE, what, next);
@@ -166,8 +166,8 @@ fn free_udp(address: SocketAddr) -> Result<(), Fault> {
 }
 
 fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> Fault {
-    let what = format!("cannot use {protocol} {address} for the demonstration: {error}");
-    let next = "end what uses it, perhaps another demonstration on this machine";
+    let what = format!("cannot bind {protocol} {address} for the demo: {error}");
+    let next = "stop the process using it, possibly another demo on this host";
     Fault::new(code::BIND, what, next)
 }
 
@@ -232,7 +232,7 @@ fn last_words(path: &Path) -> String {
     let cut = text.len().saturating_sub(LAST_WORDS_MAX);
     let start = (cut..=text.len()).find(|at| text.is_char_boundary(*at));
     match start.and_then(|start| text.get(start..)) {
-        None | Some("") => "it said nothing".to_owned(),
+        None | Some("") => "no output".to_owned(),
         Some(words) => words.replace('\n', " | "),
     }
 }
@@ -245,7 +245,7 @@ pub fn note_pid(node_file: &Path) {
     if pid_file.is_file() {
         let pid = format!("{}\n", std::process::id());
         if let Err(fault) = write(&pid_file, pid.as_bytes(), 0o644) {
-            tracing::warn!(%fault, "the pid file was not renewed");
+            tracing::warn!(%fault, "cannot update the PID file");
         }
     }
 }

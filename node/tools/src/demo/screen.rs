@@ -25,7 +25,7 @@ pub(super) fn print(text: &str) -> Result<(), Fault> {
         .and_then(|()| out.flush())
         .map_err(|error| {
             let what = format!("cannot write to standard output: {error}");
-            Fault::new(code::START, what, "start it where its output can be read")
+            Fault::new(code::START, what, "run the demo with a writable stdout")
         })
 }
 
@@ -39,13 +39,13 @@ pub(super) fn note(text: &str) {
 pub(super) fn wanted(headless: bool) -> bool {
     let terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let reason = match (headless, terminal, console_program()) {
-        (true, ..) => "as asked",
-        (_, false, _) => "there is no terminal",
-        (_, _, None) => "there is no program strowger beside this one",
+        (true, ..) => "as requested",
+        (_, false, _) => "no terminal",
+        (_, _, None) => "strowger not found next to strowgerd",
         (false, true, Some(_)) => return true,
     };
     note(&format!(
-        "headless: {reason}; SIGTERM or Ctrl-C ends the demonstration"
+        "headless: {reason}; SIGTERM or Ctrl-C stops the demo"
     ));
     false
 }
@@ -77,15 +77,16 @@ fn guide_text<'a>(
     let numbers = site.queue_numbers().join(" or ");
     let menus = site.menu_numbers().into_iter();
     let menus: String = menus
-        .map(|number| format!("Call {number} for a menu.\n"))
+        .map(|number| format!("Call {number} for an IVR menu.\n"))
         .collect();
     format!(
-        "\nRegister a phone of your own at any service address:\n\
-         \x20 server    {server}, UDP or TCP (the others serve as well)\n\
-         \x20 user      {first} … {last} ({} extensions are free)\n\
-         \x20 password  beside the extension in {}\n\
-         Call {numbers} to stand in the queue, or another extension.\n{menus}\
-         Dial *11 to sign in as an agent, *12 to sign out, *13 to pause, *14 to be ready.\n\n",
+        "\n\
+         Register your own SIP phone with any service address:\n\
+         \x20 server    {server}, UDP or TCP\n\
+         \x20 user      {first} … {last} ({} extensions available)\n\
+         \x20 password  listed by extension in {}\n\
+         Call {numbers} to join the queue, or dial another extension.\n\
+         {menus}Agent feature codes: *11 sign in, *12 sign out, *13 Not ready, *14 Ready.\n\n",
         free.len(),
         folder.phones_file().display(),
     )
@@ -98,10 +99,10 @@ fn guide_text<'a>(
 /// `SW0109` when it cannot be started.
 pub(super) async fn console(folder: &Folder, urls: &[String]) -> Result<(), Fault> {
     let failed = |error: &dyn std::fmt::Display| {
-        let what = format!("the console does not start: {error}");
+        let what = format!("cannot start the console: {error}");
         Fault::new(code::START, what, "use --headless")
     };
-    let program = console_program().ok_or_else(|| failed(&"it is not there"))?;
+    let program = console_program().ok_or_else(|| failed(&"strowger not found"))?;
     let mut command = Command::new(program);
     command
         .arg("console")
@@ -111,7 +112,7 @@ pub(super) async fn console(folder: &Folder, urls: &[String]) -> Result<(), Faul
     let mut running = Running(child);
     let status = running.0.wait().await.map_err(|error| failed(&error))?;
     if !status.success() {
-        note(&format!("the console ended with {status}"));
+        note(&format!("the console exited with {status}"));
     }
     Ok(())
 }
@@ -151,7 +152,7 @@ mod tests {
             "1001 … 1010",
             "phones.csv",
             "Call 4008",
-            "Call 4000 for a menu",
+            "Call 4000 for an IVR menu",
             "*11",
         ] {
             assert!(text.contains(words), "{words} in {text}");

@@ -76,7 +76,7 @@ impl DemoSite {
     pub(super) fn load(path: &Path) -> Result<Self, Fault> {
         let file = path.display().to_string();
         let text = fs::read_to_string(path).map_err(|error| {
-            let next = "name a site file with --site";
+            let next = "specify a site file with --site";
             Fault::new(code::SITE_ATTACHMENT, error.to_string(), next).at(file.clone())
         })?;
         let folder = path.parent().unwrap_or(Path::new(""));
@@ -179,7 +179,7 @@ impl DemoSite {
             error => Fault::new(
                 code::DEMO_SITE,
                 error.to_string(),
-                "look into the nodes' logs",
+                "check the nodes' logs",
             ),
         };
         at_unless_placed(fault, &self.file)

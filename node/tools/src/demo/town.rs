@@ -67,7 +67,7 @@ impl Town {
         let opened = line::phone(&self.spec(String::new()), 0);
         let (phone, mut invites) = match opened {
             Ok(opened) => opened,
-            Err(error) => return screen::note(&format!("no customers call: {error}")),
+            Err(error) => return screen::note(&format!("cannot simulate customer calls: {error}")),
         };
         let town = Arc::new(self);
         let mut talks = JoinSet::new();

@@ -80,7 +80,7 @@ impl Traffic {
         let clerk = town.as_ref().map(|_| Clerk::new(apis, company));
         let cast = cast(site, phones, town.is_some());
         if cast.is_empty() || servers.is_empty() {
-            screen::note("no traffic: the site has no extensions 1011 to 1020");
+            screen::note("no simulated calls: extensions 1011 to 1020 are not configured");
         }
         let mut lines = JoinSet::new();
         for (at, (extension, role)) in cast.into_iter().enumerate() {
@@ -181,7 +181,7 @@ async fn live(spec: LineSpec, role: Role, clerk: Option<Clerk>) {
             Role::Agent(agent) => work(line, &agent, clerk).await,
             Role::Caller(numbers, colleagues) => call(line, &numbers, &colleagues).await,
         },
-        Err(error) => screen::note(&format!("extension {extension} stays silent: {error}")),
+        Err(error) => screen::note(&format!("cannot simulate extension {extension}: {error}")),
     }
 }
 
@@ -228,7 +228,7 @@ async fn call(mut line: Line, numbers: &[String], colleagues: &[String]) {
                 (_, _, Some(colleague)) => line.dial(colleague, some(TALK)).await,
                 (_, _, None) => Outcome::Unanswered(None),
             };
-            tracing::trace!(?outcome, "call over");
+            tracing::trace!(?outcome, "call ended");
             call_at = Instant::now() + some(PAUSE);
         }
         let until = clock.register_at.min(call_at.max(clock.soon()));

@@ -47,9 +47,9 @@ impl Check {
 impl fmt::Display for Check {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let outcome = match self.outcome {
-            Outcome::Fine => "fine",
+            Outcome::Fine => "ok",
             Outcome::Warning => "warning",
-            Outcome::Wrong => "wrong",
+            Outcome::Wrong => "failed",
         };
         write!(out, "{:<13} {outcome:<8} {}", self.name, self.detail)
     }
@@ -81,9 +81,8 @@ pub fn tell(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Fault> {
     if has_address {
         return Ok(());
     }
-    let what = format!("{own} is on no interface of this machine, so the node could not start");
-    let next = "name an address that it has: in [listen] address of the node file, or with \
-                --address for a new one";
+    let what = format!("{own} is not assigned to any local interface, so the node cannot start");
+    let next = "set a local address in [listen] address, or with --address for a new node file";
     Err(Fault::new(code::BIND, what, next))
 }
 
@@ -91,7 +90,7 @@ pub fn tell(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Fault> {
 pub fn tell_clock(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
         let off = clock_offset::off(offset_ms);
-        let detail = format!("{off} that of the cluster; set it right before the node starts");
+        let detail = format!("{off} the cluster's clock; correct it before starting the node");
         eprintln!("{}", Check::new("clock", Outcome::Wrong, detail));
     }
 }
@@ -102,11 +101,11 @@ pub fn is_here(own: IpAddr) -> bool {
 }
 
 fn address(own: IpAddr) -> Check {
-    const NAME: &str = "own address";
+    const NAME: &str = "IP address";
     match UdpSocket::bind((own, 0)) {
         Ok(_) => Check::new(NAME, Outcome::Fine, own.to_string()),
         Err(_) => {
-            let detail = format!("{own} is not on this machine");
+            let detail = format!("{own} is not a local address");
             Check::new(NAME, Outcome::Wrong, detail)
         }
     }
@@ -131,7 +130,7 @@ fn clock() -> Check {
             Check::new(NAME, Outcome::Warning, detail)
         }
         None => {
-            let detail = "nothing here tells whether it is synchronised; several nodes need that";
+            let detail = "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
             Check::new(NAME, Outcome::Warning, detail)
         }
     }
@@ -167,7 +166,7 @@ fn ports(config: &NodeConfig) -> Check {
         return Check::new(NAME, Outcome::Fine, detail);
     }
     let detail = format!(
-        "another program has {}; `ss -lnptu` names it",
+        "another process is using {}; find it with `ss -lnptu`",
         taken.join(", ")
     );
     Check::new(NAME, Outcome::Wrong, detail)
@@ -186,21 +185,21 @@ fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Chec
     }
     let is_loopback = config.listen.address.is_loopback();
     if !is_loopback && owner.is_some_and(|owner| !owner.is_root()) {
-        let detail = "the daemon's user has none of its own, so that service addresses cannot be moved; run it \
-                      as a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_BPF";
+        let detail = "the daemon's user has no capabilities, so service addresses cannot fail over; run it as \
+         a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_BPF";
         return Check::new(NAME, Outcome::Warning, detail);
     }
     if is_loopback || networks::may_move_addresses() {
-        return Check::new(NAME, Outcome::Fine, "service addresses can be moved");
+        return Check::new(NAME, Outcome::Fine, "service addresses can fail over");
     }
-    let detail = "service addresses cannot be moved; run the daemon as root or as a service";
+    let detail = "service addresses cannot fail over; run the daemon as root or as a service";
     Check::new(NAME, Outcome::Warning, detail)
 }
 
 fn files(unit: Option<&str>) -> Check {
     const NAME: &str = "open files";
     if let Some(limit) = unit.and_then(|unit| setting(unit, "LimitNOFILE")) {
-        return Check::new(NAME, Outcome::Fine, format!("the service may open {limit}"));
+        return Check::new(NAME, Outcome::Fine, format!("the service's limit is {limit}"));
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
     if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::FEW) {
@@ -214,9 +213,9 @@ fn disk(data: &Path) -> Check {
     const NAME: &str = "disk";
     let there = data.ancestors().find(|folder| folder.exists());
     let Some(Ok(room)) = there.map(Room::of) else {
-        return Check::new(NAME, Outcome::Warning, "its free room cannot be read");
+        return Check::new(NAME, Outcome::Warning, "cannot determine free space");
     };
-    let detail = format!("{} MB are free for {}", room.free >> 20, data.display());
+    let detail = format!("{} MB free for {}", room.free >> 20, data.display());
     let outcome = match room.judge(Disk::Fine) {
         Disk::Fine => Outcome::Fine,
         Disk::Low => Outcome::Warning,

@@ -15,7 +15,7 @@ use super::SetupOptions;
 const TEMPLATE: &str = include_str!("node.toml");
 
 /// The first lines of a new file.
-const HEAD: &str = "# The node file of this machine. The daemon reads it when it starts.\n\n";
+const HEAD: &str = "# Node file for this host. The daemon reads it at startup.\n\n";
 
 /// Column of the comments.
 const COMMENTS: usize = 29;
@@ -40,8 +40,8 @@ impl NodeFile {
         let path = &options.config;
         if path.exists() {
             if options.address.is_some() || options.data.is_some() {
-                let what = "the node file exists; --address and --data are for a new one";
-                let next = "change [listen] address and [node] data there";
+                let what = "the node file already exists; --address and --data apply only to a new one";
+                let next = "edit [listen] address and [node] data in the file";
                 return Err(Fault::new(code::USAGE, what, next).at(path.display().to_string()));
             }
             let config = NodeConfig::load(path)?;
@@ -83,7 +83,7 @@ impl NodeFile {
         if self.config.witness {
             return Ok(());
         }
-        let what = "the node file exists; --witness is for a new one";
+        let what = "the node file already exists; --witness applies only to a new one";
         Err(
             Fault::new(code::USAGE, what, "set witness = true in [node]")
                 .at(file.display().to_string()),
@@ -102,7 +102,7 @@ impl NodeFile {
         let written = std::fs::read_to_string(file)
             .and_then(|text| std::fs::write(file, set(&text, "id", &number.to_string())));
         written.map_err(|error| {
-            let next = format!("write id = {number} into [node]; this node has joined");
+            let next = format!("the node has joined; set id = {number} in [node] manually");
             Fault::new(code::NODE_FILE_UNREADABLE, error.to_string(), next)
                 .at(file.display().to_string())
         })?;
@@ -112,8 +112,8 @@ impl NodeFile {
 }
 
 pub(super) fn unwritable(path: &Path, error: &io::Error) -> Fault {
-    let next = "run this command as root, or name a file of yours with --config";
-    let what = format!("it cannot be written: {error}");
+    let next = "run this command as root, or specify a writable file with --config";
+    let what = format!("cannot write the node file: {error}");
     Fault::new(code::NODE_FILE_UNREADABLE, what, next).at(path.display().to_string())
 }
 
@@ -136,8 +136,8 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, Fault> {
     if let Some(folder) = &data {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         if files.any(|file| file.file_name() != "lost+found") {
-            let next = "name an empty folder, or one that does not exist yet";
-            let fault = Fault::new(code::DATA_FOLDER, "it holds other files", next);
+            let next = "specify an empty or new directory";
+            let fault = Fault::new(code::DATA_FOLDER, "the data directory contains unrelated files", next);
             return Err(fault.at(folder.display().to_string()));
         }
     }
@@ -199,14 +199,14 @@ fn own_address() -> Result<IpAddr, Fault> {
     match own[..] {
         [only] => Ok(only),
         [] => {
-            let what = "this machine has no IPv4 address in a network";
-            let next = "give it one, or name one with --address; 127.0.0.1 will do for a trial";
+            let what = "this host has no non-loopback IPv4 address";
+            let next = "assign one, or specify an address with --address; 127.0.0.1 works for testing";
             Err(Fault::new(code::USAGE, what, next))
         }
         [first, ..] if io::stdin().is_terminal() => ask(&list, usual_address().unwrap_or(first)),
         _ => {
-            let what = format!("this machine has several addresses: {list}");
-            let next = "name the one at which the other nodes reach it with --address";
+            let what = format!("this host has several addresses: {list}");
+            let next = "use --address to select the one that other nodes can reach";
             Err(Fault::new(code::USAGE, what, next))
         }
     }
@@ -221,16 +221,16 @@ fn usual_address() -> Option<IpAddr> {
 }
 
 fn ask(list: &str, usual: IpAddr) -> Result<IpAddr, Fault> {
-    eprintln!("This machine has the addresses {list}.");
-    eprint!("Which one do the other nodes reach? [{usual}] ");
+    eprintln!("This host has the addresses {list}.");
+    eprint!("Which one should other nodes connect to? [{usual}] ");
     let mut answer = String::new();
     // A broken terminal answers nothing, which means the usual address.
     let _ = io::stdin().lock().read_line(&mut answer);
     match answer.trim() {
         "" => Ok(usual),
         answer => answer.parse().map_err(|_| {
-            let what = format!("\"{answer}\" is no IP address");
-            Fault::new(code::USAGE, what, "repeat the command, or use --address")
+            let what = format!("invalid IP address \"{answer}\"");
+            Fault::new(code::USAGE, what, "retry, or use --address")
         }),
     }
 }

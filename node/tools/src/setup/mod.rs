@@ -27,16 +27,16 @@ const SYSTEMD: &str = "/run/systemd/system";
 /// The options of both commands.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SetupOptions {
-    /// Node file; written if it does not exist
+    /// Node file; created if missing
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
     config: PathBuf,
-    /// For a new node file: this machine's own address, if it has several
+    /// For a new node file: this host's IP address, if it has several
     #[arg(long, value_name = "ADDRESS")]
     address: Option<IpAddr>,
-    /// For a new node file: folder of the store
+    /// For a new node file: the data directory
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// System user who runs the daemon: gets the data folder and the log
+    /// System user that runs the daemon and owns the data directory and log
     #[arg(long, value_name = "USER")]
     user: Option<String>,
 }

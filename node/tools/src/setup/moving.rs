@@ -15,17 +15,17 @@ use super::{checks, is_service, next_command};
 /// The options of `strowgerd move`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct MoveOptions {
-    /// Node file, whose node must not run
+    /// Node file; the node must be stopped
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
     config: PathBuf,
-    /// Old and new address of each machine of the exchange
+    /// Old and new IP address of every node in the cluster
     #[arg(value_name = "OLD=NEW", required = true, value_parser = pair)]
     moved: Vec<(IpAddr, IpAddr)>,
 }
 
 fn pair(text: &str) -> Result<(IpAddr, IpAddr), String> {
     let pair = config::moved_pair(text);
-    pair.ok_or_else(|| "write such as 192.0.2.11=198.51.100.11".to_owned())
+    pair.ok_or_else(|| "expected OLD=NEW, such as 192.0.2.11=198.51.100.11".to_owned())
 }
 
 /// The new addresses by the old ones. No address stands in two pairs: nodes look for a machine at the
@@ -34,8 +34,8 @@ fn by_old(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, Fault>
     for (place, (old, new)) in pairs.iter().enumerate() {
         let mut earlier = pairs.iter().take(place).flat_map(|(old, new)| [old, new]);
         if let Some(twice) = earlier.find(|one| [old, new].contains(one)) {
-            let what = format!("{twice} stands in two pairs");
-            let next = "write one pair for each machine, and give none the old address of another";
+            let what = format!("{twice} appears in two pairs");
+            let next = "specify one pair per node, and do not reuse another node's old address";
             return Err(Fault::new(code::USAGE, what, next));
         }
     }
@@ -69,8 +69,8 @@ fn with_earlier(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> BTreeM
 /// A warning if this machine does not have its new address.
 fn absence(own: IpAddr) -> Option<String> {
     let warning = format!(
-        "warning: {own} is not on this machine, and its node does not start without it; if it is \
-         wrong, repeat the command with the right one"
+        "warning: {own} is not a local address, and the node cannot start without it; if it is \
+         wrong, rerun with the correct address"
     );
     (!checks::is_here(own)).then_some(warning)
 }
@@ -87,8 +87,8 @@ pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
     let moved = by_old(&options.moved)?;
     let Some(own) = new_address(&before, &moved) else {
         let known = before.listen.address;
-        let what = format!("{known}, the address of this node, is none of the old ones");
-        let next = "write OLD=NEW for each machine of the exchange, also for one that stays";
+        let what = format!("this node's address, {known}, is not among the old addresses");
+        let next = "specify OLD=NEW for every node, including those whose address is unchanged";
         return Err(Fault::new(code::USAGE, what, next).at(place));
     };
     let moved = with_earlier(&before, &moved);
@@ -99,9 +99,9 @@ pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
     let after = NodeConfig::parse(path, &text, std::env::vars()).ok();
     let after = after.filter(|after| (&after.moved, after.listen.address) == (&moved, own));
     let Some(after) = after else {
-        let address = format!("address = \"{own}\" into [listen]");
-        let next = format!("write {address}, and moved = {pairs} into [node]");
-        let what = "its lines cannot be changed by this command";
+        let address = format!("address = \"{own}\" in [listen]");
+        let next = format!("set {address}, and moved = {pairs} in [node]");
+        let what = "cannot edit the node file automatically";
         return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place));
     };
     std::fs::write(path, text).map_err(|error| unwritable(path, &error))?;
@@ -210,7 +210,7 @@ mod tests {
     fn a_new_address_that_the_machine_lacks_is_told() {
         assert_eq!(absence([127, 0, 0, 1].into()), None);
         let warning = absence([203, 0, 113, 7].into()).expect("it is of another machine");
-        assert!(warning.contains("203.0.113.7 is not on this"), "{warning}");
+        assert!(warning.contains("203.0.113.7 is not a local"), "{warning}");
     }
 
     #[test]

@@ -114,7 +114,7 @@ fn timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
 
 fn secret(seal: &SealKey, key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, String> {
     let plain = seal.open_secret(key, sealed);
-    let plain = plain.ok_or("the key does not decrypt it, so it is another cluster's key")?;
+    let plain = plain.ok_or("decryption failed: the key belongs to another cluster")?;
     let hashes: Hashes = upgrade::<cluster::Hashes, _>(&plain)?;
     Ok(seal.seal_secret(key, &encode(&hashes)))
 }

@@ -26,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const SERVERS_MAX: usize = 16;
 /// Addresses of a server that are used.
 const ADDRESSES_MAX: usize = 8;
-const NO_ADDRESS: &str = "the name has no address";
+const NO_ADDRESS: &str = "no A or AAAA record";
 
 /// The servers of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +135,7 @@ pub(super) async fn look_up(
         }
     }
     if takes_none {
-        return Err("its SRV records say that it takes no calls".to_owned());
+        return Err("its SRV records mark the service as unavailable".to_owned());
     }
     // Where no record and no URI names another (RFC 3261 §19.1.2).
     let is_secure = host.protocol.is_some_and(Protocol::is_secure);
@@ -228,7 +228,7 @@ async fn servers(
     list.retain(|server| !server.addresses.is_empty());
     if list.is_empty() {
         let why = trouble.unwrap_or_default();
-        return Err(format!("of the servers that its SRV records name, {why}"));
+        return Err(format!("cannot resolve the SRV targets: {why}"));
     }
     let servers = Servers {
         protocol,
@@ -288,12 +288,12 @@ fn complete(name: &str) -> String {
 
 fn words(why: &NetError) -> String {
     match why {
-        _ if why.is_nx_domain() => "there is no such name".to_owned(),
+        _ if why.is_nx_domain() => "no such domain (NXDOMAIN)".to_owned(),
         _ if why.is_no_records_found() => NO_ADDRESS.to_owned(),
         NetError::Timeout | NetError::NoConnections | NetError::Io(_) => {
-            "no name server answers".to_owned()
+            "no DNS server is reachable".to_owned()
         }
-        NetError::Dns(DnsError::ResponseCode(code)) => format!("the name server says: {code}"),
-        _ => format!("the name server fails: {why}"),
+        NetError::Dns(DnsError::ResponseCode(code)) => format!("the DNS server returned: {code}"),
+        _ => format!("DNS error: {why}"),
     }
 }

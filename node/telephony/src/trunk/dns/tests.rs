@@ -71,10 +71,10 @@ async fn port_and_transport_decide_which_records_count() {
         ("sip:a.carrier.test;transport=tls", "TLS 192.0.2.1:5061"),
         (
             "sip:closed.test",
-            "its SRV records say that it takes no calls",
+            "its SRV records mark the service as unavailable",
         ),
-        ("sip:nowhere.test", "there is no such name"),
-        ("sip:_sip._udp.carrier.test:5060", "the name has no address"),
+        ("sip:nowhere.test", "no such domain (NXDOMAIN)"),
+        ("sip:_sip._udp.carrier.test:5060", "no A or AAAA record"),
     ] {
         let servers = look_up(&server, asked, None).await;
         let servers = servers.map(|found| found.servers);
@@ -135,7 +135,7 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     server.be_broken(true);
     let why = look_up(&server, "sip:carrier.test", Some(&known)).await;
     let why = why.map(|_| ()).expect_err("nothing can be said");
-    assert!(why.starts_with("the name server says"), "{why}");
+    assert!(why.starts_with("the DNS server returned"), "{why}");
     server.be_broken(false);
     // Of two servers one has lost its address records, and the other has moved.
     server.forget();
@@ -169,7 +169,7 @@ async fn a_host_is_called_over_the_families_that_we_have() {
     let found = found.expect("it is there");
     assert!(found.servers.in_turn(0).iter().all(SocketAddr::is_ipv6));
     let why = callable(found, V4).map(|_| ()).expect_err("only IPv6");
-    assert!(why.starts_with("it has IPv6 addresses only"), "{why}");
+    assert!(why.starts_with("the host has only IPv6 addresses"), "{why}");
 }
 
 #[tokio::test]
