@@ -366,7 +366,7 @@ impl CallState {
         // Before this node has seen the row it does not know the epoch to propose under.
         let Some(epoch) = self.epoch else { return };
         if self.outbox.len() > limits::OUTBOX_MAX {
-            warn!(call = %self.call, "more happens to the call than can be committed");
+            warn!(call = %self.call, "call outbox overflow: dropping uncommitted observations");
             self.outbox.truncate(limits::OUTBOX_MAX);
         }
         // If the outcome of the last proposal is unknown, repeat it under the same id: it is
@@ -593,7 +593,7 @@ impl CallState {
                 let since = *self.resuming_since.get_or_insert_with(Instant::now);
                 let patient = since.elapsed() < limits::RESUME_MAX;
                 if since.elapsed() > limits::RESUME_GIVEN_UP {
-                    warn!(call = %self.call, %leg, "a leg cannot be taken up here");
+                    warn!(call = %self.call, %leg, "cannot resume leg on this node");
                     self.never_began(leg, Cause::FAILURE);
                     return true;
                 }

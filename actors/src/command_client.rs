@@ -11,16 +11,16 @@ use strowger_core::state::engine::machine::{decode_reply, encode_command};
 #[non_exhaustive]
 pub enum CommandError {
     /// No majority could be reached; the command was not taken.
-    #[error("no majority of the nodes can be reached")]
+    #[error("no quorum")]
     NoQuorum,
     /// The deadline passed; the command may or may not have been taken.
-    #[error("the outcome is not known yet")]
+    #[error("timed out; the command may still be applied")]
     Unknown(RequestId),
     /// The command was proposed again so late that its outcome is not stored any more.
-    #[error("the outcome is not known any more")]
+    #[error("the command's result is no longer available")]
     Forgotten,
     /// A newer version wrote the reply.
-    #[error("the reply cannot be read")]
+    #[error("cannot decode the reply")]
     Unreadable,
 }
 

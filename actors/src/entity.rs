@@ -173,7 +173,7 @@ impl<E: Entity> Actor for EntityActor<E> {
         match message {
             Message::Wake => {}
             Message::Hint(hint) => entity.hint(hint),
-            Message::JobFailed => return Err("a job has panicked".into()),
+            Message::JobFailed => return Err("job panicked".into()),
             Message::Crash => inject_panic(),
         }
         let is_placed = self.context.hosts(&self.context.state.read(), &self.id);

@@ -58,7 +58,7 @@ impl ActorHost {
                 // It may have been placed here again meanwhile.
                 return wakes.send(id.into_wake());
             }
-            tracing::error!(kind = id.kind(), id = id.name(), "an actor has crashed");
+            tracing::error!(kind = id.kind(), id = id.name(), "actor crashed");
             let mut recorded = recorded.lock();
             let history = recorded.entry(id.clone()).or_default();
             let backoff = history.crashes.record(&format!("{}-actor", id.kind()));

@@ -132,7 +132,7 @@ impl ClusterDuties {
         };
         match self.commands.propose(&command, PROPOSE).await {
             Ok(Reply::Done) => info!(node = %self.node, incarnation, "this node is up"),
-            Ok(other) => warn!(?other, "this node may not come up"),
+            Ok(other) => warn!(?other, "node-up command rejected"),
             Err(why) => debug!(%why, "this node is not up yet"),
         }
     }
@@ -204,9 +204,9 @@ impl ClusterDuties {
             .propose(&Command::Raise { level }, PROPOSE)
             .await
         {
-            Ok(Reply::Done) => info!(level, "every node reads this feature level: it is in force"),
-            Ok(other) => warn!(?other, level, "the feature level is not raised"),
-            Err(why) => debug!(%why, level, "the feature level is not raised yet"),
+            Ok(Reply::Done) => info!(level, "feature level activated: all nodes support it"),
+            Ok(other) => warn!(?other, level, "feature level upgrade rejected"),
+            Err(why) => debug!(%why, level, "feature level upgrade not committed yet"),
         }
     }
 
@@ -236,7 +236,7 @@ impl ClusterDuties {
                 }
             }
             if let Err(why) = self.commands.propose(&Command::Tick, PROPOSE).await {
-                debug!(%why, "no tick");
+                debug!(%why, "failed to commit tick");
             }
             tokio::time::sleep(TICK_PAUSE).await;
         }
@@ -288,7 +288,7 @@ impl ClusterDuties {
                     hash: row.hash,
                 };
                 if let Err(why) = self.commands.propose(&command, PROPOSE).await {
-                    debug!(%why, "the hash is not told yet");
+                    debug!(%why, "state hash not reported yet");
                 }
                 continue;
             }
@@ -300,7 +300,7 @@ impl ClusterDuties {
                 && applied > row.last
                 && let Err(why) = self.commands.propose(&Command::Compare, PROPOSE).await
             {
-                debug!(%why, "no comparison of hashes");
+                debug!(%why, "failed to start state hash comparison");
             }
         }
     }

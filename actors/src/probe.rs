@@ -255,7 +255,7 @@ async fn run(
         if let Some(command) = command
             && let Err(why) = context.commands.propose(&command, limits::PROPOSE).await
         {
-            tracing::debug!(%why, "a probe result is not committed; the next probe repeats it");
+            tracing::debug!(%why, "probe result not committed; retrying with the next probe");
         }
     }
 }
@@ -302,7 +302,7 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
         }
         wakes = tokio::select! {
             biased;
-            () = failed.notified() => std::panic::resume_unwind(Box::new("a probe has panicked")),
+            () = failed.notified() => std::panic::resume_unwind(Box::new("probe panicked")),
             wakes = reader.next() => wakes,
         };
     }

@@ -49,7 +49,7 @@ impl Withdrawal {
                 Ok(_) | Err(_) => return None,
             }
         };
-        info!(%call, "a caller was refused before his call was known");
+        info!(%call, "withdrawing a call that was rejected before it was committed");
         let ended = [outbox::Noted::now(Observation::LegEnded {
             leg,
             sip_call_id: String::new(),

@@ -140,7 +140,7 @@ minted_id!(
 minted_id!(
     CdrId,
     "cdr_",
-    "a record id such as cdr_0000000001A42",
+    "a CDR id such as cdr_0000000001A42",
     "A call detail record."
 );
 minted_id!(
@@ -152,34 +152,34 @@ minted_id!(
 minted_id!(
     TokenId,
     "tok_",
-    "a token's id such as tok_0000000001A44",
+    "a token id such as tok_0000000001A44",
     "An access token of the HTTP interface."
 );
 
 minted_id!(
     RecordingId,
     "rec_",
-    "a recording's id such as rec_0000000001A45",
+    "a recording id such as rec_0000000001A45",
     "The recording of a call, or a message or greeting in a mailbox."
 );
 minted_id!(
     CaseId,
     "case_",
-    "a case's id such as case_0000000001A46",
+    "a case id such as case_0000000001A46",
     "A case: something that a customer waits for, such as the answer to a complaint."
 );
 
 minted_id!(
     TaskId,
     "task_",
-    "a task's id such as task_0000000001A46",
+    "a task id such as task_0000000001A46",
     "A call that agents have to make for a campaign."
 );
 
 minted_id!(
     ErasureId,
     "erasure_",
-    "an erasure's id such as erasure_0000000001A46",
+    "an erasure id such as erasure_0000000001A46",
     "The wish that everything about a person goes."
 );
 
@@ -419,7 +419,7 @@ impl FromStr for Mac {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || ParseIdError {
             text: text.to_owned(),
-            wanted: "the MAC address of a phone such as 00:15:65:12:34:56",
+            wanted: "a MAC address such as 00:15:65:12:34:56",
         };
         let mut digits = text.chars().filter(|one| !matches!(one, ':' | '-' | '.'));
         let mut digit = || digits.next()?.to_digit(16);

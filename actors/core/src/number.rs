@@ -49,7 +49,7 @@ impl fmt::Debug for E164 {
 
 /// Why a text is not a number with a country code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a number such as +861062345678")]
+#[error("`{0}` is not an E.164 number such as +861062345678")]
 pub struct ParseNumberError(pub String);
 
 impl FromStr for E164 {

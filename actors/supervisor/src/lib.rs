@@ -153,7 +153,7 @@ pub fn spawn_thread(name: &'static str, work: impl FnMut() + Send + 'static) {
         let (finished, outcome) = oneshot::channel();
         let run = move || drop(finished.send(catch_unwind(AssertUnwindSafe(&mut *work))));
         if let Err(why) = std::thread::Builder::new().name(name.to_owned()).spawn(run) {
-            tracing::error!(name, %why, "a thread cannot be started");
+            tracing::error!(name, %why, "cannot spawn thread");
             resume_unwind(Box::new(why));
         }
         if let Ok(Err(panic)) = outcome.await {

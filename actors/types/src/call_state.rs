@@ -2,35 +2,34 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The state of a call, as lists name it.
+/// The state of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "api", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CallState {
-    /// Phones of the dialled party ring.
+    /// The called party is ringing.
     Ringing,
-    /// Phones ring for a party that was passed on.
+    /// The transfer target is ringing.
     Transferring,
-    /// It waits in a queue.
+    /// Waiting in a queue.
     Queued,
-    /// It rings at an agent.
+    /// Offered to an agent.
     Offered,
-    /// Two parties talk.
+    /// Two parties are connected.
     Bridged,
-    /// One of two parties holds the other.
+    /// One party is on hold.
     Held,
-    /// The caller is being told something.
+    /// An announcement is playing.
     Announcing,
-    /// The exchange calls the party that is to call: the customer of a callback, or the extension
-    /// for which a program dials.
+    /// Originating the first leg: the customer of a callback, or the extension of a click-to-dial call.
     Dialling,
-    /// It is over; far ends are being told.
+    /// Ended; the remaining legs are being released.
     Clearing,
-    /// A party hears music at a parking place until somebody dials that place.
+    /// Waiting in a parking slot with music on hold.
     Parked,
-    /// Several parties talk, or are in a conference room.
+    /// In an ad hoc conference or a conference room.
     Conference,
-    /// The caller is in a menu or flow.
+    /// The caller is in an IVR menu or flow.
     Menu,
 }
 

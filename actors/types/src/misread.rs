@@ -20,14 +20,14 @@ pub fn told(text: &str, offset: Option<usize>, message: &str) -> String {
     if message == "duplicate key" {
         return match key.starts_with('[') {
             true => format!(
-                "{key} is there twice: write the new lines below the first one, without this heading"
+                "duplicate table {key}: move its keys to the first one and remove this header"
             ),
-            false => format!("`{key}` is there twice in the same part: keep one of them"),
+            false => format!("duplicate key `{key}`: remove one of them"),
         };
     }
     let value = value.trim_start_matches([' ', '[', '{']);
     if value.starts_with(CURLY) {
-        return format!("the quotes behind `{key}` are curly: write straight ones, such as \"…\"");
+        return format!("the value of `{key}` has curly quotes: use straight quotes, as in \"…\"");
     }
     message
 }
@@ -40,9 +40,9 @@ mod tests {
     fn doubled_names_and_curly_quotes_are_told() {
         let text = "[tenant]\nname = \"a\"\nname = \"b\"\n[tenant]\ncity = „Köln“\n";
         for (place, message, wanted) in [
-            ("name = \"b\"", "duplicate key", "`name` is there twice"),
-            ("tenant]\ncity", "duplicate key", "[tenant] is there twice"),
-            ("„Köln", "string values must be quoted", "straight ones"),
+            ("name = \"b\"", "duplicate key", "duplicate key `name`"),
+            ("tenant]\ncity", "duplicate key", "duplicate table [tenant]"),
+            ("„Köln", "string values must be quoted", "straight quotes"),
             ("name = \"a\"", "something\nelse", "something, else"),
         ] {
             let told = told(text, text.find(place), message);

@@ -37,7 +37,7 @@ impl SkillRule {
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > limits::SKILL_RULE_BYTES {
             return Err(format!(
-                "it is longer than {} bytes",
+                "longer than {} bytes",
                 limits::SKILL_RULE_BYTES
             ));
         }
@@ -52,7 +52,7 @@ impl SkillRule {
         let rule = reader.either()?;
         match reader.words.first() {
             None => Ok(rule),
-            Some(word) => Err(format!("nothing is expected at {word}")),
+            Some(word) => Err(format!("unexpected {word}")),
         }
     }
 
@@ -144,7 +144,7 @@ fn words(text: &str) -> Result<Vec<Word>, String> {
                 let length = name.len();
                 (Word::Name(name), length)
             }
-            _ => return Err(format!("\"{first}\" has no meaning in it")),
+            _ => return Err(format!("unexpected character \"{first}\"")),
         };
         words.push(word);
         rest = rest.get(length..).unwrap_or_default().trim_start();
@@ -198,27 +198,27 @@ impl Reader<'_> {
         if self.take(&Word::Open) {
             self.depth += 1;
             if self.depth > limits::SKILL_RULE_DEPTH {
-                return Err(String::from("its brackets are too deep"));
+                return Err(String::from("parentheses are nested too deeply"));
             }
             let rule = self.either()?;
             self.depth -= 1;
             return if self.take(&Word::Close) {
                 Ok(rule)
             } else {
-                Err(String::from("a \")\" is missing"))
+                Err(String::from("missing \")\""))
             };
         }
         let Some(skill) = self.name() else {
             return Err(match self.words.first() {
-                Some(word) => format!("a skill is expected at {word}"),
-                None => String::from("a skill is missing at its end"),
+                Some(word) => format!("expected a skill, found {word}"),
+                None => String::from("expected a skill at the end"),
             });
         };
         let level = if self.take(&Word::AtLeast) {
             let level = self.name().and_then(|level| level.parse().ok());
             level
                 .filter(|level| (1..=LEVEL_MAX).contains(level))
-                .ok_or_else(|| format!("the level of {skill} is not 1 to {LEVEL_MAX}"))?
+                .ok_or_else(|| format!("the level of {skill} must be 1 to {LEVEL_MAX}"))?
         } else {
             1
         };

@@ -125,19 +125,19 @@ impl Bar {
     /// The next step for an operator.
     pub fn next(&self) -> &'static str {
         match self {
-            Self::NotHere => "give a machine this address, or take it out of the site",
+            Self::NotHere => "assign this address to a host, or remove it from the site file",
             Self::NoNetwork => {
-                "correct the address in the site, or give the node an address in its network"
+                "correct the address in the site file, or give the node an address in that subnet"
             }
-            Self::LinkDown => "plug in the cable, or set the interface up",
+            Self::LinkDown => "check the cable, or bring the interface up",
             Self::NoRights => {
                 "run the daemon as root, or with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW in its unit"
             }
-            Self::PortTaken => "end the other program, or give it another port",
+            Self::PortTaken => "stop the other process, or move it to another port",
             Self::Answers(_) => {
-                "choose an address that no machine has, or take it from that machine"
+                "choose an unused address, or remove it from the other host"
             }
-            Self::Refused => "see SW0107 in the log of that node",
+            Self::Refused => "see SW0107 in that node's log",
         }
     }
 }

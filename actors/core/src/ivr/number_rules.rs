@@ -84,12 +84,12 @@ impl<'t> NumberRules<'t> {
             }
             if rules.starts_with('%') {
                 let Some((name, rest)) = rules.split_once(':') else {
-                    let what = "a colon is missing behind the name of these rules";
+                    let what = "expected a colon after the rule set name";
                     return Err(mistake(what.to_owned()));
                 };
                 let name = name.trim_start_matches('%').trim_end();
                 if sets.insert(name, Set::default()).is_some() {
-                    return Err(mistake(format!("`%{name}` is there twice")));
+                    return Err(mistake(format!("duplicate rule set `%{name}`")));
                 }
                 (present, rules) = (Some(name), rest);
             }
@@ -98,7 +98,7 @@ impl<'t> NumberRules<'t> {
                     continue;
                 }
                 let Some(name) = present else {
-                    let what = "write a name such as `%number:` before the first rule";
+                    let what = "expected a rule set name such as `%number:` before the first rule";
                     return Err(mistake(what.to_owned()));
                 };
                 let set = sets.entry(name).or_default();
@@ -113,7 +113,7 @@ impl<'t> NumberRules<'t> {
         });
         match unknown {
             Some((line, name)) => {
-                let what = format!("there are no rules `%{name}`");
+                let what = format!("unknown rule set `%{name}`");
                 Err(Mistake { line, what })
             }
             None => Ok(Self { sets }),
@@ -193,7 +193,7 @@ impl<'t> Set<'t> {
                 };
                 if let Some(last) = last.filter(|last| base <= *last) {
                     return Err(format!(
-                        "the rule for {base} has to stand before that for {last}"
+                        "the rule for {base} must come before the rule for {last}"
                     ));
                 }
                 self.rules.push(Rule {
@@ -249,10 +249,10 @@ fn parts<'t>(text: &'t str, own: &'t str) -> Result<Vec<Part<'t>>, String> {
             Some((of, name.trim().trim_start_matches('%'), after))
         });
         let Some((of, name, after)) = number else {
-            return Err(format!("`{}` has no end", from.trim()));
+            return Err(format!("unclosed `{}`", from.trim()));
         };
         if of == Of::Whole && name.is_empty() {
-            return Err("`==` says the same number for ever; name other rules in it".to_owned());
+            return Err("`==` causes infinite recursion; name another rule set in it".to_owned());
         }
         parts.push(Part::Number(of, if name.is_empty() { own } else { name }));
         rest = after;
@@ -436,14 +436,14 @@ mod tests {
     fn mistakes_are_told_with_their_line() {
         for (rules, line, words) in [
             ("0: zero;", 1, "before the first rule"),
-            ("%number", 1, "a colon is missing"),
-            ("%number: 0;\n%number: 1;", 2, "there twice"),
+            ("%number", 1, "expected a colon"),
+            ("%number: 0;\n%number: 1;", 2, "duplicate rule set"),
             ("%number:\n0: zero;\nten: ten;", 3, "`ten` is not a number"),
-            ("%number: 5: a; 4: b;", 1, "before that for 5"),
-            ("%number:\n10: ten[ >>;", 2, "has no end"),
-            ("%number: 10: ten >%ones;", 1, "has no end"),
-            ("%number: 0: ==;", 1, "for ever"),
-            ("%number:\n\n0: =%ones=;", 3, "no rules `%ones`"),
+            ("%number: 5: a; 4: b;", 1, "before the rule for 5"),
+            ("%number:\n10: ten[ >>;", 2, "unclosed"),
+            ("%number: 10: ten >%ones;", 1, "unclosed"),
+            ("%number: 0: ==;", 1, "infinite recursion"),
+            ("%number:\n\n0: =%ones=;", 3, "unknown rule set `%ones`"),
         ] {
             let mistake = NumberRules::parse(rules).expect_err(rules);
             assert_eq!(mistake.line, line, "{mistake}");

@@ -44,7 +44,7 @@ impl fmt::Display for Payer {
 
 /// Why a text names nobody who pays for calls.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is none of extension:NUMBER, client:NAME and trunk:NAME")]
+#[error("invalid value `{0}`: use extension:NUMBER, client:NAME or trunk:NAME")]
 pub struct ParsePayerError(pub String);
 
 impl FromStr for Payer {

@@ -136,7 +136,7 @@ fn built_in() -> &'static [ValueSpec] {
                 "recency",
                 "Last purchase",
                 ValueForm::Date,
-                ("last_purchase", "the day of the newest purchase"),
+                ("last_purchase", "the date of the latest purchase"),
             ),
             value(
                 "frequency",
@@ -150,7 +150,7 @@ fn built_in() -> &'static [ValueSpec] {
                 ValueForm::Number,
                 (
                     "sum(purchase.price)",
-                    "519 after purchases for 499 and for 20",
+                    "519 after purchases of 499 and 20",
                 ),
             ),
         ]

@@ -691,6 +691,9 @@ pub enum Reply {
 }
 
 /// Why a command was refused.
+///
+/// `apply` stores the `Display` text in rows, events and replies, so it must not change. To reword it for users, edit
+/// `node/api/src/wording.txt`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The bytes are not a command this version knows.

@@ -114,8 +114,8 @@ impl<'n> Check<'n> {
             Value::Text(text) if text.is_empty() => {
                 self.fault(
                     at,
-                    "nothing is the same as an empty text",
-                    "write `is missing`",
+                    "an empty string never matches",
+                    "use `is missing`",
                 );
                 None
             }
@@ -133,7 +133,7 @@ impl<'n> Check<'n> {
         let next = self.instead(name);
         let what = match &self.kind {
             Some(kind) => format!("`{kind}` has no field `{name}`"),
-            None => format!("there is no field `{name}`"),
+            None => format!("unknown field `{name}`"),
         };
         self.fault(at, what, next);
         None
@@ -148,11 +148,11 @@ impl<'n> Check<'n> {
             }
         };
         if self.fields.values().any(is_choice) {
-            return format!("write \"{name}\" in double quotes");
+            return format!("put \"{name}\" in double quotes");
         }
         let outside = self.names.fields(None).unwrap_or_default();
         if self.kind.is_some() && outside.contains_key(name) {
-            let next = "the customer has it: write this condition outside of the brackets";
+            let next = "it is a customer field: move this condition outside the parentheses";
             return String::from(next);
         }
         let kinds = self.names.kinds();
@@ -161,7 +161,7 @@ impl<'n> Check<'n> {
             return if kind == name {
                 format!("count these records: `count({name})`")
             } else {
-                format!("write `sum({name})`, `first({name})` or `last({name})`")
+                format!("use `sum({name})`, `first({name})` or `last({name})`")
             };
         }
         let known = self.fields.keys().map(String::as_str);
@@ -171,7 +171,7 @@ impl<'n> Check<'n> {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
                 let known = cut(&known.collect::<Vec<_>>().join(", "));
-                format!("write \"{name}\" if it is a text; the fields are {known}")
+                format!("write \"{name}\" for a string; available fields: {known}")
             }
         }
     }
@@ -184,15 +184,15 @@ impl<'n> Check<'n> {
         let shown = short(part);
         let next = match &is {
             _ if matches!(part.expr, Expr::Known(_)) => {
-                format!("write the whole comparison: `… == {shown}`")
+                format!("write the full comparison: `… == {shown}`")
             }
             Type::YesNo | Type::Number => format!("compare it: `{shown} > 0`"),
             Type::Text | Type::Choice(_) => format!("compare it: `{shown} == \"…\"`"),
-            Type::Texts => format!("write `{shown} contains \"…\"`"),
+            Type::Texts => format!("use `{shown} contains \"…\"`"),
             Type::Date => format!("compare it: `days_since({shown}) > 30`"),
             Type::Span => format!("compare it: `{shown} > 30 days`"),
         };
-        let what = format!("`{shown}` is {}, and a condition is needed here", noun(&is));
+        let what = format!("expected a condition, but `{shown}` is {}", noun(&is));
         self.fault(part.at, what, next);
     }
 
@@ -204,8 +204,8 @@ impl<'n> Check<'n> {
                 (Expr::Known(_), Some(Comparison { left, right, .. })) => {
                     let (left, right) = (short(left), short(right));
                     let shown = short(part);
-                    let next = format!("write `{left} in [{right}, {shown}]`");
-                    self.fault(part.at, format!("`{shown}` alone is no condition"), next);
+                    let next = format!("use `{left} in [{right}, {shown}]`");
+                    self.fault(part.at, format!("`{shown}` is not a condition"), next);
                 }
                 _ => self.condition(part),
             }
@@ -235,11 +235,11 @@ impl<'n> Check<'n> {
                     };
                     if let Some(is) = is.filter(|_| !is_text) {
                         let what = format!(
-                            "`{}` is {}, and `{test}` compares texts",
+                            "`{}` is {}, but `{test}` compares strings",
                             short(part),
                             noun(&is)
                         );
-                        self.fault(part.at, what, "use `==`, `<` or `>`, or a text");
+                        self.fault(part.at, what, "use a string, or compare with `==`, `<` or `>`");
                     }
                 }
             }
@@ -251,8 +251,8 @@ impl<'n> Check<'n> {
         for (part, is) in [left, right] {
             if is == Some(&Type::Texts) {
                 let shown = short(part);
-                let next = format!("write `{shown} contains \"…\"`");
-                return self.fault(part.at, format!("`{shown}` has several texts"), next);
+                let next = format!("use `{shown} contains \"…\"`");
+                return self.fault(part.at, format!("`{shown}` is a list"), next);
             }
         }
         self.alike(left, right);
@@ -271,11 +271,11 @@ impl<'n> Check<'n> {
             let next = match nearest(text, known.clone()) {
                 Some(near) => format!("did you mean {}?", quoted(near)),
                 None => format!(
-                    "it is one of {}",
+                    "valid values: {}",
                     known.map(quoted).collect::<Vec<_>>().join(", ")
                 ),
             };
-            let what = format!("`{}` never is {}", short(part), quoted(text));
+            let what = format!("`{}` can never be {}", short(part), quoted(text));
             self.fault(other.at, what, next);
         }
     }
@@ -290,10 +290,10 @@ impl<'n> Check<'n> {
         }
         let next = advice((left, of_left), (right, of_right));
         let next = next.or_else(|| advice((right, of_right), (left, of_left)));
-        let next = next.unwrap_or_else(|| String::from("use values of one type"));
+        let next = next.unwrap_or_else(|| String::from("use values of the same type"));
         let (of_left, of_right) = (noun(of_left), noun(of_right));
         let what = format!(
-            "`{}` is {of_left}, and `{}` is {of_right}",
+            "`{}` is {of_left}, but `{}` is {of_right}",
             short(left),
             short(right)
         );
@@ -316,13 +316,13 @@ impl<'n> Check<'n> {
             if so_far.is_none() {
                 let next = match (&left, &right) {
                     (Type::Date, Type::Number) if matches!(part.expr, Expr::Known(_)) => {
-                        format!("write the unit too: `{} days`", short(part))
+                        format!("add a unit: `{} days`", short(part))
                     }
                     _ => String::from(
-                        "use numbers, or a date and a length of time such as `30 days`",
+                        "use numbers, or a date and a duration such as `30 days`",
                     ),
                 };
-                let what = format!("`{sign}` cannot join {} and {}", noun(&left), noun(&right));
+                let what = format!("cannot apply `{sign}` to {} and {}", noun(&left), noun(&right));
                 self.fault(part.at, what, next);
             }
         }
@@ -356,7 +356,7 @@ impl<'n> Check<'n> {
         let is = self.part(part).filter(|is| plain(is) != *wanted);
         if let Some(is) = is {
             let what = format!("`{}` is {}, not {}", short(part), noun(&is), noun(wanted));
-            self.fault(part.at, what, format!("write {} here", noun(wanted)));
+            self.fault(part.at, what, format!("use {} here", noun(wanted)));
         }
     }
 
@@ -372,9 +372,9 @@ impl<'n> Check<'n> {
             let known = kinds.iter().map(String::as_str);
             let next = match nearest(kind, known.clone()) {
                 Some(near) => format!("did you mean `{near}`?"),
-                None => format!("there are {}", known.collect::<Vec<_>>().join(", ")),
+                None => format!("available record types: {}", known.collect::<Vec<_>>().join(", ")),
             };
-            self.fault(at, format!("there are no records called `{kind}`"), next);
+            self.fault(at, format!("unknown record type `{kind}`"), next);
             return None;
         };
         let outside = std::mem::replace(&mut self.fields, fields);
@@ -391,13 +391,13 @@ impl<'n> Check<'n> {
         let wrong = is.as_ref().filter(|is| **is != Type::Number);
         if let (Fold::Sum, Some(other)) = (fold, wrong) {
             let what = format!(
-                "`{kind}.{field}` is {}, and only numbers have a sum",
+                "`{kind}.{field}` is {}, but `sum` requires a number",
                 noun(other)
             );
             self.fault(
                 at,
                 what,
-                format!("write `count({kind})`, or a field with numbers"),
+                format!("use `count({kind})`, or a numeric field"),
             );
             return None;
         }
@@ -421,28 +421,28 @@ fn advice((left, of_left): (&Part, &Type), (right, of_right): (&Part, &Type)) ->
             None => String::from("compare it with a number"),
         },
         (Type::Text, Type::Number) if is_written => {
-            format!("write the number in quotes: \"{}\"", short(right))
+            format!("quote the number: \"{}\"", short(right))
         }
-        (Type::Date, Type::Text) => String::from("write a day without quotes, such as 2026-12-24"),
+        (Type::Date, Type::Text) => String::from("use an unquoted date, such as 2026-12-24"),
         (Type::Date, Type::Number) => {
             let years = Number::whole(1900)..Number::whole(2100);
             let function = match &right.expr {
                 Expr::Known(Value::Number(number)) if years.contains(number) => "year",
                 _ => "days_since",
             };
-            format!("write `{function}({})`", short(left))
+            format!("use `{function}({})`", short(left))
         }
-        (Type::Date, Type::Span) => format!("write `today - {}`", short(left)),
+        (Type::Date, Type::Span) => format!("use `today - {}`", short(left)),
         (Type::Number, Type::Span) => match &left.expr {
             // Without its unit, a year would become a day.
             Expr::Call(Function::DaysSince, given) => {
                 let date = given.first().map(short).unwrap_or_default();
-                format!("write `today - {date}` in the place of `{}`", short(left))
+                format!("use `today - {date}` instead of `{}`", short(left))
             }
-            _ => String::from("write a number without a unit"),
+            _ => String::from("use a number without a unit"),
         },
         (Type::Span, Type::Number) if is_written => {
-            format!("write the unit too: `{} days`", short(right))
+            format!("add a unit: `{} days`", short(right))
         }
         (Type::YesNo, Type::Text | Type::Number) => String::from("write yes or no without quotes"),
         _ => return None,
@@ -461,12 +461,12 @@ fn plain(is: &Type) -> Type {
 
 fn noun(is: &Type) -> &'static str {
     match is {
-        Type::YesNo => "yes or no",
+        Type::YesNo => "a boolean",
         Type::Number => "a number",
-        Type::Text | Type::Choice(_) => "a text",
-        Type::Texts => "several texts",
+        Type::Text | Type::Choice(_) => "a string",
+        Type::Texts => "a list",
         Type::Date => "a date",
-        Type::Span => "a length of time",
+        Type::Span => "a duration",
     }
 }
 

@@ -63,22 +63,22 @@ const SIGNS: [(&str, &str); 22] = [
 
 /// Signs of other languages, with the advice for those who write them.
 const FOREIGN: [(char, &str); 11] = [
-    ('&', "write `and`"),
-    ('|', "write `or`"),
-    ('!', "write `not`"),
+    ('&', "use `and`"),
+    ('|', "use `or`"),
+    ('!', "use `not`"),
     ('%', "write 0.1 for 10 %"),
-    ('$', "write the amount alone, such as 100"),
-    ('€', "write the amount alone, such as 100"),
-    ('¥', "write the amount alone, such as 100"),
-    ('£', "write the amount alone, such as 100"),
-    (':', "write the day alone, such as 2026-12-24"),
-    ('{', "write the name of a field without brackets"),
-    ('.', "write numbers as 0.5"),
+    ('$', "omit the currency, as in 100"),
+    ('€', "omit the currency, as in 100"),
+    ('¥', "omit the currency, as in 100"),
+    ('£', "omit the currency, as in 100"),
+    (':', "use a date without a time, such as 2026-12-24"),
+    ('{', "write field names without braces"),
+    ('.', "write decimals as 0.5"),
 ];
 
 /// Advice for a comma where none can stand.
 pub(super) const COMMA: &str =
-    "write numbers as 1000 or 12.50, and `and` or `or` between conditions";
+    "write numbers as 1000 or 12.50, and join conditions with `and` or `or`";
 
 /// Words that mean something by themselves, so that a field of this name needs backticks.
 const OWN: [&str; 18] = [
@@ -190,8 +190,8 @@ impl Letters<'_> {
             return Ok(Word::Sign(meant));
         }
         let advice = FOREIGN.into_iter().find(|(sign, _)| *sign == begin);
-        let advice = advice.map_or("put texts in double quotes", |(_, advice)| advice);
-        let what = format!("`{begin}` has no meaning in a formula");
+        let advice = advice.map_or("put strings in double quotes", |(_, advice)| advice);
+        let what = format!("unexpected `{begin}`");
         Err(Fault::new(self.at, what, advice))
     }
 
@@ -205,10 +205,10 @@ impl Letters<'_> {
         };
         let inside = self.rest.get(1..).unwrap_or_default();
         let Some(length) = inside.iter().position(ends) else {
-            let next = format!("write {quote} behind it");
+            let next = format!("add the closing {quote}");
             return Err(Fault::new(
                 self.at,
-                "a text begins here and has no end",
+                "unterminated string",
                 next,
             ));
         };
@@ -228,8 +228,8 @@ impl Letters<'_> {
             _ => sign.is_ascii_digit(),
         };
         if ten.len() == 10 && ten.bytes().enumerate().all(is_day) {
-            let next = "write year, month and day, such as 2026-12-24";
-            let none = || Fault::new(self.at, format!("there is no day {ten}"), next);
+            let next = "use YYYY-MM-DD, such as 2026-12-24";
+            let none = || Fault::new(self.at, format!("invalid date {ten}"), next);
             let day = Date::read(&ten).ok_or_else(none)?;
             self.pass(ten.len());
             return Ok(Some(day));
@@ -237,8 +237,8 @@ impl Letters<'_> {
         let Some(day) = self.other_day() else {
             return Ok(None);
         };
-        let next = "write days as 2026-12-24, and blanks between numbers";
-        Err(Fault::new(self.at, format!("`{day}` could be a day"), next))
+        let next = "write dates as 2026-12-24, and put spaces around operators";
+        Err(Fault::new(self.at, format!("`{day}` looks like a date"), next))
     }
 
     /// Something like `24.12.2026` or `12/24/26`, which would be read as numbers.
@@ -280,13 +280,13 @@ impl Letters<'_> {
         // No number begins with two zeros, so 1,000 is a thousand.
         if self.ahead().skip(whole.len()).take(3).eq(",00".chars()) {
             let at = self.at + whole.len();
-            return Err(Fault::new(at, "`,` has no meaning here", COMMA));
+            return Err(Fault::new(at, "unexpected `,`", COMMA));
         }
         let number = whole.parse::<u64>().ok().filter(|_| decimals.len() <= 6);
         let number = number.and_then(|whole| Number::written(whole, &decimals));
         let Some(number) = number else {
-            let next = "use numbers up to 9 trillion, with at most 6 digits behind the point";
-            return Err(Fault::new(self.at, "this number is too long", next));
+            let next = "use numbers up to 9 trillion, with at most 6 decimal places";
+            return Err(Fault::new(self.at, "number has too many digits", next));
         };
         self.pass(length);
         Ok(Word::Number(number))
@@ -296,8 +296,8 @@ impl Letters<'_> {
 /// The fault in digits by which people mean something else than the number.
 fn misread(at: usize, whole: &str, decimals: &str) -> Option<Fault> {
     if whole.len() > 1 && whole.starts_with('0') {
-        let next = format!("write a postal code or telephone number in quotes: \"{whole}\"");
-        return Some(Fault::new(at, format!("`{whole}` begins with 0"), next));
+        let next = format!("quote postal codes and phone numbers: \"{whole}\"");
+        return Some(Fault::new(at, format!("`{whole}` has a leading zero"), next));
     }
     // Half of the world writes 1.000 for a thousand.
     let is_unclear = whole != "0" && decimals.len() == 3 && decimals.ends_with('0');

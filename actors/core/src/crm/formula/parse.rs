@@ -36,33 +36,33 @@ const SUM: [(&str, Sign); 2] = [("+", Sign::Plus), ("-", Sign::Minus)];
 const PRODUCT: [(&str, Sign); 2] = [("*", Sign::Times), ("/", Sign::Over)];
 
 /// The advice where a value is missing.
-const A_VALUE: &str = "write a field, a number, or a text in quotes";
+const A_VALUE: &str = "add a field, a number or a quoted string";
 
 /// Words that people write in the place of ours, with the advice for them.
 const SLIPS: [(&str, &str); 13] = [
-    ("starts", "write `begins with`"),
-    ("like", "write `contains`"),
-    ("includes", "write `contains`"),
-    ("has", "write `contains`"),
-    ("equals", "write `==`"),
-    ("under", "write `<`"),
-    ("over", "write `>`"),
-    ("than", "write `>` for more, and `<` for less"),
-    ("eur", "write the amount alone, such as 100"),
-    ("usd", "write the amount alone, such as 100"),
+    ("starts", "use `begins with`"),
+    ("like", "use `contains`"),
+    ("includes", "use `contains`"),
+    ("has", "use `contains`"),
+    ("equals", "use `==`"),
+    ("under", "use `<`"),
+    ("over", "use `>`"),
+    ("than", "use `>` or `<`"),
+    ("eur", "omit the currency, as in 100"),
+    ("usd", "omit the currency, as in 100"),
     (
         "between",
-        "write `price >= 10 and price <= 20`, for example",
+        "use two comparisons, such as `price >= 10 and price <= 20`",
     ),
-    ("empty", "write `is missing`"),
-    ("null", "write `is missing`"),
+    ("empty", "use `is missing`"),
+    ("null", "use `is missing`"),
 ];
 
 /// Reads a formula.
 pub(super) fn parse(text: &str) -> Result<Parsed, Fault> {
     if text.len() > limits::FORMULA_BYTES {
         let what = format!("the formula is longer than {} bytes", limits::FORMULA_BYTES);
-        return Err(Fault::new(0, what, "make it shorter, or make two of it"));
+        return Err(Fault::new(0, what, "shorten it, or split it into two formulas"));
     }
     let words = words(text)?;
     if words.is_empty() {
@@ -94,22 +94,22 @@ fn left_over(found: &Found) -> Fault {
                 .into_iter()
                 .find(|(slip, _)| slip.eq_ignore_ascii_case(name));
             slip.map_or(
-                "write `and` or `or` between conditions, texts in double quotes, and names with \
-                 blanks in backticks",
+                "join conditions with `and` or `or`, put strings in double quotes, and put names \
+                 with spaces in backticks",
                 |(_, advice)| advice,
             )
         }
         Word::Sign(",") => COMMA,
-        Word::Sign(")" | "]") => "remove it, or open the bracket before it",
-        Word::Sign("(" | "[") => "remove it, or write `and`, `or` or a sign before it",
+        Word::Sign(")" | "]") => "remove it, or add the opening bracket",
+        Word::Sign("(" | "[") => "remove it, or add `and`, `or` or an operator before it",
         Word::Sign(_) => "compare two values at a time: `price > 10 and price < 20`",
         Word::Quoted(_) | Word::Text(_) | Word::Number(_) | Word::Date(_) => {
-            "write a sign before it, such as `==` or `>`"
+            "add an operator before it, such as `==` or `>`"
         }
     };
     Fault::new(
         found.at,
-        format!("`{}` has no meaning here", cut(&found.text)),
+        format!("unexpected `{}`", cut(&found.text)),
         next,
     )
 }
@@ -169,7 +169,7 @@ impl Parser<'_> {
             Some(found) => format!("before `{}`", cut(&found.text)),
             None => String::from("at the end"),
         };
-        Fault::new(self.at(), format!("{what} is missing {place}"), next)
+        Fault::new(self.at(), format!("expected {what} {place}"), next)
     }
 
     /// Ends a bracket.
@@ -187,10 +187,10 @@ impl Parser<'_> {
     /// Reads a part within another.
     fn deeper(&mut self, read: fn(&mut Self) -> Read) -> Read {
         if self.depth == limits::FORMULA_DEPTH {
-            let next = "make it simpler, or make two formulas of it";
+            let next = "simplify it, or split it into two formulas";
             return Err(Fault::new(
                 self.at(),
-                "too many parts lie within others here",
+                "the formula is nested too deeply",
                 next,
             ));
         }
@@ -262,7 +262,7 @@ impl Parser<'_> {
         } else if is_not {
             return Err(self.missing(
                 "`in`",
-                "write `not in [\"…\"]`, or `not` before the condition",
+                "use `not in [\"…\"]`, or put `not` before the condition",
             ));
         } else {
             return Ok(left);
@@ -291,13 +291,13 @@ impl Parser<'_> {
         if self.take_word("with") {
             Ok(Some(Test::BeginsWith))
         } else {
-            Err(self.missing("`with`", "write `begins with`"))
+            Err(self.missing("`with`", "use `begins with`"))
         }
     }
 
     fn among(&mut self, value: Part, is_not: bool) -> Result<Expr, Fault> {
         if !self.take_sign("[") {
-            let next = "write the values in brackets: `in [\"Berlin\", \"Bonn\"]`";
+            let next = "put the values in square brackets: `in [\"Berlin\", \"Bonn\"]`";
             return Err(self.missing("a list", next));
         }
         let list = self.list("]")?;
@@ -399,12 +399,12 @@ impl Parser<'_> {
         };
         let count = number.trunc();
         if Number::whole(count) != number {
-            let next = "write a whole number of a smaller unit, such as `36 hours`";
-            return Err(Fault::new(at, "lengths of time are whole numbers", next));
+            let next = "use a smaller unit, such as `36 hours`";
+            return Err(Fault::new(at, "a duration must be an integer", next));
         }
         let Some(span) = unit.times(count) else {
-            let next = "write a shorter one";
-            return Err(Fault::new(at, "this length of time is too long", next));
+            let next = "use a shorter duration";
+            return Err(Fault::new(at, "duration out of range", next));
         };
         self.pass();
         let expr = Expr::Known(Value::Span(span));
@@ -425,23 +425,23 @@ impl Parser<'_> {
             "age" => Expr::Age,
             "if" => return self.choice(at),
             "missing" => {
-                let next = "write `tier is missing`, or `tier is not missing`";
+                let next = "use `tier is missing` or `tier is not missing`";
                 return Err(Fault::new(
                     at,
-                    "`missing` is no value to compare with",
+                    "cannot compare with `missing`",
                     next,
                 ));
             }
             "not" => {
-                let next = "write it before the whole comparison: `not tier == \"gold\"`";
+                let next = "put it before the whole comparison: `not tier == \"gold\"`";
                 return Err(Fault::new(
                     at,
-                    "`not` cannot stand within a comparison",
+                    "`not` is not allowed inside a comparison",
                     next,
                 ));
             }
             _ if is_own(name) => {
-                let what = format!("a value is missing before `{name}`");
+                let what = format!("expected a value before `{name}`");
                 return Err(Fault::new(at, what, A_VALUE));
             }
             _ => Expr::Field(name.to_owned()),
@@ -468,7 +468,7 @@ impl Parser<'_> {
         if self.take_word(word) {
             return Ok(());
         }
-        let next = "write all of `if … then … else …`";
+        let next = "use the full form `if … then … else …`";
         Err(self.missing(&format!("`{word}`"), next))
     }
 
@@ -488,14 +488,14 @@ impl Parser<'_> {
             };
             return Err(Fault::new(
                 at,
-                format!("there is no function `{name}`"),
+                format!("unknown function `{name}`"),
                 next,
             ));
         };
         let given = self.list(")")?;
         if given.len() > function.most() {
-            let what = format!("`{name}` has too many values");
-            let next = format!("give it {} at most", function.most());
+            let what = format!("too many arguments to `{name}`");
+            let next = format!("pass at most {}", function.most());
             return Err(Fault::new(at, what, next));
         }
         let expr = Expr::Call(function, given);
@@ -505,14 +505,14 @@ impl Parser<'_> {
     /// A function of records, behind its name and the bracket.
     fn records(&mut self, at: usize, name: &str, fold: Fold) -> Read {
         if self.is_of_records {
-            let next = "write it as a condition of its own, with `and`";
-            let what = format!("`{name}` cannot stand within the condition for other records");
+            let next = "make it a separate condition, joined with `and`";
+            let what = format!("`{name}` cannot be nested in a record filter");
             return Err(Fault::new(at, what, next));
         }
         let ahead = self.ahead;
         let named = match ahead.first().map(|found| &found.word) {
             Some(Word::Name(named) | Word::Quoted(named)) => named.as_str(),
-            _ => return Err(self.missing("a kind of records", "write one, such as `purchase`")),
+            _ => return Err(self.missing("a record type", "add one, such as `purchase`")),
         };
         self.pass();
         let (kind, field) = named.split_once('.').unwrap_or((named, ""));
@@ -520,12 +520,12 @@ impl Parser<'_> {
             (Fold::Count, "") => {}
             (Fold::Count, _) => {
                 let next =
-                    format!("write `count({kind})`, or `count({kind}, {field} is not missing)`");
-                return Err(Fault::new(at, "`count` counts records, not a field", next));
+                    format!("use `count({kind})` or `count({kind}, {field} is not missing)`");
+                return Err(Fault::new(at, "`count` takes a record type, not a field", next));
             }
             (Fold::Sum | Fold::First | Fold::Last, "") => {
-                let what = format!("`{name}` needs a field of the records");
-                let next = format!("write it behind a point, such as `{name}({kind}.price)`");
+                let what = format!("`{name}` requires a record field");
+                let next = format!("add it after a dot, as in `{name}({kind}.price)`");
                 return Err(Fault::new(at, what, next));
             }
             (Fold::Sum | Fold::First | Fold::Last, _) => {}
@@ -539,10 +539,10 @@ impl Parser<'_> {
             None
         } else {
             let next =
-                format!("write `{name}({named}, …)` with the condition in the place of the dots");
+                format!("use `{name}({named}, CONDITION)`");
             return Err(Fault::new(
                 self.at(),
-                "the condition for records stands behind a comma",
+                "expected a comma before the record filter",
                 next,
             ));
         };

@@ -134,11 +134,11 @@ static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
     let mut customer = Made::default();
     for [name, holds, value] in rows(["Field", "Type", "Value"]) {
         let holds = match holds {
-            "text" => Type::Text,
+            "string" => Type::Text,
             "number" => Type::Number,
             "date" => Type::Date,
-            "yes or no" => Type::YesNo,
-            "several texts" => Type::Texts,
+            "boolean" => Type::YesNo,
+            "list" => Type::Texts,
             _ => {
                 let choices = holds.strip_prefix("one of ").expect(holds);
                 Type::Choice(choices.split(", ").map(ToOwned::to_owned).collect())
@@ -186,7 +186,7 @@ fn examples_of_the_page_are_true() {
 
 #[test]
 fn mistakes_of_the_page_get_their_answer() {
-    for [text, answer] in rows(["Mistake", "Answer"]) {
+    for [text, answer] in rows(["Formula", "Error"]) {
         let fault = match Formula::parse(text) {
             Ok(formula) => formula.check(&*CUSTOMER).into_iter().next(),
             Err(fault) => Some(fault),
@@ -385,21 +385,21 @@ fn advice_leads_to_what_was_meant() {
         ("TIER == \"gold\"", "did you mean `tier`?"),
         (
             "days_since(last_purchase) > 1 year",
-            "write `today - last_purchase` in the place of `days_since(last_purchase)`",
+            "use `today - last_purchase` instead of `days_since(last_purchase)`",
         ),
         (
             "1 year < days_since(last_purchase)",
-            "write `today - last_purchase` in the place of `days_since(last_purchase)`",
+            "use `today - last_purchase` instead of `days_since(last_purchase)`",
         ),
         ("zip == discount", "compare it with a number"),
         ("newsletter == 1", "write yes or no without quotes"),
         (
             "tier != \"gold\" and \"silver\"",
-            "write the whole comparison: `… == \"silver\"`",
+            "write the full comparison: `… == \"silver\"`",
         ),
         (
             "today + discount > now",
-            "use numbers, or a date and a length of time such as `30 days`",
+            "use numbers, or a date and a duration such as `30 days`",
         ),
     ] {
         let faults = formula(text).check_condition(&*CUSTOMER);
