@@ -8,45 +8,45 @@ use utoipa::ToSchema;
 pub struct Token {
     /// `tok_…`.
     pub id: String,
-    /// The name of the person or program; empty if none was given.
+    /// Name of the user or application; may be empty.
     pub name: String,
     /// `admin`, `supervisor`, `agent` or `reader`.
     pub role: String,
-    /// The tenant it is for.
+    /// Tenant.
     pub tenant: String,
-    /// The agent who uses it; only with the role `agent`.
+    /// The token's agent; only for the role `agent`.
     pub agent: Option<String>,
-    /// The queues it is limited to; empty if it is not limited.
+    /// Queue scope; empty if unrestricted.
     pub queues: Vec<String>,
-    /// The client company it is limited to.
+    /// Client scope.
     #[serde(default)]
     pub client: Option<String>,
     /// When it was created.
     pub created_at: String,
-    /// The name of the token with which it was created.
+    /// Name of the token that created it.
     pub created_by: String,
-    /// When it stops working; `null` if it works until it is revoked.
+    /// Expiry time; `null` if valid until revoked.
     pub expires_at: Option<String>,
 }
 
-/// The properties of a token to be created.
+/// A request to create a token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TokenWish {
     /// `admin`, `supervisor`, `agent` or `reader`.
     pub role: String,
-    /// The name of a person or program.
+    /// Name of the user or application.
     #[serde(default)]
     pub name: String,
-    /// The agent who will use it; needed with the role `agent`.
+    /// The token's agent; required for the role `agent`.
     #[serde(default)]
     pub agent: Option<String>,
     /// Limits a supervisor or reader to these queues.
     #[serde(default)]
     pub queues: Vec<String>,
-    /// Limits a supervisor or reader to this client company.
+    /// Limits a supervisor or reader to this client.
     #[serde(default)]
     pub client: Option<String>,
-    /// Days until it stops working; without them it works until it is revoked.
+    /// Lifetime in days; if omitted, valid until revoked.
     #[serde(default)]
     pub days: Option<u64>,
 }
@@ -56,9 +56,9 @@ pub struct TokenWish {
 pub struct NewToken {
     /// The token itself.
     pub token: String,
-    /// Its id.
+    /// Id.
     pub id: String,
-    /// When it stops working; `null` if it works until it is revoked.
+    /// Expiry time; `null` if valid until revoked.
     pub expires_at: Option<String>,
 }
 
@@ -67,14 +67,14 @@ pub struct NewToken {
 pub struct AdminToken {
     /// The token itself.
     pub token: String,
-    /// True if the request was made with the old one, which does not work any more.
+    /// True if the request used the old token, which is now invalid.
     pub was_used: bool,
 }
 
-/// A command of a person or program, in the audit trail.
+/// An audit log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AuditEntry {
-    /// Position in the trail; give it as `before` to read on.
+    /// Pagination cursor; pass it as `before`.
     pub cursor: String,
     /// When it was committed.
     pub at: String,
@@ -84,10 +84,10 @@ pub struct AuditEntry {
     pub token: Option<String>,
     /// The command, such as `agent pause`.
     pub what: String,
-    /// The agent, call, version … concerned; may be empty.
+    /// The target, such as an agent, call or version; may be empty.
     pub on: String,
     /// `done` or `refused`.
     pub outcome: String,
-    /// Why it was refused.
+    /// Why it was rejected.
     pub error: Option<String>,
 }

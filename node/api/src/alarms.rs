@@ -3,27 +3,25 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A present fault. There is one alarm for each cause, however many nodes, agents or trunks it
-/// affects.
+/// An active alarm. There is one per cause, however many nodes, agents or trunks it affects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Alarm {
     /// `SW0123`; see `docs/errors`.
     pub code: String,
-    /// `critical` when somebody cannot call, or when the next fault will have that effect;
-    /// `warning` otherwise.
+    /// `critical` if calls are failing, or would after one more failure; otherwise `warning`.
     pub severity: String,
-    /// The fault, in words.
+    /// Description of the problem.
     pub what: String,
-    /// Since when.
+    /// Start time.
     pub since_at: String,
     /// How many nodes, agents, trunks … are affected.
     pub count: u64,
-    /// The next step for the operator.
+    /// Suggested action.
     pub next: String,
-    /// Names of those affected, as many as fit.
+    /// Names of the affected entities; may be truncated.
     #[serde(default)]
     pub about: Vec<String>,
-    /// The same in the same order, as people call them.
+    /// Their display names, in the same order.
     #[serde(default)]
     pub names: Vec<String>,
     /// The token that acknowledged it; `null` if none has.

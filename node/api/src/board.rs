@@ -7,42 +7,41 @@ use utoipa::ToSchema;
 
 use super::Alarm;
 
-/// Everything that a supervisor's first screen shows. Lists begin with what is worst, and are cut
-/// after some dozens of entries.
+/// The supervisor dashboard. Lists are sorted worst first and truncated to a few dozen entries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Board {
-    /// Time of the answer.
+    /// Response timestamp.
     pub at: String,
-    /// The time zone of the site, such as `Asia/Shanghai`.
+    /// The tenant's time zone, such as `Asia/Shanghai`.
     pub timezone: String,
-    /// Live calls.
+    /// Active calls.
     pub calls: u64,
     /// Agents by state.
     pub agents: BTreeMap<String, u64>,
-    /// All queues together; its name is empty.
+    /// Totals for all queues, with an empty name.
     pub total: BoardQueue,
-    /// Queues, the one in danger first.
+    /// Queues, most at risk first.
     pub queues: Vec<BoardQueue>,
-    /// The queue to which `callers` and `trend` belong: the one that was asked for, or else the first.
+    /// The queue that `callers` and `trend` describe: the requested one, or the first.
     pub queue: Option<String>,
-    /// Those who wait in it, in the order in which they are served.
+    /// Its waiting callers, in service order.
     pub callers: Vec<BoardCaller>,
-    /// How it went there during the last half hour.
+    /// Its trend over the last 30 minutes.
     pub trend: BoardTrend,
-    /// Agents who need a look.
+    /// Agents who need attention.
     pub notices: Vec<BoardAgent>,
     /// Calls that look stuck.
     pub stuck: Vec<BoardCall>,
-    /// Callers who gave up and were not reached since.
+    /// Abandoned callers not yet reached.
     pub unreached: u64,
-    /// Alarms in force.
+    /// Active alarms.
     pub alarms: Vec<Alarm>,
-    /// Reasons for a pause, in the order of the site. If there are any, a pause needs one.
+    /// Not ready reason codes, in configured order. If any exist, a reason is required.
     pub pause_reasons: Vec<String>,
 }
 
-/// A queue on the board.
+/// A queue on the dashboard.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BoardQueue {
@@ -50,35 +49,34 @@ pub struct BoardQueue {
     pub name: String,
     /// Callers waiting.
     pub waiting: u64,
-    /// Of these, callers who have an agent already: the phone rings, or the agent still hears who calls.
+    /// Waiting callers already assigned to an agent, who is ringing or hearing the whisper announcement.
     pub ringing: u64,
-    /// When the caller came who waits longest; `null` while nobody waits.
+    /// Arrival time of the longest-waiting caller; `null` if the queue is empty.
     pub waiting_since_at: Option<String>,
-    /// Agents who could take one of its callers now.
+    /// Agents available for its calls.
     pub free: u64,
-    /// Agents who ring, talk, hold or are in wrap-up.
+    /// Agents ringing, on a call, holding or in wrap-up.
     pub busy: u64,
-    /// Agents on pause.
+    /// Agents who are Not ready.
     pub paused: u64,
     /// Agents signed in.
     pub signed_in: u64,
-    /// Outcomes of callers since midnight, by the clock of the site; `null` while the answering node
-    /// works that out.
+    /// Statistics since midnight in the tenant's time zone; `null` while the node is computing them.
     pub today: Option<BoardService>,
-    /// The same of the last half hour.
+    /// Statistics for the last 30 minutes.
     pub half_hour: Option<BoardService>,
     /// Formula of the service levels: `SL-A`, `SL-B`, `SL-C` or `SL-D`.
     pub sl_formula: String,
-    /// Wait within which callers are to be answered; `null` where queues with different ones are added up.
+    /// Service level threshold; `null` for totals over queues with different thresholds.
     pub sl_target_ms: Option<u64>,
-    /// The service level that is to be reached.
+    /// Service level goal.
     pub sl_goal_permille: Option<u64>,
-    /// How many more agents at work would reach it, by the calls of the last half hour; `null` if it is
-    /// reached, or too few call to say so.
+    /// Additional agents needed to meet the goal, based on the last 30 minutes; `null` if it is met or call volume
+    /// is too low.
     pub missing_agents: Option<u64>,
 }
 
-/// Outcomes of the callers of some time.
+/// Queue statistics for a period.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BoardService {
@@ -86,85 +84,84 @@ pub struct BoardService {
     pub offered: u64,
     /// Answered by an agent.
     pub answered: u64,
-    /// Left before an answer.
+    /// Abandoned before answer.
     pub abandoned: u64,
-    /// Share of those offered who left before an answer, in thousandths.
+    /// Abandon rate, in thousandths of offered calls.
     pub abandoned_permille: Option<u64>,
     /// Service level, in thousandths.
     pub sl_permille: Option<u64>,
-    /// Mean wait of answered calls.
+    /// Average speed of answer (ASA).
     pub asa_ms: Option<u64>,
-    /// Mean handling time of answered calls whose talk is over: talk, hold and wrap-up.
+    /// Average handling time (AHT) of finished calls: talk, hold and wrap-up.
     pub aht_ms: Option<u64>,
 }
 
-/// A caller who waits.
+/// A waiting caller.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BoardCaller {
     /// The call.
     pub call: String,
-    /// Number.
+    /// Phone number.
     pub from: String,
-    /// Name of the customer, or the one that came with the call.
+    /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
     pub customer: Option<String>,
-    /// Tier of the customer.
+    /// The customer's VIP tier.
     pub tier: Option<String>,
-    /// Priority, which counts beside the wait.
+    /// Priority, added to the wait time score.
     pub priority: i64,
     /// When the caller entered the queue.
     pub since_at: String,
-    /// Why the caller still waits: `rings` (at `agent`), `kept` (for `agent`), `nobody_at_work`,
-    /// `nobody_free`, `skills` (no free agent has them), `missed` (every free agent has missed the
-    /// caller), `turn` (an agent is free for this caller or one before) or `unheard` (nothing has come yet
-    /// from a caller who has proved nothing).
+    /// Wait reason: `rings` (offered to `agent`), `kept` (reserved for `agent`), `nobody_at_work`, `nobody_free`,
+    /// `skills` (no Ready agent has them), `missed` (every Ready agent missed the call), `turn` (an agent is
+    /// available for this or an earlier caller) or `unheard` (nothing received yet from an unauthenticated caller).
     pub why: String,
-    /// The agent at whom the call rings, or for whom the caller is kept.
+    /// The agent the call is offered to or reserved for.
     pub agent: Option<String>,
     /// State of that agent.
     pub agent_state: Option<String>,
-    /// How often the caller gave up before, since anybody last talked with the customer.
+    /// Calls this caller has abandoned since last being reached.
     pub gave_up: u64,
 }
 
-/// How a queue went, one value for each minute, the oldest first. Lists are shorter while the answering
-/// node has not run for half an hour.
+/// A queue's trend, one value per minute, oldest first. Lists are shorter during the node's first 30 minutes of
+/// uptime.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BoardTrend {
-    /// Callers who waited.
+    /// Waiting callers.
     pub waiting: Vec<u64>,
-    /// Agents who could have taken a call.
+    /// Available agents.
     pub free: Vec<u64>,
-    /// Service level of the half hour before, in thousandths.
+    /// Service level over the preceding 30 minutes, in thousandths.
     pub sl_permille: Vec<Option<u64>>,
 }
 
-/// An agent who needs a look.
+/// An agent who needs attention.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BoardAgent {
     /// The id in the site file.
     pub id: String,
-    /// The name that the site gives the agent's extension.
+    /// Display name of the agent's extension.
     pub name: Option<String>,
     /// State, as in the list of agents.
     pub state: String,
     /// When this state began.
     pub since_at: String,
-    /// The reason for a look: `help` (calls for a supervisor), `pause_over` (longer than `limit_ms`), `missed`
-    /// (paused after missed offers), `hold` (a caller is on hold for too long), `no_phone`, `long_talk`
-    /// (`limit_ms` is usual), `paused`, `pause_follows` or `sign_out_follows`.
+    /// The issue: `help` (requested a supervisor), `pause_over` (Not ready for longer than `limit_ms`), `missed`
+    /// (Not ready after missed offers), `hold` (long hold), `no_phone`, `long_talk` (`limit_ms` is typical),
+    /// `paused`, `pause_follows` or `sign_out_follows`.
     pub why: String,
-    /// Reason of the pause, or of the one that follows; the sentence of an agent who calls for help.
+    /// The current or pending reason code, or the text of a help request.
     pub reason: Option<String>,
-    /// How long the pause may last, or a talk lasts usually.
+    /// The Not ready time limit, or the typical talk time.
     pub limit_ms: Option<u64>,
-    /// True if something should be done about it.
+    /// True if action is needed.
     pub is_urgent: bool,
-    /// The live call.
+    /// The active call.
     pub call: Option<String>,
 }
 
@@ -176,7 +173,7 @@ pub struct BoardCall {
     pub call: String,
     /// Caller.
     pub from: String,
-    /// Name of the customer, or the one that came with the call.
+    /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
     pub customer: Option<String>,
@@ -184,43 +181,43 @@ pub struct BoardCall {
     pub agent: Option<String>,
     /// `no_sound_from` or `no_sound_to` a party, or `hold`.
     pub why: String,
-    /// The party that is not heard, or hears nothing.
+    /// The party with no audio in one direction.
     pub party: Option<String>,
-    /// Since when, as far as that is known.
+    /// Start time, if known.
     pub since_at: Option<String>,
 }
 
-/// A caller who gave up in a queue, and with whom nobody has talked since.
+/// A caller who abandoned a queue and has not been reached since.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Unreached {
-    /// The first call in which the caller gave up.
+    /// The first abandoned call.
     pub id: String,
-    /// The queue in which the caller gave up last.
+    /// Queue of the last abandoned call.
     pub queue: String,
-    /// Number.
+    /// Phone number.
     pub from: String,
-    /// Name of the customer, or the one that came with the call.
+    /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
     pub customer: Option<String>,
-    /// How often the caller gave up.
+    /// Number of abandoned calls.
     pub times: u64,
-    /// How long the caller waited in all these calls together.
+    /// Total wait across these calls.
     pub waited_ms: u64,
-    /// When the caller gave up first.
+    /// Time of the first abandon.
     pub since_at: String,
-    /// When the caller gave up last.
+    /// Time of the last abandon.
     pub last_at: String,
-    /// The number that a phone of the house dials to call the caller; `null` if no route leads there.
+    /// The caller's number as dialled from an extension; `null` if there is no outbound route.
     pub dial: Option<String>,
-    /// The callback that the caller has in the queue.
+    /// The caller's pending callback in the queue.
     pub callback: Option<String>,
-    /// Why the caller cannot be put among the callbacks: `queue` (it has none) or `route` (none leads there); `null` if that
-    /// is possible.
+    /// Why a callback cannot be scheduled: `queue` (callbacks disabled) or `route` (no outbound route); otherwise
+    /// `null`.
     pub no_callback: Option<String>,
-    /// A live call with the caller in which nobody talks yet.
+    /// An active call with the caller that is not yet connected.
     pub call: Option<String>,
-    /// `waits` if the caller waits in a queue again, `called` if the caller is being called.
+    /// `waits` if the caller is queued again, `called` if being called.
     pub live: Option<String>,
 }

@@ -13,58 +13,58 @@ use super::KindField;
 pub struct Case {
     /// `case_…`.
     pub id: String,
-    /// Its kind, such as `complaint`.
+    /// Case type, such as `complaint`.
     pub kind: String,
-    /// The name of the kind as people read it.
+    /// Display name of the type.
     pub title: String,
-    /// The matter in a line; may be empty.
+    /// One-line subject; may be empty.
     pub subject: String,
-    /// `open`, `waiting` for somebody else than its owner, or `closed`.
+    /// `open`, `waiting` (on someone other than the owner) or `closed`.
     pub state: String,
-    /// The owner: `agent:…`, `team:…` or `queue:…`; `null` if nobody owns it.
+    /// Owner: `agent:…`, `team:…` or `queue:…`; `null` if unassigned.
     pub owner: Option<String>,
-    /// When it has to be closed.
+    /// Due time.
     pub due_at: Option<String>,
-    /// True if it should have been closed already.
+    /// True if past its due time.
     pub overdue: bool,
-    /// When somebody has promised to call back.
+    /// Promised callback time.
     pub call_back_at: Option<String>,
-    /// When that call can be made first, if its campaign calls nobody at the promised time. Lists do not say it.
+    /// Earliest possible callback, if the campaign is not calling at the promised time. Not included in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub call_possible_at: Option<String>,
-    /// The step at which it is.
+    /// Current step.
     pub step: Option<String>,
-    /// When this step has to be over.
+    /// Due time of the current step.
     pub step_due_at: Option<String>,
-    /// The customer who waits.
+    /// Customer id.
     pub customer: Option<String>,
-    /// The name of that customer.
+    /// Customer name.
     pub name: Option<String>,
-    /// The number of a customer who was not known.
+    /// Phone number of an unidentified customer.
     pub number: Option<String>,
-    /// The number at which the customer is called back: that one, or the main one of the customer.
+    /// Callback number: `number`, or the customer's primary number.
     pub call_back_to: Option<String>,
-    /// The client company for which it is.
+    /// Client.
     pub client: Option<String>,
     /// The queue of the first call.
     pub queue: Option<String>,
-    /// The calls about it; the one from which it came is the first.
+    /// Related calls, starting with the originating call.
     pub calls: Vec<String>,
-    /// The values of its fields, by name.
+    /// Field values, by name.
     pub fields: BTreeMap<String, String>,
-    /// Its notes, oldest first. Lists have none.
+    /// Notes, oldest first. Not included in lists.
     pub notes: Vec<CaseNote>,
-    /// When it was opened first.
+    /// When it was first opened.
     pub opened_at: String,
     /// When it was last changed.
     pub updated_at: String,
     /// When it was closed.
     pub closed_at: Option<String>,
-    /// How often it was opened again.
+    /// Number of times reopened.
     pub reopened: u64,
-    /// Rises by one with each change, from 1.
+    /// Incremented on each change, starting at 1.
     pub version: u64,
-    /// The token with which it was last changed.
+    /// The token that last changed it.
     pub by: Option<String>,
 }
 
@@ -74,123 +74,123 @@ pub struct Case {
 pub struct CaseNote {
     /// When it was written.
     pub at: String,
-    /// The name of the token with which it was written.
+    /// Name of the author's token.
     pub by: Option<String>,
     /// The note.
     pub text: String,
 }
 
-/// A part of a list of cases.
+/// A page of cases.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CasePage {
-    /// Open cases come first, those with the earliest dates before the others. Closed ones follow, newest first.
+    /// Open cases, earliest due first, then closed cases, newest first.
     pub cases: Vec<Case>,
-    /// Where the next part begins: give it as `after`. `null` if nothing follows.
+    /// Cursor for the next page; pass it as `after`. `null` on the last page.
     pub next: Option<String>,
 }
 
-/// Something to write about a case. What is absent stays, or comes from the kind and the call of a new one.
+/// A request to create or update a case. Omitted fields are unchanged, or default from the type and call of a new
+/// case.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CaseWish {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     pub command: Option<String>,
-    /// Only with `end_talk`: the case that changes; `null` opens one.
+    /// Only with `end_talk`: the case to update; `null` creates one.
     pub case: Option<String>,
-    /// The kind of a new case.
+    /// Type of a new case.
     pub kind: Option<String>,
-    /// The matter in a line.
+    /// One-line subject.
     pub subject: Option<String>,
-    /// `open`, `waiting` or `closed`. A closed case that gets another state is opened again.
+    /// `open`, `waiting` or `closed`. Changing the state of a closed case reopens it.
     pub state: Option<String>,
-    /// The title of another step; an empty text means the one that follows.
+    /// Title of the step to move to; an empty string selects the next step.
     pub step: Option<String>,
     /// `agent:…`, `team:…` or `queue:…`.
     pub owner: Option<String>,
-    /// When it has to be closed: a time, a day such as `2026-11-22`, or from now on `3 days`.
+    /// Due time: a timestamp, a date such as `2026-11-22`, or a duration from now such as `3 days`.
     pub due: Option<String>,
-    /// When somebody has promised to call back, written in the same way, or `now`; an empty text means that this is
-    /// done.
+    /// Promised callback time, in the same format or `now`; an empty string marks it done.
     pub call_back: Option<String>,
-    /// The customer who waits: the id, or a telephone number that only one customer has.
+    /// Customer id, or a phone number unique to one customer.
     pub customer: Option<String>,
-    /// The client company of a new case.
+    /// The client of a new case.
     pub client: Option<String>,
-    /// The number to call back, of a new case whose customer is not known.
+    /// Callback number for a new case with an unidentified customer.
     pub number: Option<String>,
     /// Fields to set; `null` removes one.
     pub fields: BTreeMap<String, Option<String>>,
-    /// A further note.
+    /// A note to append.
     pub note: Option<String>,
-    /// A call about it.
+    /// A call to link.
     pub call: Option<String>,
-    /// The version from which this change was made; when absent, any is changed.
+    /// Expected version, for optimistic locking; not checked if omitted.
     pub version: Option<u64>,
 }
 
-/// A kind of case.
+/// A case type.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CaseKind {
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// How long a case may take, such as `2 days`.
+    /// Resolution target, such as `2 days`.
     pub due: Option<String>,
-    /// How long before that its owner is reminded.
+    /// How long before the due time the owner is reminded.
     pub remind: Option<String>,
-    /// The opening hours in which time counts.
+    /// Business hours that count towards the target.
     pub hours: Option<String>,
     /// Its steps in order.
     pub steps: Vec<CaseStep>,
-    /// Its fields, in the order in which people read them.
+    /// Fields, in display order.
     pub fields: Vec<KindField>,
-    /// The owner of a new case; `null` = the agent who takes it.
+    /// Default owner; `null` for the agent who opens the case.
     pub owner: Option<String>,
-    /// The campaign in which agents call back.
+    /// Campaign used for callbacks.
     pub campaign: Option<String>,
 }
 
-/// A step of a kind of case.
+/// A workflow step of a case type.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CaseStep {
-    /// Its title.
+    /// Title.
     pub title: String,
-    /// How long it may take.
+    /// Time allowed for the step.
     pub due: Option<String>,
 }
 
-/// How many cases there are.
+/// Case counts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CaseCounts {
-    /// The thing by which they are counted.
+    /// Grouping dimension.
     pub by: String,
-    /// Beginning of the period.
+    /// Start of the period.
     pub from_at: String,
-    /// Its end.
+    /// End of the period.
     pub to_at: String,
-    /// Those with the most cases opened in the period come first. Of more than 1,000 the others are left out.
+    /// Groups, most cases opened in the period first; at most 1,000.
     pub rows: Vec<CaseCount>,
 }
 
-/// The cases with one name.
+/// Case counts for one group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CaseCount {
-    /// The kind, the id of the product, the owner or the client company; empty for cases without one.
+    /// Case type, product id, owner or client; empty for cases without one.
     pub name: String,
-    /// The same as people read it.
+    /// Display name.
     pub title: String,
     /// Open now.
     pub open: u64,
-    /// Of these, those that should have been closed already.
+    /// Open and overdue.
     pub overdue: u64,
     /// Opened in the period.
     pub opened: u64,
-    /// Closed in the period, and not opened again.
+    /// Closed in the period and not reopened.
     pub closed: u64,
     /// The days of the period on which any were opened or closed.
     pub days: Vec<CaseDay>,
@@ -202,8 +202,8 @@ pub struct CaseCount {
 pub struct CaseDay {
     /// Such as `2026-11-22`.
     pub day: String,
-    /// Opened on it.
+    /// Opened that day.
     pub opened: u64,
-    /// Closed on it, and not opened again.
+    /// Closed that day and not reopened.
     pub closed: u64,
 }

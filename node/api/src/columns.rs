@@ -72,11 +72,11 @@ impl CustomerColumns {
         let mut known: BTreeSet<&Column> = BTreeSet::new();
         for (name, column) in &columns {
             if !known.insert(column) && *column != Column::Number {
-                return Err(format!("the column {name} is there twice"));
+                return Err(format!("duplicate column {name}"));
             }
         }
         if !known.contains(&Column::Id) {
-            return Err("no column is named id, Kundennummer or 客户编号".to_owned());
+            return Err("missing id column: name it id, Kundennummer or 客户编号".to_owned());
         }
         let columns = columns.into_iter().map(|(_, column)| column);
         Ok(Self(columns.collect()))
@@ -100,7 +100,7 @@ impl CustomerColumns {
     ) -> Result<CustomerLine, String> {
         if fields.len() != self.0.len() {
             let (fields, wanted) = (fields.len(), self.0.len());
-            return Err(format!("{fields} fields, the header has {wanted}"));
+            return Err(format!("found {fields} fields, but the header has {wanted}"));
         }
         let mut row = CustomerLine {
             line,
@@ -108,7 +108,7 @@ impl CustomerColumns {
         };
         let (mut more, mut first_name) = (BTreeMap::new(), "");
         for (column, bytes) in self.0.iter().zip(fields) {
-            let text = std::str::from_utf8(bytes).map_err(|_| "not UTF-8".to_owned())?;
+            let text = std::str::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned())?;
             let text = text.trim();
             if text.is_empty() {
                 continue;
@@ -249,7 +249,7 @@ fn usual_of_record(name: &str) -> Option<&'static str> {
 
 /// A name in a header.
 fn heading(name: &[u8]) -> Result<&str, String> {
-    let name = std::str::from_utf8(name).map_err(|_| "the header is not UTF-8")?;
+    let name = std::str::from_utf8(name).map_err(|_| "invalid UTF-8 in the header")?;
     let name = name.trim_start_matches('\u{feff}').trim();
     match name {
         "" => Err("a column has no name".to_owned()),
@@ -276,17 +276,17 @@ impl RecordColumns {
                 let known: Vec<&str> = kind.fields.iter().map(|one| one.title.as_str()).collect();
                 let known = known.join(", ");
                 return Err(format!(
-                    "a {} has no field {name}; it has id, customer, client, {known}",
+                    "record type {} has no field {name}; valid columns: id, customer, client, {known}",
                     kind.name
                 ));
             };
             if columns.contains(column) {
-                return Err(format!("the column {name} is there twice"));
+                return Err(format!("duplicate column {name}"));
             }
             columns.push(column.clone());
         }
         if !columns.iter().any(|column| column == "id") {
-            return Err("no column is named id".to_owned());
+            return Err("missing id column".to_owned());
         }
         Ok(Self(columns))
     }
@@ -307,14 +307,14 @@ impl RecordColumns {
     ) -> Result<RecordLine, String> {
         if fields.len() != self.0.len() {
             let (fields, wanted) = (fields.len(), self.0.len());
-            return Err(format!("{fields} fields, the header has {wanted}"));
+            return Err(format!("found {fields} fields, but the header has {wanted}"));
         }
         let mut row = RecordLine {
             line,
             ..RecordLine::default()
         };
         for (column, bytes) in self.0.iter().zip(fields) {
-            let text = std::str::from_utf8(bytes).map_err(|_| "not UTF-8".to_owned())?;
+            let text = std::str::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned())?;
             let text = text.trim().to_owned();
             match column.as_str() {
                 _ if text.is_empty() => {}
@@ -474,8 +474,8 @@ mod tests {
         );
         for (names, words) in [
             (&["id", "colour"][..], "has no field colour"),
-            (&["id", "price", "Preis"], "there twice"),
-            (&["price"], "no column is named id"),
+            (&["id", "price", "Preis"], "duplicate column"),
+            (&["price"], "missing id column"),
         ] {
             let why = RecordColumns::of(header(names), &bought).expect_err(words);
             assert!(why.contains(words), "{why}");

@@ -3,16 +3,15 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A fact of a call that figures count.
+/// A call event counted in statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Counted {
     /// When it happened.
     pub at: String,
-    /// The figures in which it is counted, such as `answered` and `answered_late`. Lists of records can be
-    /// asked for each of them.
+    /// Metrics that count it, such as `answered` and `answered_late`. CDR lists can be filtered by each.
     pub figures: Vec<String>,
-    /// The queue whose figures these are.
+    /// The queue it is attributed to.
     pub queue: Option<String>,
-    /// The agent whose figures these are.
+    /// The agent it is attributed to.
     pub agent: Option<String>,
 }

@@ -10,27 +10,27 @@ use super::{CustomerStanding, DeskRecord, values_in};
 /// A customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Customer {
-    /// The id in the company's own system, else `cust_…`.
+    /// External id, or a generated `cust_…`.
     pub id: String,
     /// Name.
     pub name: String,
-    /// Tier, by the name in the site file, if a person has written one.
+    /// Manually assigned VIP tier.
     pub tier: Option<String>,
-    /// The tier that follows from the customer's segments. One that a person has written counts before it.
+    /// VIP tier derived from segments. A manually assigned tier takes precedence.
     #[serde(default)]
     pub tier_by_rule: Option<String>,
     /// Tags.
     pub tags: Vec<String>,
-    /// Further fields, by name.
+    /// Custom fields, by name.
     pub fields: BTreeMap<String, String>,
-    /// Numbers with country code, the main one first.
+    /// E.164 numbers, primary first.
     pub numbers: Vec<String>,
-    /// The agent who looks after this customer.
+    /// The agent who owns the account.
     pub owner: Option<String>,
-    /// The client company whose customer it is.
+    /// The client this customer belongs to.
     #[serde(default)]
     pub client: Option<String>,
-    /// Rises by one with each edit, from 1.
+    /// Incremented on each edit, starting at 1.
     pub version: u64,
     /// When the customer was created.
     pub created_at: String,
@@ -40,26 +40,26 @@ pub struct Customer {
     pub last_contact_at: Option<String>,
     /// The agent who last talked with this customer.
     pub last_agent: Option<String>,
-    /// The company's own system from which this was fetched, by its name in the site; `null` if it never was.
+    /// Name of the external CRM it was fetched from; `null` if never fetched.
     #[serde(default)]
     pub fetched_from: Option<String>,
-    /// When it was fetched last.
+    /// Time of the last fetch.
     #[serde(default)]
     pub fetched_at: Option<String>,
-    /// The writer of the last edit: the name of a token, an import, or the company's own system.
+    /// Author of the last edit: a token name, an import or an external CRM.
     #[serde(default)]
     pub by: Option<String>,
-    /// The key fields that somebody has confirmed with the customer, by name.
+    /// Key fields confirmed with the customer, by name.
     #[serde(default)]
     pub confirmed: BTreeMap<String, ConfirmedField>,
 }
 
-/// A field of a customer whose value somebody has confirmed.
+/// Confirmation of a customer field.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ConfirmedField {
-    /// When.
+    /// Timestamp.
     pub at: String,
-    /// The name of the token with which it was confirmed.
+    /// Name of the token that confirmed it.
     pub by: String,
 }
 
@@ -74,62 +74,62 @@ pub struct CustomerCard {
     pub standing: CustomerStanding,
     /// Contacts, newest first.
     pub interactions: Vec<Interaction>,
-    /// The newest things that belong to the customer, such as purchases and leads. With `after` there are none.
+    /// The latest records, such as purchases and leads. Empty when `after` is given.
     #[serde(default)]
     pub records: Vec<DeskRecord>,
-    /// The ids of customers who were merged into this one. They lead here.
+    /// Ids of merged customers, which now resolve to this one.
     #[serde(default)]
     pub merged: Vec<String>,
 }
 
-/// The wish to make one customer of two.
+/// A request to merge two customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct MergeWish {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
-    /// The customer who stays, and gets everything of the other one.
+    /// The surviving customer, who receives the other's data.
     pub into: String,
-    /// True to be told what would happen. Nothing changes then.
+    /// Preview the merge without changing anything.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// Two customers who become one.
+/// The result of a customer merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerMerge {
-    /// The customer who goes. The id leads to the other one from then on.
+    /// The merged customer, whose id now resolves to the surviving one.
     pub customer: String,
-    /// The customer who stays.
+    /// The surviving customer.
     pub into: String,
-    /// False if this is only what would happen.
+    /// False for a dry run.
     pub done: bool,
-    /// The numbers that the customer has then, the main one first.
+    /// Phone numbers after the merge, primary first.
     pub numbers: Vec<String>,
-    /// Texts of the customer who goes for which the other card has another text. They are found in the history only.
+    /// Conflicting values of the merged customer, retained only in the history.
     pub left_out: Vec<LeftOutText>,
-    /// Numbers that are not called for campaigns any more, since the same person wants no such calls at another one.
+    /// Numbers added to the DNC list because another of the customer's numbers is on it.
     pub opted_out: Vec<String>,
-    /// Contacts that go over. Of this and the following counts, the highest that is told is 1,000.
+    /// Contacts moved. This and the following counts are capped at 1,000.
     pub contacts: u64,
-    /// Purchases, leads and other records that go over.
+    /// Purchases, leads and other records moved.
     pub records: u64,
-    /// Cases that go over.
+    /// Cases moved.
     pub cases: u64,
-    /// Calls for campaigns that go over.
+    /// Campaign tasks moved.
     pub tasks: u64,
 }
 
-/// A text that is not taken over from the card of a customer who was merged into another one.
+/// A field conflict in a customer merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct LeftOutText {
-    /// The name of the field.
+    /// Field name.
     pub name: String,
-    /// The text that stays.
+    /// The retained value.
     pub stays: String,
-    /// The text that goes.
+    /// The discarded value.
     pub goes: String,
 }
 
@@ -138,43 +138,42 @@ pub struct LeftOutText {
 pub struct Interaction {
     /// `int_…`.
     pub id: String,
-    /// Position on the timeline; give it as `after` to read on.
+    /// Timeline cursor; pass it as `after`.
     pub cursor: String,
-    /// When it began.
+    /// Start time.
     pub at: String,
-    /// `call`; `message` if the customer has only left one in a mailbox, `callback` if the customer had wanted to be
-    /// called back, and `campaign` if an agent has called for one.
+    /// `call`, `message` (voicemail only), `callback` or `campaign`.
     pub channel: String,
-    /// `in` or `out`, seen from the company.
+    /// `in` (inbound) or `out` (outbound).
     pub direction: String,
     /// The call; `null` for a contact that was imported.
     pub call: Option<String>,
     /// Queue.
     pub queue: Option<String>,
-    /// Agent who talked.
+    /// Agent who handled the call.
     pub agent: Option<String>,
-    /// How it ended, as in records of calls.
+    /// Call disposition, as in CDRs.
     pub disposition: String,
-    /// Time waited in the queue.
+    /// Queue wait time.
     pub wait_ms: u64,
-    /// Time talked.
+    /// Talk time.
     pub talk_ms: u64,
-    /// The customer's answers after the talk, by the names that the flow gives them.
+    /// Post-call survey answers, by IVR flow variable.
     #[serde(default)]
     pub survey: BTreeMap<String, String>,
-    /// The outcome that the agent has chosen.
+    /// Outcome (disposition code) selected by the agent.
     #[serde(default)]
     pub outcome: Option<String>,
     /// The agent's note.
     #[serde(default)]
     pub note: Option<String>,
-    /// The answer to the offer on the card: `taken` or `declined`.
+    /// Response to the sales offer: `taken` or `declined`.
     #[serde(default)]
     pub offer: Option<String>,
-    /// The answers chosen in scripts, as one text.
+    /// Agent script answers, as one string.
     #[serde(default)]
     pub script: Option<String>,
-    /// The message that the customer has left in the call: `rec_…`. It may be deleted by now.
+    /// Voicemail left in the call, `rec_…`; it may since have been deleted.
     #[serde(default)]
     pub message: Option<String>,
     /// The campaign for which the customer was called.
@@ -186,62 +185,62 @@ pub struct Interaction {
 /// country.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerProfile {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
     /// Name.
     pub name: String,
-    /// Tier.
+    /// VIP tier.
     #[serde(default)]
     pub tier: Option<String>,
     /// Tags.
     #[serde(default)]
     pub tags: Vec<String>,
-    /// Further fields.
+    /// Custom fields.
     #[serde(default)]
     pub fields: BTreeMap<String, String>,
-    /// Numbers.
+    /// Phone numbers.
     #[serde(default)]
     pub numbers: Vec<String>,
-    /// Agent who looks after this customer.
+    /// The agent who owns the account.
     #[serde(default)]
     pub owner: Option<String>,
-    /// The client company whose customer it is.
+    /// The client this customer belongs to.
     #[serde(default)]
     pub client: Option<String>,
-    /// Version this edit was made from, 0 for a new customer. When absent, any version is replaced.
+    /// Expected version, or 0 for a new customer; not checked if omitted.
     #[serde(default)]
     pub version: Option<u64>,
 }
 
-/// Changes to a customer. Absent fields stay as they are.
+/// Changes to a customer. Omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerPatch {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
     /// Name.
     #[serde(default)]
     pub name: Option<String>,
-    /// Tier; an empty text removes it.
+    /// VIP tier; an empty string removes it.
     #[serde(default)]
     pub tier: Option<String>,
-    /// Tags; they replace all present ones.
+    /// Tags; they replace the existing ones.
     #[serde(default)]
     pub tags: Option<Vec<String>>,
     /// Fields to set; `null` removes one.
     #[serde(default)]
     pub fields: BTreeMap<String, Option<String>>,
-    /// Numbers; they replace all present ones.
+    /// Phone numbers; they replace the existing ones.
     #[serde(default)]
     pub numbers: Option<Vec<String>>,
-    /// Agent who looks after this customer; an empty text means none.
+    /// The agent who owns the account; an empty string clears it.
     #[serde(default)]
     pub owner: Option<String>,
-    /// The client company whose customer it is; an empty text means none.
+    /// Client; an empty string clears it.
     #[serde(default)]
     pub client: Option<String>,
-    /// Version this edit was made from; when absent, the present one.
+    /// Expected version; defaults to the current one.
     #[serde(default)]
     pub version: Option<u64>,
 }
@@ -265,67 +264,67 @@ impl CustomerPatch {
     }
 }
 
-/// The next rows of a file of customers, in the order of the file.
+/// A batch of customer import rows, in file order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerUpload {
-    /// Id of the import. The same file must have the same id when it is sent again.
+    /// Import id. Reuse it when resending the same file.
     pub import: String,
-    /// Number of rows of the file before these, refused ones included.
+    /// Number of preceding rows, including rejected ones.
     pub offset: u64,
-    /// True to begin the import anew; only with `offset` 0.
+    /// Restart the import; requires `offset` 0.
     #[serde(default)]
     pub restart: bool,
-    /// True when no rows follow.
+    /// True for the final batch.
     #[serde(default)]
     pub last: bool,
-    /// The rows, together with `rejects` at most 1,000.
+    /// Rows; at most 1,000 including `rejects`.
     pub rows: Vec<CustomerLine>,
-    /// Lines the sender could not read.
+    /// Lines the sender could not parse.
     #[serde(default)]
     pub rejects: Vec<CustomerReject>,
-    /// The columns of the file: `name`, `tier`, `tags`, `number`, `owner`, `client`, and the names of further fields.
-    /// All else about a customer stays, and so does what people have written since the last file, as long as the file
-    /// says nothing new there. Without any, each row replaces all of its customer.
+    /// The file's columns: `name`, `tier`, `tags`, `number`, `owner`, `client` and custom field names. Other fields
+    /// are preserved, as are manual edits where the file's value has not changed since the last import. If empty,
+    /// each row replaces the whole customer.
     #[serde(default)]
     pub columns: Vec<String>,
-    /// True if the file counts in all its columns, also where it is empty or says nothing new.
+    /// Overwrite every listed column, even with empty or unchanged values.
     #[serde(default)]
     pub overwrite: bool,
 }
 
-/// One row of a file of customers.
+/// A customer import row.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerLine {
-    /// Line of the file, from 1.
+    /// Line number, starting at 1.
     pub line: u64,
-    /// The id in the company's own system.
+    /// External id.
     pub id: String,
     /// Name.
     pub name: String,
-    /// Tier.
+    /// VIP tier.
     #[serde(default)]
     pub tier: Option<String>,
     /// Tags.
     #[serde(default)]
     pub tags: Vec<String>,
-    /// Further fields.
+    /// Custom fields.
     #[serde(default)]
     pub fields: BTreeMap<String, String>,
-    /// Numbers, as written.
+    /// Phone numbers, as written.
     #[serde(default)]
     pub numbers: Vec<String>,
-    /// Agent who looks after this customer.
+    /// The agent who owns the account.
     #[serde(default)]
     pub owner: Option<String>,
-    /// The client company whose customer it is.
+    /// The client this customer belongs to.
     #[serde(default)]
     pub client: Option<String>,
 }
 
-/// A line that was refused.
+/// A rejected line.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerReject {
-    /// Line of the file, from 1.
+    /// Line number, starting at 1.
     pub line: u64,
     /// The reason.
     pub reason: String,
@@ -344,59 +343,59 @@ pub struct CustomerImport {
     pub created: u64,
     /// Customers changed.
     pub updated: u64,
-    /// Customers who were like this already.
+    /// Customers unchanged.
     pub unchanged: u64,
-    /// Rows refused.
+    /// Rows rejected.
     pub rejected: u64,
-    /// When it began.
+    /// Start time.
     pub began_at: String,
-    /// When the last rows were taken.
+    /// When the last batch was accepted.
     pub updated_at: String,
     /// When the last row was processed.
     pub ended_at: Option<String>,
-    /// Rows of the last upload that were taken, and that are probably not meant like this.
+    /// Warnings about accepted rows in the last batch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<CustomerReject>,
 }
 
-/// A table of customers that the exchange copies by itself.
+/// Status of a scheduled CRM sync.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CustomerCopy {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// `waiting` for the first time, `running`, `ended` or `failed`.
+    /// `waiting` for the first run, `running`, `ended` or `failed`.
     pub state: String,
-    /// Rows that have come; none if the table had not changed.
+    /// Rows received; 0 if the source was unchanged.
     pub rows: u64,
     /// Customers created.
     pub created: u64,
     /// Customers changed.
     pub updated: u64,
-    /// Rows refused.
+    /// Rows rejected.
     pub rejected: u64,
-    /// When the present copy, or the last one, began.
+    /// Start of the current or last run.
     pub began_at: Option<String>,
-    /// When the last row was taken in.
+    /// When the last row was imported.
     pub ended_at: Option<String>,
-    /// When the next begins; none if one is under way or due.
+    /// Start of the next run; `null` if one is running or due.
     pub next_at: Option<String>,
-    /// How often it has come to nothing since it was last complete.
+    /// Failures since the last successful run.
     pub failures: u32,
-    /// Why it came to nothing last.
+    /// Reason for the last failure.
     pub why: Option<String>,
 }
 
-/// A call that is still to be written to a company's own system.
+/// A call awaiting write-back to an external CRM.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct UnwrittenCall {
-    /// The system, by its name in the site.
+    /// Name of the external CRM.
     pub crm: String,
-    /// The call. Its record says the rest.
+    /// Call id; see its CDR for details.
     pub call: String,
-    /// Since when it waits.
+    /// When it was queued.
     pub since_at: String,
-    /// The number of the party outside.
+    /// The external party's number.
     pub number: String,
     /// Caller.
     pub from: String,
@@ -406,42 +405,42 @@ pub struct UnwrittenCall {
     pub agent: Option<String>,
     /// The customer at the other end.
     pub customer: Option<String>,
-    /// The name of that customer.
+    /// Customer name.
     pub name: Option<String>,
 }
 
-/// The customer that a company's own system has by a number, and what the exchange makes of it.
+/// The result of a test lookup by phone number in an external CRM.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CardTest {
-    /// The system, by its name in the site.
+    /// Name of the external CRM.
     pub crm: String,
-    /// The number that it was asked about, with country code.
+    /// The E.164 number queried.
     pub number: String,
-    /// `found`, `unknown`, `no_answer`, or `unusable` if the answer is no customer.
+    /// `found`, `unknown`, `no_answer`, or `unusable` if the response is not a valid customer.
     pub outcome: String,
-    /// Why there is no customer.
+    /// Why no customer was returned.
     pub why: Option<String>,
-    /// How long the answer took, ms.
+    /// Response time, ms.
     pub took_ms: u64,
-    /// The answer, by the names of its fields in the look-up.
+    /// The response, by lookup field name.
     pub answer: BTreeMap<String, String>,
-    /// The id that the customer has here.
+    /// Local customer id.
     pub id: Option<String>,
     /// Name.
     pub name: Option<String>,
-    /// Tier.
+    /// VIP tier.
     pub tier: Option<String>,
     /// Tags.
     pub tags: Vec<String>,
-    /// The agent who looks after this customer.
+    /// The agent who owns the account.
     pub owner: Option<String>,
-    /// The client company whose customer it is.
+    /// The client this customer belongs to.
     #[serde(default)]
     pub client: Option<String>,
-    /// Numbers with country code.
+    /// E.164 numbers.
     pub numbers: Vec<String>,
-    /// Further fields.
+    /// Custom fields.
     pub fields: BTreeMap<String, String>,
-    /// Things in the answer that are probably not meant, in words.
+    /// Warnings about the response.
     pub doubts: Vec<String>,
 }

@@ -7,19 +7,19 @@ use super::{
     Case, CaseWish, Customer, CustomerStanding, DeskSecret, DeskTasks, GivenSecret, Kind, NextCall,
 };
 
-/// An agent's desk.
+/// The state of an agent desktop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Desk {
-    /// When the node answered, by its clock: times of this answer count from there.
+    /// The node's clock at the time of the response; use it to compute elapsed times.
     pub at: String,
-    /// The time zone of the site, such as `Asia/Shanghai`.
+    /// The tenant's time zone, such as `Asia/Shanghai`.
     pub timezone: String,
     /// The agent.
     pub agent: String,
     /// The name of the agent's extension, or else the agent's id.
     pub name: String,
-    /// The extension at which the agent works; `null` for a fixed device.
+    /// The agent's extension; `null` for a static device.
     pub extension: Option<String>,
     /// As in `/v1/agents`.
     pub state: String,
@@ -27,84 +27,83 @@ pub struct Desk {
     pub since_at: String,
     /// The reason for the states `paused` and `no_phone`.
     pub reason: Option<String>,
-    /// The change that follows the call or wrap-up under way: `sign-out`, or `pause: lunch`.
+    /// State change pending after the current call or wrap-up: `sign-out`, or `pause: lunch`.
     pub pending: Option<String>,
     /// The queues that the agent serves.
     pub queues: Vec<DeskQueue>,
-    /// The call that rings, is under way, or is being wrapped up.
+    /// The current call: ringing, connected or in wrap-up.
     pub call: Option<DeskCall>,
-    /// The customer of that call.
+    /// Screen pop for that call.
     pub card: Option<DeskCard>,
     /// The outcomes to choose from.
     pub outcomes: DeskOutcomes,
-    /// Wrap-up, while it lasts.
+    /// Wrap-up in progress.
     pub wrap_up: Option<DeskWrapUp>,
-    /// The address that the queue wants to be opened with this call.
+    /// The queue's screen pop URL for this call.
     pub pop: Option<String>,
-    /// The script of the offer on the card, or else that of the queue.
+    /// Agent script of the sales offer, or of the queue.
     pub script: Option<DeskScript>,
-    /// Reasons for a pause. If there are any, a pause needs one.
+    /// Not ready reason codes. If any exist, a reason is required.
     pub pauses: Vec<String>,
-    /// The types of commands that make sense now.
+    /// Command types currently available.
     pub can: Vec<String>,
-    /// Somebody whom the agent has called in vain within the last ten seconds.
+    /// The agent's failed call attempt, if within the last ten seconds.
     pub unanswered: Option<DeskUnanswered>,
-    /// The party of the agent's last talk, to be called again.
+    /// The other party of the agent's last call, for redial.
     pub last_caller: Option<DeskParty>,
     /// Counts since midnight in the tenant's time zone.
     pub today: DeskToday,
-    /// Messages of supervisors since sign-in, oldest first.
+    /// Supervisor messages since sign-in, oldest first.
     pub messages: Vec<DeskMessage>,
-    /// Recordings of the agent's talks on which a supervisor has left a mark within the last seven days, the latest
-    /// mark first.
+    /// The agent's recordings scored in the last seven days, most recently scored first.
     pub reviews: Vec<super::Recording>,
-    /// The agent's call for a supervisor, until one reacts.
+    /// The agent's pending help request.
     pub help: Option<DeskHelp>,
-    /// Open cases for which the agent works, of which a date has come or comes within a day.
+    /// The agent's open cases that are overdue or due within a day.
     pub cases: Vec<Case>,
-    /// The leads with which the agent is to go on today, those with the earliest days first.
+    /// Leads due for follow-up today, earliest first.
     pub leads: Vec<DueLead>,
-    /// The campaigns for which the agent calls.
+    /// The agent's campaigns.
     pub tasks: DeskTasks,
-    /// The kinds of case that can be opened, with their fields, in the order of their names.
+    /// Available case types and their fields, sorted by name.
     pub case_kinds: Vec<Kind>,
-    /// The case and the next call that the agent has begun to write about the call on the desk.
+    /// Draft case and follow-up call for the current call.
     pub draft: Option<DeskDraft>,
-    /// Secret digits for which the agent can ask the other party now.
+    /// Secure DTMF captures the agent can start now.
     pub secrets: Vec<DeskSecret>,
-    /// True while the answering node reaches no majority of the nodes: no new calls come, and nothing can be saved.
+    /// True while the node has no quorum: no new calls arrive and nothing can be saved.
     pub no_new_calls: bool,
 }
 
-/// The things that an agent has begun to write about a talk: see `draft` of the command `end_talk`.
+/// An agent's wrap-up draft; see `draft` in the `end_talk` command.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskDraft {
     /// The call.
     pub call: String,
-    /// The case that is to be opened or changed.
+    /// The case to create or update.
     pub case: Option<CaseWish>,
-    /// The next call with the customer.
+    /// The follow-up call.
     pub next: Option<NextCall>,
 }
 
-/// A phone in the page of an agent: all that its program needs to register over WebSocket (RFC 7118).
+/// Settings for the agent desktop's softphone to register over WebSocket (RFC 7118).
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskPhone {
-    /// The extension that it is a phone of.
+    /// Extension to register.
     pub extension: String,
     /// The SIP domain.
     pub domain: String,
-    /// The name by which it logs in.
+    /// SIP username.
     pub login: String,
-    /// The password to it.
+    /// SIP password.
     pub password: String,
-    /// Addresses of WebSockets, the one to use first before the others.
+    /// WebSocket URLs, in order of preference.
     pub servers: Vec<String>,
-    /// When login and password end. A page that goes on asks for others before.
+    /// When the credentials expire. Renew them before then.
     pub ends_at: String,
-    /// For how long they last.
+    /// Lifetime of the credentials.
     pub lasts_ms: u64,
 }
 
@@ -112,102 +111,101 @@ pub struct DeskPhone {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskQueue {
-    /// Name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Name as people read it.
+    /// Display name.
     pub title: String,
     /// Callers waiting.
     pub waiting: u64,
-    /// Wait of the caller who waits longest.
+    /// Longest current wait.
     pub longest_wait_ms: u64,
 }
 
-/// The call on the desk.
+/// The agent's current call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskCall {
     /// `call_…`.
     pub id: String,
-    /// `offered` from a queue, `ringing`, `talking`, `held`, `consulting` (also while the other party types secret digits),
-    /// or `wrap_up` after its end.
+    /// `offered` from a queue, `ringing`, `talking`, `held`, `consulting` (also during secure DTMF capture) or
+    /// `wrap_up`.
     pub state: String,
     /// When this state began.
     pub since_at: String,
-    /// `out` if the agent calls, or calls back.
+    /// `out` for outbound calls and callbacks.
     pub direction: String,
-    /// Number of the caller; empty if it is not to be shown. The dialled number of the exchange if it calls
-    /// back.
+    /// Caller ID; empty if withheld. For a callback, the DID originally dialled.
     pub from: String,
-    /// Dialled number; that of the customer if the exchange calls back.
+    /// Dialled number; for a callback, the customer's number.
     pub to: String,
-    /// Queue from which it came.
+    /// Source queue.
     pub queue: Option<String>,
-    /// Time waited in the queue.
+    /// Queue wait time.
     pub waited_ms: Option<u64>,
-    /// City of the number outside, if its area code is known.
+    /// City of the external number, if its area code is known.
     pub city: Option<String>,
     /// Name or number at the other end.
     pub with: Option<String>,
     /// `on`, `paused` or `refused`; `null` if it is not recorded. The command `call_record` changes it.
     pub recording: Option<String>,
-    /// Whether the sound of all parties is encrypted, as in `/v1/calls`.
+    /// Whether the audio of all parties is encrypted, as in `/v1/calls`.
     pub encrypted: Option<bool>,
     /// The outcome chosen so far.
     pub outcome: Option<String>,
     /// The agent's own note so far.
     pub note: Option<String>,
-    /// The notes of others on this call, in the order in which they were begun.
+    /// Other users' notes on this call, oldest first.
     pub notes: Vec<GivenNote>,
-    /// The company for which the call is answered.
+    /// The client the call is handled for.
     pub client: Option<DeskClient>,
-    /// The customer's answer to the offer on the card so far: `taken` or `declined`.
+    /// Current response to the sales offer: `taken` or `declined`.
     pub offer: Option<String>,
-    /// The open cases that this call is about: those for which the agent calls, and those that were opened in it.
+    /// Open cases that the agent is calling about or that were opened in this call.
     pub cases: Vec<Case>,
-    /// The agent's own ways through scripts so far.
+    /// The agent's progress through agent scripts.
     pub scripts: Vec<GivenScript>,
-    /// The lead that was written down in this call, or the one with which somebody was to go on, or else what there is to
-    /// choose for one; `null` if there can be none.
+    /// The lead captured in this call, the lead due for follow-up, or the options for a new one; `null` if leads
+    /// are unavailable.
     pub lead: Option<DeskLead>,
-    /// Secret digits for which somebody has asked, and whether they were right.
+    /// Secure DTMF captures in this call, with their results.
     pub secrets: Vec<GivenSecret>,
 }
 
-/// Something that the customer of a call may buy. The command `lead` writes it down.
+/// A sales lead, captured with the `lead` command.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskLead {
-    /// The words of the site for how serious it is, the least serious first.
+    /// Configured interest levels, lowest first.
     pub interests: Vec<String>,
-    /// The word that was chosen.
+    /// Selected interest level.
     pub interest: Option<String>,
-    /// The product, as people call it.
+    /// The product, with its display name.
     pub product: Option<DeskProduct>,
     /// The note.
     pub note: Option<String>,
-    /// The day on which somebody is to go on with it.
+    /// Follow-up date.
     pub next: Option<String>,
-    /// The agent who is to do so.
+    /// Agent assigned to follow up.
     pub owner: Option<String>,
 }
 
-/// A lead with which the agent is to go on.
+/// A lead due for follow-up.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DueLead {
-    /// Its id. `lead_call` calls the customer.
+    /// Id. `lead_call` calls the customer.
     pub id: String,
     /// The customer.
     pub customer: Option<String>,
     /// The name of the customer; the number if there is none.
     pub name: Option<String>,
-    /// How serious it is.
+    /// Interest level.
     pub interest: Option<String>,
-    /// The product, as people call it.
+    /// The product, with its display name.
     pub product: Option<String>,
     /// The note.
     pub note: Option<String>,
-    /// The day on which somebody was to go on with it.
+    /// Follow-up date.
     pub next: String,
 }
 
@@ -215,67 +213,67 @@ pub struct DueLead {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskProduct {
-    /// Its id.
+    /// Id.
     pub id: String,
-    /// Its name as people read it.
+    /// Display name.
     pub name: String,
 }
 
-/// A client company.
+/// A client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskClient {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people say it.
+    /// Display name.
     pub title: String,
 }
 
-/// The customer of the call, with the last contacts.
+/// The screen pop: the call's customer and recent contacts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskCard {
-    /// The customer; `null` if the number belongs to nobody known.
+    /// The customer; `null` if the number is unknown.
     pub customer: Option<Customer>,
     /// All customers with this number, if there are several. `call_customer` chooses one of them.
     pub candidates: Vec<DeskCandidate>,
-    /// The agent who looks after the customer.
+    /// The agent who owns the account.
     pub owner: Option<String>,
     /// Segments, values, the key fields to ask for, and the offer.
     pub standing: CustomerStanding,
-    /// The last contacts, newest first.
+    /// Recent contacts, newest first.
     pub contacts: Vec<DeskContact>,
-    /// The open cases for which the customer waits, those with the earliest dates first.
+    /// The customer's open cases, earliest due first.
     pub cases: Vec<Case>,
-    /// The newest things that belong to the customer, such as purchases and repairs.
+    /// The customer's latest records, such as purchases and repairs.
     pub records: Vec<DeskRecord>,
 }
 
-/// A record of the customer, as people read it.
+/// A customer's record, formatted for display.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskRecord {
-    /// Its kind, as requests name it.
+    /// Record type, as used in requests.
     pub kind: String,
-    /// The name of the kind as people read it.
+    /// Display name of the type.
     pub title: String,
-    /// Its id.
+    /// Id.
     pub id: String,
-    /// The day on which it happened, or was written down.
+    /// The record's date, or its creation date.
     pub day: String,
-    /// Its fields that are filled in, in the order of the site.
+    /// Non-empty fields, in configured order.
     pub fields: Vec<DeskField>,
 }
 
-/// A field that is filled in.
+/// A non-empty field.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskField {
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// The value; for another record, such as the product of a purchase, what people call that.
+    /// The value; for a link, the display name of the linked record.
     pub value: String,
-    /// The id of that other record.
+    /// Id of the linked record.
     pub link: Option<String>,
 }
 
@@ -287,7 +285,7 @@ pub struct DeskCandidate {
     pub id: String,
     /// Name.
     pub name: String,
-    /// Tier.
+    /// VIP tier.
     pub tier: Option<String>,
 }
 
@@ -295,27 +293,27 @@ pub struct DeskCandidate {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskContact {
-    /// When it began.
+    /// Start time.
     pub at: String,
     /// Queue.
     pub queue: Option<String>,
-    /// Agent who talked.
+    /// Agent who handled the call.
     pub agent: Option<String>,
-    /// The outcome that the agent has chosen.
+    /// Outcome (disposition code) selected by the agent.
     pub outcome: Option<String>,
     /// `call`, `message`, `callback` or `campaign`, as on the customer's timeline.
     pub channel: String,
     /// The name of the campaign for which the customer was called.
     pub campaign: Option<String>,
-    /// How the call ended, as in records of calls.
+    /// Call disposition, as in CDRs.
     pub disposition: String,
-    /// Time talked.
+    /// Talk time.
     pub talk_ms: u64,
-    /// Time waited in the queue.
+    /// Queue wait time.
     pub waited_ms: Option<u64>,
     /// The agent's note.
     pub note: Option<String>,
-    /// The answers chosen in scripts, as one text.
+    /// Agent script answers, as one string.
     pub script: Option<String>,
 }
 
@@ -323,19 +321,19 @@ pub struct DeskContact {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskOutcomes {
-    /// True if wrap-up does not end before one is chosen.
+    /// True if an outcome is required to end wrap-up.
     pub forced: bool,
     /// Up to three levels.
     pub tree: Vec<DeskOutcome>,
 }
 
-/// An outcome, or a group of them. The names on the way to it, with `/` between them, choose it.
+/// An outcome or outcome group, selected by its `/`-separated path.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskOutcome {
-    /// Its name at this level.
+    /// Name at this level.
     pub name: String,
-    /// The number that chooses it at a phone, behind `*16`; `null` for a mere group.
+    /// Digits that select it after the feature code `*16`; `null` for a group that cannot be selected.
     pub number: Option<u64>,
     /// The next level.
     #[schema(no_recursion)]
@@ -346,11 +344,11 @@ pub struct DeskOutcome {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskWrapUp {
-    /// The call that is over. Another one may be on the desk by now.
+    /// The call being wrapped up, which may differ from the current call.
     pub call: String,
-    /// When it ends, once no outcome is missing.
+    /// When wrap-up ends, provided any required outcome is set.
     pub ends_at: String,
-    /// True if it goes on after that, until an outcome is chosen.
+    /// True if wrap-up continues until an outcome is selected.
     pub awaits_outcome: bool,
     /// The outcome chosen.
     pub outcome: Option<String>,
@@ -358,13 +356,13 @@ pub struct DeskWrapUp {
     pub note: Option<String>,
 }
 
-/// A script for the talk.
+/// An agent script.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskScript {
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Its steps; the first one is where it begins.
+    /// Steps; the first is the entry point.
     pub steps: Vec<DeskStep>,
 }
 
@@ -372,11 +370,11 @@ pub struct DeskScript {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskStep {
-    /// Its name within the script.
+    /// Name within the script.
     pub id: String,
-    /// The words of the agent.
+    /// Text for the agent to read out.
     pub say: String,
-    /// Answers that lead on; none at an end.
+    /// Possible answers; empty for a final step.
     pub choices: Vec<DeskChoice>,
 }
 
@@ -384,48 +382,48 @@ pub struct DeskStep {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskChoice {
-    /// The answer in short.
+    /// Short label.
     pub label: String,
     /// The `id` of the step that follows.
     pub go: String,
 }
 
-/// Somebody who can be called.
+/// A party that can be dialled.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskParty {
-    /// The number, as `call_dial` takes it.
+    /// The number, in the format for `call_dial`.
     pub number: String,
     /// The name, if one was given.
     pub name: Option<String>,
 }
 
-/// A party that the agent has called, for a talk or in one, and that has not answered.
+/// A failed attempt by the agent to reach a party, on a new call or during one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskUnanswered {
     /// The call.
     pub call: String,
-    /// Since when that is known.
+    /// Time of the failure.
     pub at: String,
-    /// `busy`, `no_answer`, `declined` by the party, `no_phone` (none can be reached there), `unknown_number`, `refused`
-    /// by a rule, or `failed`.
+    /// `busy`, `no_answer`, `declined` by the party, `no_phone` (unreachable), `unknown_number`, `refused` by a
+    /// rule, or `failed`.
     pub why: String,
 }
 
-/// Counts of the day.
+/// The agent's statistics for today.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskToday {
-    /// Calls of queues that the agent has answered.
+    /// Queue calls answered.
     pub calls: u64,
-    /// Time talked.
+    /// Talk time.
     pub talk_ms: u64,
-    /// Mean of a talk; `null` without any.
+    /// Average talk time; `null` if there were no calls.
     pub mean_talk_ms: Option<u64>,
 }
 
-/// A message of a supervisor.
+/// A message from a supervisor.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskMessage {
@@ -437,17 +435,17 @@ pub struct DeskMessage {
     pub text: String,
 }
 
-/// A call for a supervisor.
+/// A request for supervisor help.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskHelp {
-    /// Since when.
+    /// Start time.
     pub at: String,
-    /// A sentence of the agent; may be empty.
+    /// The agent's message; may be empty.
     pub text: String,
 }
 
-/// A usual question with its answer.
+/// An FAQ entry.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Faq {
@@ -455,7 +453,7 @@ pub struct Faq {
     pub question: String,
     /// The answer.
     pub answer: String,
-    /// Other words under which people look for it.
+    /// Additional search keywords.
     pub keywords: Vec<String>,
     /// How often agents have opened it.
     pub opened: u64,
@@ -465,75 +463,75 @@ pub struct Faq {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CallSummary {
-    /// The outcome that holds: one of the site, or `none given`.
+    /// The effective outcome: a configured one, or `none given`.
     pub outcome: Option<String>,
     /// All outcomes that were chosen, oldest first.
     pub outcomes: Vec<GivenOutcome>,
-    /// All notes as one text, with an empty line between them.
+    /// All notes, separated by blank lines.
     pub note: Option<String>,
-    /// The offer that stood on the customer's card, with the answer.
+    /// The sales offer shown, and the response.
     pub offer: Option<CallOffer>,
-    /// The notes of the agents, in the order in which they were begun.
+    /// Agent notes, oldest first.
     pub notes: Vec<GivenNote>,
-    /// All answers chosen in scripts as one text, such as `order: new customer → by post`.
+    /// All agent script answers as one string, such as `order: new customer → by post`.
     pub script: Option<String>,
-    /// The ways of the talk through scripts, in the order in which they were begun.
+    /// Paths taken through agent scripts, oldest first.
     pub scripts: Vec<GivenScript>,
-    /// Secret digits for which somebody has asked, and whether they were right.
+    /// Secure DTMF captures in this call, with their results.
     pub secrets: Vec<GivenSecret>,
 }
 
-/// The way of a talk through a script.
+/// A path taken through an agent script.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GivenScript {
     /// The script.
     pub script: String,
-    /// The answers chosen, from its first step on.
+    /// Selected answers, in step order.
     pub answers: Vec<String>,
-    /// The agent whose talk it is about.
+    /// The agent who handled the call.
     pub agent: Option<String>,
-    /// The name of the token with which the last answer was chosen.
+    /// Name of the token that selected the last answer.
     pub by: String,
     /// When the last answer was chosen.
     pub at: String,
 }
 
-/// The offer that stood on the customer's card in a call.
+/// The sales offer shown during a call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CallOffer {
-    /// The segment whose offer it was.
+    /// The offer's segment.
     pub segment: String,
-    /// `taken` or `declined`; `null` if nobody has written down an answer.
+    /// `taken` or `declined`; `null` if no response was recorded.
     pub result: Option<String>,
-    /// The agent whose talk the answer is about.
+    /// The agent the response is attributed to.
     pub agent: Option<String>,
 }
 
-/// A note that somebody has written on a call.
+/// A call note.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GivenNote {
-    /// The agent whose talk it is about; `null` if somebody else has written about the whole call.
+    /// The agent whose part of the call it covers; `null` for another user's note on the whole call.
     pub agent: Option<String>,
-    /// The name of the token with which it was written.
+    /// Name of the author's token.
     pub by: String,
-    /// When it was begun.
+    /// When it was created.
     pub at: String,
     /// The note.
     pub text: String,
 }
 
-/// An outcome that somebody has chosen.
+/// A selected outcome.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GivenOutcome {
     /// The outcome.
     pub outcome: String,
-    /// The agent whose talk it is about.
+    /// The agent who handled the call.
     pub agent: Option<String>,
-    /// The name of the token with which it was chosen, or the agent who dialled it.
+    /// Name of the token that selected it, or the agent who entered it by feature code.
     pub by: String,
     /// When it was chosen.
     pub at: String,

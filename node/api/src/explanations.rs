@@ -3,15 +3,14 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The end of a call and its reason, or its present state.
+/// How and why a call ended, or its current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Sentence {
-    /// One sentence for people.
+    /// A human-readable summary.
     pub sentence: String,
 }
 
-/// Why a call was offered to these agents. There is one explanation for each assignment, kept for
-/// as long as the record of the call.
+/// An ACD routing decision. There is one per assignment, retained as long as the CDR.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Explanation {
     /// The call.
@@ -24,11 +23,11 @@ pub struct Explanation {
     pub queue: String,
     /// Strategy of the queue.
     pub strategy: String,
-    /// Steps of the queue's `relax` that had passed.
+    /// Number of the queue's `relax` steps applied.
     pub relax_step: u64,
     /// Agents the call was offered to; several with `ring-all`.
     pub winners: Vec<String>,
-    /// Those of them who did not take the call, each with the reason in words, such as `a17 declined`.
+    /// Agents who missed the offer, with the reason, such as `a17 declined`.
     #[serde(default)]
     pub missed: Vec<String>,
     /// Time the caller had waited.
@@ -39,25 +38,25 @@ pub struct Explanation {
     pub weight: i64,
     /// The part of the score that is the caller's priority.
     pub priority: i64,
-    /// True when the caller had waited so long that nobody who came later may go first.
+    /// True if the caller had waited long enough that later arrivals could not overtake.
     pub aged: bool,
-    /// True when the caller was waiting for this very agent.
+    /// True if this was the caller's preferred agent.
     pub meant: bool,
-    /// Agents who could have taken the call, in the order of the strategy; only the first ones.
+    /// Eligible agents, in strategy order; may be truncated.
     pub candidates: Vec<Considered>,
-    /// Agents who could not, with the reason; only the first ones.
+    /// Ineligible agents, with the reason; may be truncated.
     pub excluded: Vec<Excluded>,
-    /// Number of all agents who could have taken the call.
+    /// Total eligible agents.
     pub candidates_in_all: u64,
-    /// Number of agents who serve the queue and have the skills.
+    /// Queue members with the required skills.
     pub members: u64,
-    /// Number of those who were signed in, not paused and had a phone.
+    /// Of these, agents signed in with a phone, excluding those Not ready.
     pub working: u64,
-    /// Number of agents who serve the queue without the skills it asks for.
+    /// Queue members without the required skills.
     pub unfit: u64,
 }
 
-/// An agent who could have taken a call.
+/// An agent eligible for a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Considered {
     /// The agent.
@@ -68,11 +67,11 @@ pub struct Considered {
     pub calls: u64,
     /// Talk time since the agent signed in.
     pub talk_ms: u64,
-    /// Number of the agent's last offer before this one, counted over all agents; 0 if none.
+    /// Global sequence number of the agent's previous offer; 0 if none.
     pub last_offer: u64,
 }
 
-/// An agent who could not take a call.
+/// An agent ineligible for a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Excluded {
     /// The agent.

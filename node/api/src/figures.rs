@@ -3,113 +3,113 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Figures of a queue, agent, team or tenant: since the cluster was created, or of an interval.
-/// Shares are in thousandths; `null` where there is nothing to divide by.
+/// Statistics for a queue, agent, team or tenant, all-time or for an interval. Ratios are in thousandths, and
+/// `null` if the denominator is zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Figures {
-    /// The company whose exchange it is.
+    /// Tenant.
     pub tenant: String,
     /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `tenant`, or `all` tenants.
     pub of: String,
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Queue, when it is one.
+    /// Queue name, for queue statistics.
     pub queue: Option<String>,
-    /// Beginning of the interval.
+    /// Start of the interval.
     pub from_at: Option<String>,
-    /// End of the interval. The next interval begins at this moment.
+    /// End of the interval, exclusive.
     pub to_at: Option<String>,
     /// The sum of answered, abandoned, overflowed, callback taken, node lost and waiting. For an
     /// interval: callers who entered the queue in it.
     pub offered: u64,
     /// Answered by an agent.
     pub answered: u64,
-    /// Left before an answer.
+    /// Abandoned before answer.
     pub abandoned: u64,
-    /// Left for another destination by rule.
+    /// Overflowed to another destination.
     pub overflowed: u64,
-    /// Left with a callback.
+    /// Accepted a callback.
     pub callback_taken: u64,
-    /// Lost while waiting because a node died.
+    /// Lost to a node failure while waiting.
     pub node_lost: u64,
-    /// Still waiting. For an interval: of those who came in it.
+    /// Still waiting. For an interval, only calls that arrived in it.
     pub waiting: u64,
-    /// Answered within the target of their queue.
+    /// Answered within the service level threshold.
     pub answered_in_target: u64,
-    /// Abandoned within the target of their queue.
+    /// Abandoned within the service level threshold.
     pub abandoned_in_target: u64,
-    /// Abandoned so soon that they do not count in SL-C; counted in `abandoned` too.
+    /// Short abandons: excluded from SL-C, included in `abandoned`.
     pub short_abandoned: u64,
     /// Formula of `sl_permille`: `SL-A`, `SL-B`, `SL-C` or `SL-D`.
     pub sl_formula: String,
-    /// The same in words.
+    /// Description of the formula.
     pub sl_words: String,
-    /// Target of the service level; `null` where queues with different targets are added up.
+    /// Service level threshold; `null` for totals over queues with different thresholds.
     pub sl_target_ms: Option<u64>,
     /// Service level by `sl_formula`.
     pub sl_permille: Option<u64>,
-    /// Share of those answered that were answered within the target.
+    /// Answered within the threshold, divided by answered.
     pub sl_a_permille: Option<u64>,
-    /// Share of those answered or abandoned for whom that happened within the target.
+    /// Answered or abandoned within the threshold, divided by answered or abandoned.
     pub sl_b_permille: Option<u64>,
-    /// Share of those offered, without short abandons, that were answered within the target.
+    /// Answered within the threshold, divided by offered less short abandons.
     pub sl_c_permille: Option<u64>,
-    /// Share of all offered that were answered within the target.
+    /// Answered within the threshold, divided by offered.
     pub sl_d_permille: Option<u64>,
-    /// Mean wait of answered calls.
+    /// Average speed of answer (ASA).
     pub asa_ms: Option<u64>,
-    /// The wait that nine of ten answered calls did not exceed.
+    /// 90th percentile wait of answered calls.
     pub wait_p90_ms: Option<u64>,
     /// Longest wait of an answered call.
     pub wait_max_ms: u64,
-    /// Sum of the waits of answered calls.
+    /// Total wait of answered calls.
     pub answered_wait_ms: u64,
-    /// Mean handling time of answered calls: talk, hold and wrap-up.
+    /// Average handling time (AHT): talk, hold and wrap-up.
     pub aht_ms: Option<u64>,
-    /// Sum of talk without hold of calls that are over.
+    /// Total talk time of finished calls, excluding hold.
     pub talk_ms: u64,
-    /// Sum of hold of calls that are over.
+    /// Total hold time of finished calls.
     pub hold_ms: u64,
-    /// Sum of wrap-ups that are over.
+    /// Total completed wrap-up time.
     pub wrap_ms: u64,
-    /// Sum of the ringing of offers that are over.
+    /// Total ring time of finished offers.
     pub ring_ms: u64,
     /// Offers to agents.
     pub offers: u64,
-    /// Offers not taken.
+    /// Missed offers.
     pub missed: u64,
-    /// Share of the offers that were missed.
+    /// RONA rate: missed offers divided by offers.
     pub missed_permille: Option<u64>,
-    /// Adverts played because callers asked for them.
+    /// Promotional messages played at the caller's request.
     #[serde(default)]
     pub adverts: u64,
-    /// Answered callers whose wait had been estimated when they came.
+    /// Answered calls with an estimated wait time (EWT) on arrival.
     #[serde(default)]
     pub foretold: u64,
-    /// Sum of their real waits.
+    /// Their total actual wait.
     #[serde(default)]
     pub foretold_wait_ms: u64,
-    /// Sum of the differences between their estimated and real waits.
+    /// Total error between their estimated and actual waits.
     #[serde(default)]
     pub foretold_off_ms: u64,
-    /// Callers whom agents have passed on successfully, without those who were parked.
+    /// Successful agent transfers, excluding parked calls.
     pub transfers: u64,
     /// Time agents were signed in.
     pub staffed_ms: u64,
-    /// Of this, paused for reasons that do not count as work.
+    /// Unproductive Not ready time.
     pub paused_ms: u64,
-    /// Of this, ringing, talking, holding or in wrap-up.
+    /// Ring, talk, hold and wrap-up time.
     pub busy_ms: u64,
-    /// Share of the time signed in and not paused that was busy.
+    /// Occupancy: `busy_ms` divided by `staffed_ms` less `paused_ms`.
     pub occupancy_permille: Option<u64>,
-    /// Callers who have said after the talk how it was, with a score from 1 to 5.
+    /// Post-call survey responses with a score from 1 to 5.
     pub surveys: u64,
     /// Share of these with a score of 4 or 5.
     pub satisfied_permille: Option<u64>,
-    /// Answered callers who came to the same queue again within 7 days, counted when they came.
+    /// Repeat calls: answered callers who returned to the queue within 7 days, counted on return.
     pub called_again: u64,
-    /// First-call resolution: share of those answered who did not.
+    /// First-call resolution: share of answered callers who did not call again.
     pub resolved_permille: Option<u64>,
     /// Outbound calls placed by agents.
     pub outbound: u64,
@@ -125,21 +125,21 @@ pub struct Figures {
     pub self_service: u64,
     /// IVR containment rate: `self_service` as a share of `ivr_calls`.
     pub containment_permille: Option<u64>,
-    /// Pause time by reason. Unlike `paused_ms`, it includes productive pauses.
+    /// Not ready time by reason code. Unlike `paused_ms`, it includes productive reasons.
     pub pauses: Vec<PauseTime>,
     /// For an interval: the outcomes of the calls that ended in it, the most frequent first. A transferred call has
     /// one for each agent, counted for that agent and the queue for which the agent answered.
     pub outcomes: Vec<OutcomeCount>,
-    /// Answered calls by class of their wait; classes without any are left out.
+    /// Histogram of answered calls by wait; empty buckets are omitted.
     pub waits: Vec<WaitClass>,
 }
 
-/// Pause time for one reason.
+/// Not ready time for one reason code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PauseTime {
-    /// The reason; `missed` for automatic pauses after unanswered offers.
+    /// Reason code; `missed` if set automatically after missed offers.
     pub reason: String,
-    /// The time.
+    /// Duration.
     pub paused_ms: u64,
 }
 
@@ -147,28 +147,28 @@ pub struct PauseTime {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct OutcomeCount {
-    /// The first level of the outcome, or the whole of it below that. Lists of records take both.
+    /// A top-level outcome, or the full path of a sub-outcome. CDR filters accept both.
     pub outcome: String,
-    /// Number of calls, with all outcomes below.
+    /// Number of calls, including sub-outcomes.
     pub calls: u64,
-    /// The outcomes below it; none if it is no group.
+    /// Sub-outcomes; empty unless it is a group.
     #[schema(no_recursion)]
     pub below: Vec<OutcomeCount>,
 }
 
-/// Answered calls whose wait lies in one class.
+/// A bucket of the wait time histogram.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct WaitClass {
-    /// Longest wait of the class; `null` for the last class, which has no limit.
+    /// Inclusive upper bound; `null` for the last bucket.
     pub le_ms: Option<u64>,
     /// Number of calls.
     pub count: u64,
 }
 
-/// A report that the exchange writes by itself.
+/// A scheduled report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Report {
-    /// Its name in the site file.
+    /// Name in the site file.
     pub name: String,
     /// Its subject: `queue`, `agent`, `team`, `client`, `tenant`, `calls` or `statement`.
     pub of: String,
@@ -178,15 +178,15 @@ pub struct Report {
     pub every: String,
     /// `xlsx` or `csv`; `html and xlsx` for a statement.
     pub format: String,
-    /// The client company of which it tells.
+    /// The client it covers.
     pub client: Option<String>,
-    /// Its folder below `reports` in the data folder of the node.
+    /// Output directory, under `reports` in the node's data directory.
     pub folder: Option<String>,
-    /// The addresses that get it by e-mail.
+    /// E-mail recipients.
     pub email: Vec<String>,
-    /// The end of the last period that was written; `null` before the first one.
+    /// End of the last period reported; `null` before the first run.
     pub written_until_at: Option<String>,
-    /// The node that has written it, and has the file.
+    /// The node that generated and stores the file.
     pub node: Option<String>,
 }
 
@@ -195,10 +195,25 @@ pub struct Report {
 pub struct Meaning {
     /// The field of [`Figures`].
     pub field: &'static str,
-    /// Its name in the trade.
+    /// Its column name in exported reports, which must stay stable. Screens use [`Self::label`].
     pub title: &'static str,
     /// How it is counted or computed.
     pub words: &'static str,
+}
+
+impl Meaning {
+    /// The name shown on screens and statements.
+    pub fn label(&self) -> &'static str {
+        match self.field {
+            "abandoned" => "abandoned",
+            "wait_p90_ms" => "90th percentile wait",
+            "offers" => "offers",
+            "missed_permille" => "RONA rate",
+            "paused_ms" => "not ready",
+            "surveys" => "survey responses",
+            _ => self.title,
+        }
+    }
 }
 
 const fn means(field: &'static str, title: &'static str, words: &'static str) -> Meaning {
@@ -212,96 +227,96 @@ const fn means(field: &'static str, title: &'static str, words: &'static str) ->
 /// The figures that people ask for, in the order in which they are shown. The words of the service level
 /// depend on the queue: they are in `sl_words`.
 pub const MEANINGS: &[Meaning] = &[
-    means("offered", "offered", "callers who came into the queue"),
+    means("offered", "offered", "calls that entered the queue"),
     means("answered", "answered", "answered by an agent"),
-    means("abandoned", "gave up (abandoned)", "left before an answer"),
+    means("abandoned", "gave up (abandoned)", "hung up before answer"),
     means(
         "overflowed",
         "overflowed",
-        "went on elsewhere by a rule of the queue",
+        "routed elsewhere by an overflow rule",
     ),
     means(
         "callback_taken",
         "callback taken",
-        "asked to be called back instead of waiting",
+        "accepted a callback instead of waiting",
     ),
     means(
         "node_lost",
         "node lost",
-        "lost while waiting because a node failed",
+        "lost to a node failure while waiting",
     ),
-    means("waiting", "waiting", "are still waiting"),
+    means("waiting", "waiting", "still in the queue"),
     means("sl_permille", "service level", ""),
     means(
         "asa_ms",
         "average speed of answer",
-        "how long the answered callers had waited, divided by their number",
+        "ASA: mean wait of answered calls",
     ),
     means(
         "wait_p90_ms",
         "wait, nine of ten",
-        "nine of ten answered callers did not wait longer",
+        "90 % of answered calls waited no longer than this",
     ),
-    means("wait_max_ms", "longest wait", "of an answered caller"),
+    means("wait_max_ms", "longest wait", "among answered calls"),
     means(
         "aht_ms",
         "average handling time",
-        "talk, hold and wrap-up, divided by the answered callers",
+        "AHT: talk, hold and wrap-up time per answered call",
     ),
     means(
         "offers",
         "rang at agents",
-        "times that a caller rang at an agent",
+        "calls offered to an agent, counting each attempt",
     ),
     means(
         "missed",
         "ring no answer",
-        "of these, times that the agent did not answer",
+        "offers the agent did not answer (RONA)",
     ),
     means(
         "missed_permille",
         "ring no answer, share",
-        "not answered, divided by all that rang",
+        "missed offers divided by all offers",
     ),
     means(
         "transfers",
         "transfers",
-        "callers whom agents passed on to somebody who answered, or to a queue",
+        "calls that agents transferred to a queue or to a party who answered",
     ),
     means(
         "staffed_ms",
         "signed in",
-        "how long agents were signed in, all together",
+        "total agent signed-in time",
     ),
     means(
         "paused_ms",
         "breaks",
-        "of this, on breaks that do not count as work",
+        "Not ready time with unproductive reason codes",
     ),
     means(
         "occupancy_permille",
         "occupancy",
-        "time ringing, talking, on hold and in wrap-up, divided by the time signed in without breaks",
+        "ring, talk, hold and wrap-up time, divided by signed-in time less unproductive Not ready time",
     ),
     means(
         "called_again",
         "called again",
-        "answered callers who came to the same queue again within 7 days, counted when they came",
+        "answered callers who returned to the queue within 7 days, counted on return",
     ),
     means(
         "resolved_permille",
         "first-call resolution",
-        "answered callers who did not, divided by all answered",
+        "share of answered callers who did not call again",
     ),
     means(
         "surveys",
         "survey answers",
-        "callers who gave the talk a mark from 1 to 5",
+        "post-call surveys with a score from 1 to 5",
     ),
     means(
         "satisfied_permille",
         "satisfied",
-        "of these, marks of 4 or 5",
+        "share of surveys with a score of 4 or 5 (CSAT)",
     ),
     means(
         "outbound",
@@ -326,7 +341,7 @@ pub const MEANINGS: &[Meaning] = &[
     means(
         "ivr_calls",
         "IVR calls",
-        "calls that started in a menu or flow",
+        "calls that started in an IVR menu or flow",
     ),
     means(
         "self_service",

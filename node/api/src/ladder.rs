@@ -3,26 +3,26 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The SIP messages of a call from all nodes, and between them what the exchange decided.
+/// A SIP trace of a call across all nodes, interleaved with routing decisions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Ladder {
     /// The call.
     pub call: String,
-    /// The steps by time.
+    /// Steps in chronological order.
     pub steps: Vec<LadderStep>,
-    /// Nodes that did not answer: their messages are missing.
+    /// Nodes that did not respond, whose messages are missing.
     pub silent_nodes: Vec<String>,
 }
 
-/// A message, or a decision.
+/// A SIP message or routing decision.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct LadderStep {
-    /// When it was; of a message, by the clock of its node.
+    /// Timestamp; for a SIP message, from its node's clock.
     pub at: String,
-    /// `message`, `event`, `choice` of an agent, or `sound` that was lost.
+    /// `message`, `event`, `choice` (agent selection) or `sound` (audio loss).
     pub kind: String,
-    /// The first line of a message, the type of an event, or what happened in words.
+    /// The SIP start line, the event type or a description.
     pub what: String,
     /// The node that sent or received the message.
     pub node: Option<String>,
@@ -32,7 +32,7 @@ pub struct LadderStep {
     pub from: Option<String>,
     /// Address and port of the receiver.
     pub to: Option<String>,
-    /// True if the exchange sent the message.
+    /// True if the PBX sent the message.
     pub is_sent: bool,
     /// The whole message. Passwords, keys and digits are replaced by `…`.
     pub text: Option<String>,

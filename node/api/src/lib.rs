@@ -40,6 +40,7 @@ mod statements;
 mod tasks;
 mod transfers;
 mod trunks;
+mod wording;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -110,24 +111,25 @@ pub use self::tasks::{
 };
 pub use self::transfers::{NotForwarded, Transfer};
 pub use self::trunks::{Destination, Trunk};
+pub use self::wording::reword;
 
 /// A call detail record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cdr {
     /// `cdr_…`.
     pub id: String,
-    /// Position in the list; give it as `after` to read on.
+    /// Pagination cursor; pass it as `after`.
     pub cursor: String,
     /// The call.
     pub call: String,
-    /// The number that called.
+    /// Calling number.
     pub from: String,
-    /// The number that was called.
+    /// Called number.
     pub to: String,
-    /// `in`, `out`, `internal`, or `through` for a caller from outside who was led outside again.
+    /// `in`, `out`, `internal`, or `through` for an inbound call routed to an external number.
     #[serde(default)]
     pub direction: String,
-    /// `person`, `mailbox`, or `exchange` for menus, announcements and codes; `null` if nobody answered.
+    /// `person`, `mailbox` (voicemail) or `exchange` (IVR, announcement or feature code); `null` if unanswered.
     #[serde(default)]
     pub answered_by: Option<String>,
     /// When the call arrived.
@@ -140,24 +142,24 @@ pub struct Cdr {
     pub ended_at: String,
     /// From `queued_at` to the answer in that queue, or to the end.
     pub wait_ms: Option<u64>,
-    /// The wait in all queues together, including overflow and transfers.
+    /// Total wait in all queues, including overflow and transfers.
     #[serde(default)]
     pub total_wait_ms: u64,
     /// From the answer to the end.
     pub talk_ms: u64,
-    /// Time that agents have spent in wrap-up behind it so far.
+    /// Agent wrap-up time so far.
     #[serde(default)]
     pub wrap_ms: u64,
     /// Queue.
     pub queue: Option<String>,
     /// The agent who answered in the last queue; without a queue, who placed or answered the call.
     pub agent: Option<String>,
-    /// Trunk over which the call went out, or else came in.
+    /// Outbound trunk, or otherwise the inbound trunk.
     #[serde(default)]
     pub trunk: Option<String>,
     /// Customer at the other end.
     pub customer: Option<String>,
-    /// Name of that customer, in a single record and among the newest ones; left out of exports.
+    /// Customer name, for a single CDR and in lists of recent ones; omitted from exports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Node that owned the call.
@@ -169,43 +171,43 @@ pub struct Cdr {
     pub sip_status: Option<u16>,
     /// Q.850 cause.
     pub q850: Option<u16>,
-    /// Id of the callback, if the call was an attempt to reach its customer.
+    /// Callback id, if this call was a callback attempt.
     #[serde(default)]
     pub callback: Option<String>,
-    /// Queues left for another destination by rule, oldest first.
+    /// Queue overflows and exits, oldest first.
     #[serde(default)]
     pub exits: Vec<Exit>,
-    /// Transfers that its parties asked for, oldest first.
+    /// Requested transfers, oldest first.
     #[serde(default)]
     pub transfers: Vec<Transfer>,
-    /// Forwards that led nowhere, oldest first.
+    /// Failed call forwards, oldest first.
     #[serde(default)]
     pub not_forwarded: Vec<NotForwarded>,
-    /// The parts of the call, in the order in which they began.
+    /// Call segments, in start order.
     #[serde(default)]
     pub segments: Vec<Segment>,
-    /// The call in which a party of this one talked on.
+    /// The call that one of the parties moved to.
     #[serde(default)]
     pub joined: Option<String>,
     /// Its recordings.
     #[serde(default)]
     pub recordings: Vec<String>,
-    /// True if the caller did not want to be recorded, or a party has come from a call that is not to be recorded.
+    /// True if the caller opted out of recording, or a party joined from a call that must not be recorded.
     #[serde(default)]
     pub recording_refused: bool,
-    /// The caller's answers after the talk.
+    /// Post-call survey answers.
     #[serde(default)]
     pub survey: std::collections::BTreeMap<String, String>,
-    /// Outcomes and note of its agents. They may still change.
+    /// Agent outcomes and notes, which may still change.
     #[serde(flatten)]
     pub summary: CallSummary,
-    /// The client company for which it was answered.
+    /// The client it was handled for.
     #[serde(default)]
     pub client: Option<String>,
-    /// The figures that count it.
+    /// Its contributions to statistics.
     #[serde(default)]
     pub counted: Vec<Counted>,
-    /// How it sounded.
+    /// Audio quality.
     #[serde(flatten)]
     pub sound: CallSound,
     /// Every leg the call ever had.
@@ -217,88 +219,85 @@ pub struct Cdr {
 pub struct ExtensionInfo {
     /// Number.
     pub extension: String,
-    /// The name that phones of the house show for it; `null` if the site gives it none.
+    /// Internal caller ID name; `null` if not configured.
     #[serde(default)]
     pub name: Option<String>,
     /// True when it was imported and is not in the site file.
     pub imported: bool,
-    /// Fixed contact, for a device that does not register.
+    /// Contact URI of a static device, which does not register.
     pub contact: Option<String>,
     /// Number of phones registered now.
     pub registrations: u64,
-    /// Agents who work here.
+    /// Agents at this extension.
     pub agents: Vec<String>,
     /// Numbers to which calls are forwarded, by `always`, `busy`, `no_answer` and `unreachable`.
     #[serde(default)]
     pub forwards: std::collections::BTreeMap<String, String>,
-    /// How long phones ring before a call is forwarded that nobody answers; `null` if none is.
+    /// Ring timeout before forwarding on no answer; `null` if that is not set.
     #[serde(default)]
     pub no_answer_ms: Option<u64>,
-    /// True if its phones do not ring, so that callers find it busy. Queues still offer calls.
+    /// True if DND is on: callers get busy, but queues still offer calls.
     #[serde(default)]
     pub do_not_disturb: bool,
-    /// In words, if one of its phones was refused lately, such as `wrong password 12 s ago from
-    /// 192.0.2.30`.
+    /// The latest recent rejection of one of its phones, such as a wrong password, with its age and source address.
     #[serde(default)]
     pub refused: Option<String>,
 }
 
-/// A customer to be called back.
+/// A queued callback.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Callback {
-    /// Id of the call in which the customer asked for it. The calls that try to reach the customer
-    /// name it.
+    /// Id of the call in which it was requested. Callback attempts refer to this id.
     pub id: String,
     /// Queue.
     pub queue: String,
     /// Number to call.
     pub number: String,
-    /// Name of the customer, or the one that came with the call.
+    /// Customer name, or caller ID name.
     #[serde(default)]
     pub name: Option<String>,
-    /// Number the customer had dialled. It is shown when the exchange calls back.
+    /// The DID the customer dialled, used as caller ID for the callback.
     pub to: String,
-    /// `waiting`, `closed` outside the hours of callbacks, `offered` to an agent who is rung first,
-    /// `dialling`, or `resting` between two attempts.
+    /// `waiting`, `closed` (outside callback hours), `offered` (ringing the agent first), `dialling` or `resting`
+    /// (between attempts).
     pub state: String,
-    /// When the customer asked for it.
+    /// When it was requested.
     pub taken_at: String,
-    /// From when on the customer's wait counts.
+    /// Start of the customer's wait.
     pub since: String,
-    /// Attempts begun.
+    /// Attempts started.
     pub attempts: u64,
-    /// When the next attempt may begin: after the pause that follows a failed one, or when the
-    /// hours open next.
+    /// Earliest next attempt: after the retry delay, or when callback hours next open.
     pub next_at: Option<String>,
-    /// The attempt under way, or the call that rings at an agent.
+    /// The attempt in progress, or the call offered to an agent.
     pub call: Option<String>,
-    /// The agent who is kept free for it, or rung.
+    /// The reserved or ringing agent.
     pub agent: Option<String>,
     /// The customer.
     pub customer: Option<String>,
 }
 
-/// An event of the stream.
+/// An event in the event stream.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Event {
-    /// Position in the stream; connect with `from=CURSOR` to read what follows.
+    /// Stream cursor; connect with `from=CURSOR` to resume after it.
     pub cursor: String,
     /// When it was committed.
     pub at: String,
     /// Type, such as `call.arrived`, `call.bridged`, `agent.state`, `node.down`, `command.outcome`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Id of the call, agent, node or other thing it is about.
+    /// Id of the call, agent, node or other entity.
     pub entity: String,
-    /// Further fields of this type of event.
+    /// Fields specific to the event type.
     #[serde(flatten)]
     pub fields: serde_json::Map<String, serde_json::Value>,
 }
 
-/// A command to the exchange.
+/// A command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Command {
-    /// Chosen by the sender; comes back in the outcome and in its event.
+    /// Client-chosen correlation id, returned in the result and its event.
     pub id: String,
     /// The action to carry out.
     #[serde(flatten)]
@@ -313,267 +312,262 @@ pub enum Action {
     AgentSignIn {
         /// Agent id.
         agent: String,
-        /// Extension to work at.
+        /// Extension to sign in at.
         extension: Option<String>,
     },
-    /// Signs an agent out; a live call goes on.
+    /// Signs an agent out; an active call continues.
     AgentSignOut {
         /// Agent id.
         agent: String,
     },
-    /// Pauses an agent.
+    /// Sets an agent to Not ready.
     AgentPause {
         /// Agent id.
         agent: String,
-        /// The reason; empty for the first reason that the site lists.
+        /// Reason code; empty for the first configured one.
         reason: String,
     },
-    /// Ends pause or wrap-up.
+    /// Sets an agent to Ready, ending Not ready or wrap-up.
     AgentReady {
         /// Agent id.
         agent: String,
     },
-    /// Lengthens the wrap-up an agent is in.
+    /// Extends an agent's wrap-up.
     AgentExtendWrapUp {
         /// Agent id.
         agent: String,
         /// Seconds.
         by_s: u64,
     },
-    /// Gives a waiting caller a priority, which is added to the queue's weight and the score for
-    /// waiting.
+    /// Sets a queued call's priority, which is added to the queue weight and wait time score.
     CallPrioritize {
         /// Call id.
         call: String,
         /// The priority.
         weight: i64,
     },
-    /// Makes a waiting caller wait for one agent, for as long as the queue allows.
+    /// Reserves a queued call for a preferred agent, for as long as the queue allows.
     CallPrefer {
         /// Call id.
         call: String,
         /// Agent id.
         agent: String,
     },
-    /// Begins a call for an extension: its phones ring first, then the number is called.
+    /// Click-to-dial: rings the extension, then dials the number.
     CallDial {
-        /// The extension that is to call.
+        /// Calling extension.
         extension: String,
-        /// The number, as it would dial it.
+        /// The number, as dialled from that extension.
         to: String,
-        /// Asks the phones of the extension to answer by themselves.
+        /// Requests auto-answer from the extension's phones.
         #[serde(default)]
         auto_answer: bool,
     },
-    /// Ends a call. With an agent's token, only the agent's phone hangs up, and the others may go on.
+    /// Hangs up a call. An agent token disconnects only the agent; other parties may stay connected.
     CallHangup {
         /// Call id.
         call: String,
     },
-    /// Passes on a party of a talk, as the transfer button of a phone does.
+    /// Starts a blind or attended transfer.
     CallTransfer {
         /// Call id.
         call: String,
-        /// The number to which the party is passed on.
+        /// Transfer destination.
         to: String,
-        /// The extension that passes it on and leaves; `null` for the called party rather than the
-        /// caller. A token of an agent passes on as that agent.
+        /// Transferring extension; `null` prefers the called party. An agent token transfers as that agent.
         by: Option<String>,
-        /// Lets the extension ask there first, while the party hears music. `call_complete`, or
-        /// hanging up, then passes the party on; `call_reconnect` takes it back.
+        /// Attended transfer: consult the destination while the other party is on hold. `call_complete` or hanging
+        /// up completes it; `call_reconnect` cancels it.
         #[serde(default)]
         consult: bool,
     },
-    /// Passes on the party of a `call_transfer` with `consult`, even if it still rings there.
+    /// Completes an attended transfer, even if the destination is still ringing.
     CallComplete {
         /// Call id.
         call: String,
     },
-    /// Ends the question of a `call_transfer` with `consult`, or of a `call_secret`: the two talk again.
+    /// Cancels a consult or secure DTMF capture and reconnects the original parties.
     CallReconnect {
         /// Call id.
         call: String,
     },
-    /// Lets more than two parties talk with each other.
+    /// Adds a party to a call, making it a conference.
     CallJoin {
         /// Call id.
         call: String,
-        /// The number of a party that is called and added; `null` for the one that is asked after a
-        /// `call_transfer` with `consult`.
+        /// Number to dial and add; `null` merges the consulted party.
         #[serde(default)]
         to: Option<String>,
-        /// The extension with whose rights the number is dialled; `null` for the called party rather
-        /// than the caller. A token of an agent adds others as that agent.
+        /// Extension whose dialling permissions apply; `null` prefers the called party. An agent token acts as that
+        /// agent.
         #[serde(default)]
         by: Option<String>,
     },
-    /// Rings the phone of a supervisor, who then listens to a talk; or changes how that one takes part.
+    /// Rings a supervisor's phone to monitor a call, or changes the monitoring mode.
     CallListen {
         /// Call id.
         call: String,
         /// The extension of the supervisor's phone.
         at: String,
-        /// `listen`, `whisper` (the agent alone hears the supervisor), `join` or `take_over` (the agent is
-        /// let go); `null` for `listen`.
+        /// `listen` (silent monitoring, the default), `whisper` (only the agent hears the supervisor), `join`
+        /// (barge) or `take_over` (disconnects the agent).
         #[serde(default)]
         mode: Option<String>,
     },
-    /// Begins or resumes the recording of a talk, or pauses it.
+    /// Starts, resumes or pauses call recording.
     CallRecord {
         /// Call id.
         call: String,
         /// True to record, false to pause.
         on: bool,
     },
-    /// Parks a party of a talk.
+    /// Parks a call.
     CallPark {
         /// Call id.
         call: String,
-        /// The parking place; `null` for the first that is free.
+        /// Parking slot; `null` for the first free one.
         place: Option<String>,
         /// As in `call_transfer`.
         by: Option<String>,
     },
-    /// Says which customer a live call is with.
+    /// Links an active call to a customer.
     CallCustomer {
         /// Call id.
         call: String,
-        /// Customer id; `null` when the call is with no known customer.
+        /// Customer id; `null` for an unidentified customer.
         customer: Option<String>,
     },
-    /// Stops new calls at a node and moves its addresses away as they become free.
+    /// Drains a node: stops new calls and moves its service addresses as they become idle.
     NodeDrain {
         /// Node.
         node: String,
     },
-    /// Ends the draining of a node: it takes new calls and addresses again.
+    /// Returns a draining node to service.
     NodeUndrain {
         /// Node.
         node: String,
     },
-    /// Removes a node from the cluster for good.
+    /// Permanently removes a node from the cluster.
     NodeRemove {
         /// Node.
         node: String,
     },
-    /// Opens or closes hours by hand for a while.
+    /// Temporarily overrides business hours.
     HoursOverride {
-        /// Name of the hours.
+        /// Schedule name.
         hours: String,
-        /// True to open, false to close; `null` to follow the site again.
+        /// True to open, false to close; `null` clears the override.
         open: Option<bool>,
-        /// For how long, seconds; needed to open or close.
+        /// Duration in seconds; required to open or close.
         for_s: Option<u64>,
     },
-    /// Puts a caller who gave up among the callbacks of the queue.
+    /// Schedules a callback for an abandoned call.
     CallbackTake {
-        /// The caller, as the list of those not reached names each.
+        /// Id from the list of unreached callers.
         caller: String,
     },
-    /// Takes a trunk out of use for calls that go out, or back into use.
+    /// Disables or enables a trunk for outbound calls.
     TrunkUse {
         /// The trunk.
         trunk: String,
-        /// True to use it again.
+        /// True to enable.
         on: bool,
     },
-    /// Cancels a callback, together with an attempt under way.
+    /// Cancels a callback and any attempt in progress.
     CallbackCancel {
         /// Callback id.
         callback: String,
     },
-    /// Changes where an extension forwards its calls. A number that is left out changes nothing, an
-    /// empty one ends the forward.
+    /// Sets call forwarding. An omitted destination is unchanged; an empty one is cleared.
     ExtensionForward {
         /// Extension.
         extension: String,
-        /// Ends the forwards that are not named.
+        /// Clears all forwards not specified.
         #[serde(default)]
         anew: bool,
-        /// Number for all calls.
+        /// Unconditional forwarding destination.
         always: Option<String>,
-        /// Number for calls that find it busy.
+        /// Destination when busy.
         busy: Option<String>,
-        /// Number for calls that nobody answers.
+        /// Destination on no answer.
         no_answer: Option<String>,
-        /// Number for calls while none of its phones can be reached.
+        /// Destination when unreachable.
         unreachable: Option<String>,
-        /// How long phones ring before a call counts as unanswered, seconds.
+        /// No-answer timeout in seconds.
         no_answer_s: Option<u64>,
     },
-    /// Says whether the phones of an extension ring.
+    /// Sets do not disturb (DND) for an extension.
     ExtensionDnd {
         /// Extension.
         extension: String,
-        /// True if they are not to ring.
+        /// True to enable DND.
         on: bool,
     },
-    /// Lets the phones that ring for a call answer by themselves: those of the agent whose token it is.
+    /// Answers a ringing call on the authenticated agent's phone, using auto-answer.
     Answer {
         /// Call id.
         call: String,
     },
-    /// Declines a call that rings at the phones of the agent whose token it is. A caller of a queue is offered
-    /// to the next agent; any other call goes on as if the extension were busy.
+    /// Declines a call ringing for the authenticated agent. A queue call is offered to the next agent; any other
+    /// call gets busy treatment.
     Decline {
         /// Call id.
         call: String,
     },
-    /// Puts the others on hold: for the agent whose token it is, or for the called party.
+    /// Puts a call on hold, as the authenticated agent or the called party.
     Hold {
         /// Call id.
         call: String,
     },
-    /// Ends a `hold`.
+    /// Resumes a held call.
     Resume {
         /// Call id.
         call: String,
     },
-    /// Asks the other party of a talk for secret digits, which nobody hears and nothing keeps. `call_reconnect` takes
-    /// the question back.
+    /// Starts secure DTMF capture: the other party's digits are masked and never stored. `call_reconnect` cancels
+    /// it.
     CallSecret {
         /// Call id.
         call: String,
-        /// Which ones, by their name in the site; `null` if it has only one.
+        /// Name of the `[[secret]]`; may be `null` if only one is configured.
         #[serde(default)]
         secret: Option<String>,
     },
-    /// Says how a talk went, while it lasts or afterwards.
+    /// Sets the outcome (disposition code), during or after a call.
     Outcome {
         /// Call id.
         call: String,
-        /// One of the site's, such as `complaint/late delivery`.
+        /// A configured outcome, such as `complaint/late delivery`.
         outcome: String,
         /// As in `note`; `null` leaves the note as it is.
         #[serde(default)]
         note: Option<String>,
     },
-    /// Writes the note on a call, in the place of the one before. It may be sent with each key: texts that
-    /// follow within two seconds are stored together.
+    /// Replaces the call note. It may be sent on every keystroke: updates within two seconds are coalesced.
     Note {
         /// Call id.
         call: String,
         /// The whole note.
         text: String,
     },
-    /// Notes how the customer has answered the offer on the card, in the place of the answer before.
+    /// Sets or replaces the customer's response to the sales offer.
     Offer {
         /// Call id.
         call: String,
         /// `taken` or `declined`.
         result: String,
     },
-    /// Notes which way a talk took through the script on the screen, in the place of the way before.
+    /// Sets or replaces the path taken through an agent script.
     Script {
         /// Call id.
         call: String,
         /// The script.
         script: String,
-        /// All answers chosen so far, from the first step of the script on. An empty list takes the way back.
+        /// All answers so far, in step order. An empty list clears the path.
         #[serde(default)]
         answers: Vec<String>,
     },
-    /// Says all that there is to say when a talk is over. Either everything is written, or nothing.
+    /// Saves all wrap-up data for a call atomically.
     EndTalk {
         /// Call id.
         call: String,
@@ -583,47 +577,46 @@ pub enum Action {
         /// The whole note on the call; `null` leaves it as it is.
         #[serde(default)]
         note: Option<String>,
-        /// The answer to the offer on the card: `taken` or `declined`.
+        /// Response to the sales offer: `taken` or `declined`.
         #[serde(default)]
         offer: Option<String>,
-        /// A case that is opened or changed.
+        /// A case to create or update.
         #[serde(default)]
         case: Option<Box<CaseWish>>,
-        /// The next call with the customer, for a campaign.
+        /// A follow-up campaign call.
         #[serde(default)]
         next: Option<Box<NextCall>>,
-        /// False if wrap-up goes on. With an agent's token it ends otherwise.
+        /// False to stay in wrap-up. Otherwise an agent token ends it.
         #[serde(default)]
         done: Option<bool>,
-        /// True to keep `case` and `next` for the agent's screen while they are being written, in the place of those
-        /// before. They are written with the end of the talk, or when wrap-up ends without that. Nothing else may be
-        /// there then.
+        /// True to save `case` and `next` as a draft, replacing the previous one; no other data is allowed. The
+        /// draft is committed with the final `end_talk`, or when wrap-up ends.
         #[serde(default)]
         draft: Option<bool>,
     },
-    /// Writes down the answer of a customer to the question for a key field that was missing. With the field `name`, an
-    /// unknown caller becomes a customer, as long as the call lasts.
+    /// Fills in a customer's missing key field. During a call, setting `name` creates a customer for an unknown
+    /// caller.
     KeyField {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: String,
-        /// The name of the field.
+        /// Field name.
         field: String,
-        /// The answer.
+        /// Field value.
         value: String,
     },
-    /// Says that the customer has confirmed the value of a key field, as `unconfirmed` in the standing lists them.
+    /// Marks a key field listed in `unconfirmed` as confirmed by the customer.
     Confirm {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: String,
-        /// The name of the field.
+        /// Field name.
         field: String,
     },
-    /// Writes down in a talk something that the customer may buy. It becomes a record of the kind `lead`, and an unknown
-    /// caller a customer. Absent fields stay as they are; an empty text removes one, and with the last one the lead.
+    /// Captures a sales lead as a `lead` record, creating a customer for an unknown caller. Omitted fields are
+    /// unchanged. An empty string clears a field; clearing the last one deletes the lead.
     Lead {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: String,
-        /// How serious it is: a word of the site, such as `warm`.
+        /// A configured interest level, such as `warm`.
         #[serde(default)]
         interest: Option<String>,
         /// The id of the product.
@@ -632,54 +625,54 @@ pub enum Action {
         /// A note.
         #[serde(default)]
         note: Option<String>,
-        /// The day on which somebody is to go on with it, or in how many days. It is on the list of `owner` then.
+        /// Follow-up date, or a number of days from now. The lead then appears on the list of `owner`.
         #[serde(default)]
         next: Option<String>,
-        /// The agent who is to do so; with `next` the one whose talk it is, unless given.
+        /// Agent assigned to follow up; with `next`, defaults to the call's agent.
         #[serde(default)]
         owner: Option<String>,
     },
-    /// Calls the customer of a lead that is on the list of the agent: the phone of the agent rings first.
+    /// Calls the customer of one of the agent's leads, ringing the agent first.
     LeadCall {
         /// The id of the lead.
         lead: String,
     },
-    /// Counts that somebody has opened the answer to a usual question.
+    /// Counts a view of an FAQ entry.
     FaqOpened {
-        /// The question, as the site has it.
+        /// The question, as configured.
         question: String,
     },
-    /// Calls the customer who waits for a case: the phone of the agent rings first. The case names the call.
+    /// Calls the customer of a case, ringing the agent first, and links the call to the case.
     CaseCall {
         /// Case id.
         case: String,
     },
-    /// Lengthens the wrap-up of an agent.
+    /// Extends an agent's wrap-up.
     WrapUpMore {
         /// Agent id.
         agent: String,
         /// Milliseconds.
         ms: u64,
     },
-    /// Ends the wrap-up of an agent, if it is not over. A pause that was to follow begins.
+    /// Ends an agent's wrap-up, if any. A pending Not ready state takes effect.
     WrapUpDone {
         /// Agent id.
         agent: String,
     },
-    /// An agent calls for a supervisor.
+    /// Requests supervisor help.
     Help {
         /// Agent id.
         agent: String,
-        /// A sentence about the reason.
+        /// Message for the supervisor.
         #[serde(default)]
         text: Option<String>,
     },
-    /// Somebody looks after an agent who has called for help.
+    /// Acknowledges an agent's help request.
     HelpSeen {
         /// Agent id.
         agent: String,
     },
-    /// An agent takes the next task of a campaign: the phone of the agent rings, and then the customer is called.
+    /// Dials the agent's next campaign task, ringing the agent first.
     TaskNext {
         /// Agent id.
         agent: String,
@@ -687,22 +680,22 @@ pub enum Action {
         #[serde(default)]
         campaign: Option<String>,
     },
-    /// Notes when the customer of a campaign wants to be called again.
+    /// Schedules a follow-up campaign call.
     TaskAgain {
-        /// The call for the campaign, which may be over.
+        /// The campaign call, which may have ended.
         call: String,
-        /// The time: RFC 3339, or a day or time of the tenant's time zone.
+        /// An RFC 3339 timestamp, or a date or time in the tenant's time zone.
         at: String,
-        /// True if anybody may call then, and not first the agent whose token it is.
+        /// True if any agent may call; otherwise the authenticated agent is preferred.
         #[serde(default)]
         anybody: bool,
     },
-    /// The party outside does not want to be called for campaigns any more.
+    /// Adds the external party to the do-not-call (DNC) list.
     OptOut {
-        /// The call in which the party has said so, which may be over.
+        /// The call in which the party opted out, which may have ended.
         call: String,
     },
-    /// Sends a message to the screen of an agent. It answers a call for help.
+    /// Sends a message to an agent's screen and acknowledges any help request.
     Message {
         /// Agent id.
         agent: String,
@@ -711,19 +704,19 @@ pub enum Action {
     },
 }
 
-/// The outcome of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CommandOutcome {
     /// The id of the command.
     pub id: String,
     /// `done` or `refused`.
     pub outcome: String,
-    /// Why it was refused.
+    /// Why it was rejected.
     pub error: Option<Problem>,
-    /// The call that it has begun.
+    /// The call it originated.
     #[serde(default)]
     pub call: Option<String>,
-    /// True if the change begins when the agent's call or wrap-up is over; left out otherwise.
+    /// True if the change is deferred until the agent's call or wrap-up ends; otherwise omitted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub later: bool,
 }
@@ -733,28 +726,28 @@ pub struct CommandOutcome {
 pub struct Problem {
     /// Code, such as `SW0123`.
     pub code: String,
-    /// The fault, in words.
+    /// Description of the problem.
     pub what: String,
-    /// Place of the fault: file and line, header, field.
+    /// Error location: file and line, header or field.
     #[serde(rename = "where")]
     pub place: Option<String>,
-    /// The next step for the operator.
+    /// Suggested action.
     pub next: Option<String>,
 }
 
-/// The body of every error answer.
+/// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorBody {
     /// The error.
     pub error: Problem,
 }
 
-/// The overview for supervisors. The exchange computes it, so that every program shows the same.
+/// The supervisor overview, computed server-side so that all clients agree.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Overview {
-    /// Time of the answer.
+    /// Response timestamp.
     pub at: String,
-    /// Live calls.
+    /// Active calls.
     pub calls: u64,
     /// Registered contacts.
     pub registrations: u64,
@@ -764,14 +757,14 @@ pub struct Overview {
     pub longest_wait_ms: u64,
     /// Agents by state.
     pub agents: std::collections::BTreeMap<String, u64>,
-    /// Figures of every queue.
+    /// Statistics per queue.
     pub figures: Vec<Figures>,
-    /// Figures of everything together.
+    /// Overall statistics.
     #[serde(default)]
     pub total: Box<Figures>,
-    /// Alarms in force, worst first.
+    /// Active alarms, most severe first.
     pub alarms: Vec<Alarm>,
-    /// Reasons for a pause, in the order of the site. If there are any, a pause needs one.
+    /// Not ready reason codes, in configured order. If any exist, a reason is required.
     #[serde(default)]
     pub pause_reasons: Vec<String>,
 }

@@ -3,94 +3,93 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How far a limit of calls outside is used.
+/// Usage of an outbound call limit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Limit {
-    /// The one that has the limit: `extension:1001`, `client:acme` or `trunk:carrier`.
+    /// What it applies to: `extension:1001`, `client:acme` or `trunk:carrier`.
     pub of: String,
-    /// The key of the site that sets it, such as `minutes_per_day`.
+    /// Its site file key, such as `minutes_per_day`.
     pub limit: String,
-    /// As much is used now: calls, minutes, or money such as `12.50`.
+    /// Current usage: calls, minutes, or an amount such as `12.50`.
     pub used: String,
-    /// The most that may be used, in the same form.
+    /// The limit, in the same unit.
     pub most: String,
-    /// When it has refused or ended a call last; `null` if it has not done so lately.
+    /// When it last rejected or disconnected a call; `null` if not recently.
     #[serde(default)]
     pub reached_at: Option<String>,
 }
 
-/// The limits of an extension, client company or trunk, with the calls that they have refused or ended last.
+/// The limits of an extension, client or trunk, with recently affected calls.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LimitReport {
     /// `extension:1001`, `client:acme` or `trunk:carrier`.
     pub of: String,
-    /// The currency of amounts of money; empty if the site names none.
+    /// Currency; empty if not configured.
     pub currency: String,
     /// Its limits.
     pub limits: Vec<Limit>,
-    /// Calls that limits have refused or ended, the last one first.
+    /// Calls rejected or disconnected by a limit, newest first.
     pub calls: Vec<LimitedCall>,
 }
 
-/// A call that a limit has refused or ended.
+/// A call rejected or disconnected by a limit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LimitedCall {
-    /// When.
+    /// Timestamp.
     pub at: String,
     /// The call.
     pub call: String,
-    /// The number outside.
+    /// The external number.
     pub to: String,
-    /// The key of the site that sets the limit, such as `calls_per_hour`.
+    /// The limit's site file key, such as `calls_per_hour`.
     pub limit: String,
-    /// `refused`, or `ended` if the talk had begun.
+    /// `refused`, or `ended` if the call was already connected.
     pub outcome: String,
 }
 
-/// A source that is held back.
+/// A banned or rate-limited source.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Ban {
-    /// Its address, or a network such as `198.51.100.0/24`. For IPv6 the first address of its network of 64 bits.
+    /// IP address, or a network such as `198.51.100.0/24`. For IPv6, the first address of the /64.
     pub source: String,
-    /// The account whose passwords are not checked there; `null` if all senders there are concerned.
+    /// The account locked out at this source; `null` if the ban covers all senders.
     pub account: Option<String>,
-    /// `account`; `slowed` if senders that nobody knows have little room; `logins` if passwords are checked only for
-    /// extensions that have a phone there; `banned` if nothing is taken from senders that nobody knows. Phones that are
-    /// known go on.
+    /// `account` (one account locked out), `slowed` (unknown senders rate-limited), `logins` (only extensions with
+    /// a phone at this source can authenticate) or `banned` (unknown senders blocked). Known phones are unaffected.
     pub hold: String,
     /// `wrong passwords`, `many accounts`, `scan` or `by hand`.
     pub why: String,
-    /// The reason that was given with a ban by hand.
+    /// Reason given for a manual ban.
     #[serde(default)]
     pub reason: Option<String>,
-    /// Wrong passwords, or requests without one, that had been counted.
+    /// Failed authentications or unauthenticated requests counted.
     pub count: u64,
-    /// The node that has noticed it, or took the command.
+    /// The node that detected it or received the command.
     pub node: String,
-    /// Since when.
+    /// Start time.
     pub since_at: String,
-    /// Until when.
+    /// Expiry time.
     pub until_at: String,
 }
 
-/// A source from which nothing is to be taken for a while.
+/// A request to ban a source temporarily.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct NewBan {
     /// The address, or a network such as `198.51.100.0/24`.
     pub source: String,
-    /// How long, in seconds; a day unless given.
+    /// Duration in seconds; defaults to one day.
     #[serde(default)]
     pub for_s: Option<u64>,
-    /// Why, for everybody who sees the list.
+    /// Reason, shown in the ban list.
     #[serde(default)]
     pub reason: Option<String>,
 }
 
-/// A ban that was given by hand.
+/// A manual ban.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Banned {
-    /// The source, as the list has it.
+    /// The source, as shown in the ban list.
     pub source: String,
-    /// Phones that are registered from there. They go on as long as they stay registered.
+    /// Phones registered from this source. They keep working while they stay registered.
     pub phones: u64,
 }

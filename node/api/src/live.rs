@@ -13,13 +13,13 @@ use strowger_types::call_state::CallState;
 pub struct Registration {
     /// The registered extension.
     pub extension: String,
-    /// Contact URI as the phone gave it.
+    /// Contact URI sent by the phone.
     pub contact: String,
     /// `udp` or `tcp`.
     pub transport: String,
     /// Node that holds the service address the phone registered at.
     pub node: Option<String>,
-    /// When the binding ends unless refreshed.
+    /// When the binding expires unless refreshed.
     pub expires_at: String,
 }
 
@@ -28,43 +28,42 @@ pub struct Registration {
 pub struct Agent {
     /// The id in the site file.
     pub id: String,
-    /// The extension the agent works at; `null` for a fixed device.
+    /// The agent's extension; `null` for a static device.
     pub extension: Option<String>,
     /// `signed_out`, `ready`, `offered`, `talking`, `held`, `wrap_up`, `paused`, `no_phone`.
     pub state: String,
-    /// The reason for the states `paused` (such as `missed 3`) and `no_phone`. In the other states,
-    /// `then pause: lunch` when a pause follows.
+    /// Reason for the states `paused` (such as `missed 3`) and `no_phone`. In other states, `then pause: lunch` if
+    /// Not ready is pending.
     pub reason: Option<String>,
-    /// The reason of the pause that begins when the offer, the call or wrap-up under way is over.
+    /// Not ready reason code pending after the current offer, call or wrap-up.
     #[serde(default)]
     pub next_pause: Option<String>,
     /// When this state began.
     pub since_at: String,
-    /// True if the agent is signed out as soon as the call under way is over.
+    /// True if sign-out is pending after the current call.
     #[serde(default)]
     pub next_sign_out: bool,
-    /// The name that the site gives the agent's extension.
+    /// Display name of the agent's extension.
     #[serde(default)]
     pub name: Option<String>,
     /// Calls answered since the agent signed in.
     pub calls: u64,
-    /// Talk time with callers of queues since the agent signed in, of calls that are over.
+    /// Talk time of finished queue calls since sign-in.
     #[serde(default)]
     pub talk_ms: u64,
-    /// Time in each state while at work, over all shifts, as `ready_ms` and so on; the times add up
-    /// to `at_work_ms`.
+    /// Time in each state over all shifts, as `ready_ms` and so on; sums to `at_work_ms`.
     #[serde(default)]
     pub times: BTreeMap<String, u64>,
-    /// Time at work, over all shifts.
+    /// Signed-in time over all shifts.
     #[serde(default)]
     pub at_work_ms: u64,
     /// Team.
     #[serde(default)]
     pub team: Option<String>,
-    /// Levels of skill.
+    /// Skill levels.
     #[serde(default)]
     pub skills: BTreeMap<String, u8>,
-    /// The live call, when offered, talking or held.
+    /// The active call, when offered, talking or held.
     pub call: Option<String>,
     /// The party at the other end of that call.
     #[serde(default)]
@@ -73,46 +72,45 @@ pub struct Agent {
     pub queues: Vec<String>,
 }
 
-/// Somebody with whom an agent talks, or who rings at the agent, or whom the agent calls. Also a party that has taken
-/// the place of another one in a call.
+/// The other party of an agent's call, or a party that replaced another in a call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct AgentParty {
-    /// Number.
+    /// Phone number.
     pub number: String,
-    /// Name of the customer or of the extension, or the one that came with the call.
+    /// Customer, extension or caller ID name.
     pub name: Option<String>,
-    /// Tier of the customer.
+    /// The customer's VIP tier.
     pub tier: Option<String>,
     /// The customer, if known.
     pub customer: Option<String>,
-    /// True once the two talk.
+    /// True once connected.
     pub talks: bool,
 }
 
-/// A leg of a live call or of a record.
+/// A leg of an active call or CDR.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Leg {
     /// `leg_…`.
     pub id: String,
     /// SIP Call-ID of the dialog.
     pub sip_call_id: String,
-    /// `in` or `out`, seen from the exchange.
+    /// `in` or `out`, relative to the PBX.
     pub direction: String,
     /// The party: extension, agent or number.
     pub party: String,
-    /// Contact URI of the far end.
+    /// Contact URI of the remote party.
     pub remote: Option<String>,
-    /// `PCMU`, `PCMA`, `G722` or `opus`, once agreed.
+    /// `PCMU`, `PCMA`, `G722` or `opus`, once negotiated.
     pub codec: Option<String>,
-    /// `srtp` if nobody on the way can hear it, otherwise `rtp`; once the codec is agreed.
+    /// `srtp` if the media is secure, otherwise `rtp`; set once the codec is negotiated.
     pub media: Option<String>,
     /// Whether its signalling is encrypted; `null` before the answer.
     #[serde(default)]
     pub secure_signalling: Option<bool>,
     /// `proceeding`, `ringing`, `answered`, `held` or `ended`.
     pub state: String,
-    /// When it began.
+    /// Start time.
     pub started_at: String,
     /// When it was answered.
     pub answered_at: Option<String>,
@@ -120,7 +118,7 @@ pub struct Leg {
     pub ended_at: Option<String>,
 }
 
-/// A live call.
+/// An active call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Call {
     /// `call_…`.
@@ -130,7 +128,7 @@ pub struct Call {
     pub state: String,
     /// Caller.
     pub from: String,
-    /// The caller's name: of the customer or of the extension, or the one that came with the call.
+    /// The caller's customer, extension or caller ID name.
     #[serde(default)]
     pub from_name: Option<String>,
     /// Dialled number.
@@ -138,14 +136,14 @@ pub struct Call {
     /// The name of the customer or extension that was called.
     #[serde(default)]
     pub to_name: Option<String>,
-    /// The party that is in the call now instead of the caller, who has passed the other one on; else `null`.
+    /// The party that replaced the caller after a transfer; otherwise `null`.
     #[serde(default)]
     pub now_from: Option<AgentParty>,
-    /// The party that is in the call now instead of the dialled one, such as after a transfer, a forward or a
-    /// pickup; else `null`. Until somebody answers a transfer, it is the number or queue to which that leads.
+    /// The party that replaced the called party after a transfer, forward or pickup; otherwise `null`. Until a
+    /// transfer is answered, its destination number or queue.
     #[serde(default)]
     pub now_to: Option<AgentParty>,
-    /// True if a phone of the house calls somebody outside.
+    /// True for an outbound call from an internal phone.
     #[serde(default)]
     pub calls_out: bool,
     /// When it arrived.
@@ -156,18 +154,18 @@ pub struct Call {
     pub agent: Option<String>,
     /// Customer who calls or is called.
     pub customer: Option<String>,
-    /// Tier of that customer.
+    /// The customer's VIP tier.
     #[serde(default)]
     pub tier: Option<String>,
-    /// Place in the queue, from 1; `null` when not waiting.
+    /// Queue position, starting at 1; `null` if not waiting.
     pub position: Option<u64>,
-    /// Priority given to this caller, added to the queue's weight and the score for waiting.
+    /// Call priority, added to the queue weight and wait time score.
     #[serde(default)]
     pub priority: Option<i64>,
-    /// Steps of the queue's `relax` that have passed.
+    /// Number of the queue's `relax` steps applied.
     #[serde(default)]
     pub relax_step: Option<u64>,
-    /// Time waited in the queue, so far or in all.
+    /// Current or final queue wait time.
     pub wait_ms: Option<u64>,
     /// Node that owns it.
     pub node: Option<String>,
@@ -175,47 +173,47 @@ pub struct Call {
     pub address: String,
     /// Epoch of its service address.
     pub epoch: u32,
-    /// The parking place at which a party waits.
+    /// Parking slot, if parked.
     #[serde(default)]
     pub parked_at: Option<String>,
-    /// The menu or flow in which the caller is, such as `menu:main`.
+    /// Current IVR menu or flow, such as `menu:main`.
     #[serde(default)]
     pub menu: Option<String>,
-    /// The parties that are in it now.
+    /// Current parties.
     #[serde(default)]
     pub parties: Vec<Party>,
-    /// Supervisors who listen.
+    /// Monitoring supervisors.
     #[serde(default)]
     pub listeners: Vec<Listener>,
     /// `on`, `paused`, or `refused` by the caller; `null` if it is not recorded.
     #[serde(default)]
     pub recording: Option<String>,
-    /// `true` if the sound of all parties who have answered is encrypted, `false` if that of one is in the clear.
-    /// `null` before the first answer, and at a site that uses no encryption.
+    /// True if all connected parties use encrypted audio. `null` before the first answer, or if encryption is not
+    /// configured.
     #[serde(default)]
     pub encrypted: Option<bool>,
-    /// The client company for which it is answered.
+    /// The client it is handled for.
     #[serde(default)]
     pub client: Option<String>,
-    /// How it sounds.
+    /// Audio quality.
     #[serde(flatten)]
     pub sound: CallSound,
     /// Its legs.
     pub legs: Vec<Leg>,
 }
 
-/// A queue with its live figures.
+/// A queue with its real-time statistics.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Queue {
     /// Name in the site file.
     pub name: String,
-    /// Strategy by which agents are picked, such as `longest-idle`.
+    /// ACD strategy, such as `longest-idle`.
     pub strategy: String,
-    /// Callers waiting, those being offered included.
+    /// Waiting calls, including those being offered.
     pub waiting: u64,
-    /// Wait of the caller who waits longest.
+    /// Longest current wait.
     pub longest_wait_ms: u64,
-    /// Agents who could take a call now.
+    /// Available agents.
     pub agents_ready: u64,
     /// Agents signed in.
     pub agents_signed_in: u64,

@@ -3,32 +3,32 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A mailbox.
+/// A voicemail box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Mailbox {
-    /// Its name: the extension or queue.
+    /// Name: the extension or queue.
     pub name: String,
     /// `extension` or `queue`.
     pub of: String,
-    /// Messages that nobody has heard.
+    /// New messages.
     pub new: u64,
-    /// The others.
+    /// Played messages.
     pub heard: u64,
-    /// Those of both whose sound no machine has any more.
+    /// Messages, new or played, whose audio is lost on all nodes.
     #[serde(default)]
     pub lost: u64,
-    /// `rec_…`, the greeting that its owner has spoken; `null` if callers hear that of the site or of the exchange.
-    /// It is heard and deleted like a message.
+    /// The personal greeting, `rec_…`; `null` if the configured or built-in one is used. Play or delete it like a
+    /// message.
     #[serde(default)]
     pub greeting: Option<String>,
 }
 
-/// A message in a mailbox.
+/// A voicemail message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Message {
-    /// `rec_…`, the id of its sound.
+    /// Recording id, `rec_…`.
     pub id: String,
-    /// The mailbox.
+    /// The voicemail box.
     pub mailbox: String,
     /// Caller.
     pub from: String,
@@ -38,20 +38,20 @@ pub struct Message {
     pub customer: Option<String>,
     /// The call in which it was left.
     pub call: String,
-    /// When the caller began to speak.
+    /// When recording started.
     pub left_at: String,
-    /// How long it lasts.
+    /// Duration.
     pub length_ms: u64,
-    /// When somebody heard it first; `null` for a new one.
+    /// When it was first played; `null` if new.
     pub heard_at: Option<String>,
-    /// True if no machine has its sound any more.
+    /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,
 }
 
-/// The mailbox that is to get a message.
+/// A request to forward a voicemail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ForwardMessage {
-    /// Its name: an extension or queue.
+    /// Destination voicemail box: an extension or queue.
     pub to: String,
 }

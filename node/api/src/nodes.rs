@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The cluster at a glance.
+/// Cluster status.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cluster {
     /// Cluster name.
@@ -14,50 +14,50 @@ pub struct Cluster {
     pub leader: Option<String>,
     /// Raft term.
     pub term: u64,
-    /// Applied index of the answering node.
+    /// Applied index of the responding node.
     pub applied: u64,
-    /// Nodes in all.
+    /// Total nodes.
     pub nodes: u64,
     /// Nodes up.
     pub nodes_up: u64,
-    /// Feature level in force.
+    /// Active feature level.
     pub feature_level: u32,
-    /// Time zone of the site in force, as the IANA database names it; `UTC` without a site.
+    /// Configured IANA time zone; `UTC` without a site configuration.
     #[serde(default)]
     pub timezone: String,
-    /// When the newest backup was taken; `null` if the nodes know of none.
+    /// Time of the latest known backup; `null` if none.
     #[serde(default)]
     pub backup_at: Option<String>,
-    /// False as long as nobody has saved the key that opens the passwords in backups.
+    /// True once the key that decrypts passwords in backups has been saved.
     #[serde(default)]
     pub key_saved: bool,
-    /// Recordings of calls whose sound no machine has any more, as far as the answering node knows.
+    /// Call recordings whose audio is lost on all nodes, as known to the responding node.
     #[serde(default)]
     pub recordings_lost: u64,
-    /// The same for messages in mailboxes.
+    /// Voicemails whose audio is lost on all nodes.
     #[serde(default)]
     pub messages_lost: u64,
     /// Service addresses with holder and epoch.
     pub service_addresses: Vec<ServiceAddress>,
 }
 
-/// A service address.
+/// A service address (floating IP).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ServiceAddress {
     /// IP address.
     pub address: String,
     /// Holder; `null` while no node can hold it.
     pub node: Option<String>,
-    /// Rises when the holder changes.
+    /// Incremented when the holder changes.
     pub epoch: u32,
-    /// Live calls that use it.
+    /// Active calls that use it.
     pub calls: u64,
     /// Nodes that cannot hold it, each with the reason.
     #[serde(default)]
     pub refused_by: Vec<String>,
 }
 
-/// A node of the cluster as the answering node sees it.
+/// A node of the cluster as the responding node sees it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
     /// `node_1`.
@@ -68,18 +68,18 @@ pub struct Node {
     pub state: String,
     /// `leader`, `voter` or `learner`.
     pub role: String,
-    /// Raft term; `null` when the node does not answer.
+    /// Raft term; `null` when the node is unreachable.
     pub term: Option<u64>,
-    /// Index of the last applied entry; `null` when the node does not answer.
+    /// Index of the last applied entry; `null` when the node is unreachable.
     pub applied: Option<u64>,
     /// Entries it is behind the leader; `null` when unknown.
     pub lag: Option<u64>,
-    /// Live calls it owns.
+    /// Active calls it owns.
     pub calls: u64,
-    /// Version of its program; `null` when the node does not answer.
+    /// Software version; `null` if the node is unreachable.
     pub version: Option<String>,
-    /// End of its certificate for HTTPS, which it renews by itself; `null` when it does not answer,
-    /// or serves only its own machine.
+    /// Expiry of its automatically renewed HTTPS certificate; `null` if the node is unreachable or serves only
+    /// localhost.
     pub certificate_ends_at: Option<String>,
     /// Expiry of its certificate for SIP over TLS.
     #[serde(default)]
@@ -93,11 +93,11 @@ pub struct Node {
     pub witness: bool,
 }
 
-/// Answer to a request for an invitation.
+/// An invitation to join the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Invitation {
     /// One-time join token for `strowgerd join`.
     pub token: String,
-    /// When it stops working.
+    /// Expiry time.
     pub expires_at: String,
 }

@@ -5,40 +5,37 @@ use utoipa::ToSchema;
 
 use super::{Cdr, Problem};
 
-/// A page of call records.
+/// A page of CDRs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CdrPage {
-    /// The records found. There may be none although more follow: a page reads a limited number
-    /// of records, whether they meet the conditions or not.
+    /// Matching CDRs. Each page scans a limited number of records, so it may be empty even if more follow.
     pub records: Vec<Cdr>,
-    /// Where the next page begins; `null` if there is none. Send it with the next request: as
-    /// `before` if the newest records come first, as `after` if the oldest do.
+    /// Cursor for the next page; `null` on the last. Pass it as `before` for newest-first order, or `after` for
+    /// oldest-first.
     pub next: Option<String>,
-    /// Time zone of the tenant, for showing the times to people.
+    /// The tenant's time zone, for display.
     pub timezone: String,
 }
 
-/// The effects of a site file, or all of its mistakes.
+/// The result of validating a site file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteReport {
-    /// Mistakes for which the exchange would refuse the site, in the order of the file.
+    /// Validation errors, in file order.
     pub mistakes: Vec<Problem>,
-    /// The effects of the site, in words; empty if there are mistakes.
+    /// Summary of the configuration; empty if there are errors.
     pub topics: Vec<SiteTopic>,
-    /// Advice, in words: parts that the site probably needs and does not have, and probable
-    /// oversights. The site can be applied all the same.
+    /// Hints about likely omissions. They do not prevent applying the file.
     pub missing: Vec<String>,
-    /// Things that may do harm, in words, such as an extension that nobody reaches because it is an
-    /// emergency number. The site can be applied all the same.
+    /// Warnings, such as an extension shadowed by an emergency number. They do not prevent applying the file.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
 
-/// The effects of a site on one topic.
+/// One topic of the configuration summary.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteTopic {
     /// The topic, such as `Queues`.
     pub title: String,
-    /// A sentence for each number, queue and so on.
+    /// One line per DID, queue and so on.
     pub lines: Vec<String>,
 }

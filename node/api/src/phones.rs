@@ -3,21 +3,20 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A phone that gets its settings from the exchange.
+/// A provisioned phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Phone {
-    /// Its MAC address: twelve hexadecimal digits in small letters.
+    /// MAC address: twelve lower-case hexadecimal digits.
     pub mac: String,
     /// The extensions of its lines, in order.
     pub extensions: Vec<String>,
     /// Its model, such as `yealink-t4x`.
     pub model: String,
-    /// The name of the person or place; may be empty.
+    /// User or location label; may be empty.
     pub label: String,
-    /// The targets of its lamp keys, as `extension:1002` or `queue:main`; empty for those of the
-    /// site.
+    /// BLF key targets, such as `extension:1002` or `queue:main`; empty for the configured defaults.
     pub lamps: Vec<String>,
-    /// Whether it answers every call by itself.
+    /// Whether it auto-answers every call.
     pub auto_answer: bool,
     /// `waiting` until the phone has fetched its password, then `fetched`.
     pub password: String,
@@ -27,9 +26,9 @@ pub struct Phone {
     pub fetched_from: Option<String>,
     /// When the phone was added.
     pub added_at: String,
-    /// The name of the token with which it was added.
+    /// Name of the token that added it.
     pub added_by: String,
-    /// The address to enter at the phone; `null` while the site names no networks of phones.
+    /// Provisioning URL; `null` if no provisioning networks are configured.
     pub url: Option<String>,
 }
 
@@ -42,44 +41,41 @@ pub struct PhoneWish {
     pub extensions: Vec<String>,
     /// Its model, such as `yealink-t4x`.
     pub model: String,
-    /// The name of the person or place.
+    /// User or location label.
     #[serde(default)]
     pub label: String,
-    /// The targets of its lamp keys, as `extension:1002` or `queue:main`; those of the site unless
-    /// given.
+    /// BLF key targets, such as `extension:1002` or `queue:main`; defaults to those in the site file.
     #[serde(default)]
     pub lamps: Vec<String>,
-    /// Whether it answers every call by itself.
+    /// Whether it auto-answers every call.
     #[serde(default)]
     pub auto_answer: bool,
 }
 
-/// A table of phones.
+/// A CSV import of phones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PhoneImport {
-    /// The name of the file, for messages about its lines.
+    /// File name, for error messages.
     #[serde(default)]
     pub file: String,
-    /// The table as CSV with the columns `mac`, `extension` and `model`, and if wanted `label`,
-    /// `lamps` and `auto_answer`.
+    /// CSV with the columns `mac`, `extension` and `model`, and optionally `label`, `lamps` and `auto_answer`.
     pub text: String,
-    /// Only says what would change.
+    /// Preview the changes only.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// The outcome of an import of phones.
+/// The result of a phone import.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PhonesImported {
-    /// Whether nothing was changed, as wished.
+    /// True for a dry run.
     pub dry_run: bool,
     /// New phones.
     pub added: u64,
-    /// Phones that were there and are different now. They keep their passwords.
+    /// Updated phones. They keep their passwords.
     pub changed: u64,
-    /// Phones that are as before.
+    /// Unchanged phones.
     pub unchanged: u64,
-    /// The address to enter at the phones, or to put into DHCP option 66; `null` while the site
-    /// names no networks of phones.
+    /// Provisioning URL, for the phones or DHCP option 66; `null` if no provisioning networks are configured.
     pub url: Option<String>,
 }

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 pub struct Recording {
     /// `rec_…`.
     pub id: String,
-    /// Position in the list; give it as `before` to read on.
+    /// Pagination cursor; pass it as `before`.
     pub cursor: String,
     /// The call.
     pub call: String,
@@ -18,30 +18,30 @@ pub struct Recording {
     pub to: String,
     /// The last queue of the call.
     pub queue: Option<String>,
-    /// The agents who talked.
+    /// Agents who handled the call.
     pub agents: Vec<String>,
-    /// The value of a flow for which the caller has said it, such as `complaint`; `null` for a talk.
+    /// The IVR flow variable it was recorded for, such as `complaint`; `null` for a conversation.
     #[serde(default)]
     pub answers: Option<String>,
-    /// When it began.
+    /// Start time.
     pub began_at: String,
-    /// When its call ended; `null` while that goes on.
+    /// When the call ended; `null` while in progress.
     pub ended_at: Option<String>,
-    /// True if it is kept until somebody lets it go.
+    /// True if under legal hold.
     pub held: bool,
-    /// The mark and the sentence that a supervisor has left on it.
+    /// The supervisor's score and comment.
     pub review: Option<RecordingReview>,
-    /// How many nodes have all of its sound on their disks, those that are off included; `null` in lists,
-    /// and until the first one has noted it, some seconds after the end of the call.
+    /// Nodes with a complete replica, including offline ones; `null` in lists, and until the first is reported a
+    /// few seconds after the call.
     #[serde(default)]
     pub copies: Option<u64>,
-    /// True if no machine has its sound any more.
+    /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,
-    /// Its length, as the nodes that are up have it; `null` in lists, and if no node has its sound.
+    /// Duration available on running nodes; `null` in lists, or if no node has the audio.
     #[serde(default)]
     pub length_ms: Option<u64>,
-    /// The places where sound is missing; empty in lists.
+    /// Gaps in the audio; empty in lists.
     #[serde(default)]
     pub gaps: Vec<RecordingGap>,
     /// Its path in the archive; `null` until it is archived.
@@ -49,53 +49,52 @@ pub struct Recording {
     pub archived_as: Option<String>,
 }
 
-/// A mark and a sentence on a recording.
+/// A recording's score and comment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordingReview {
-    /// From 1, the worst, to 5.
+    /// Score from 1 (worst) to 5.
     pub mark: u8,
-    /// The sentence; may be empty.
+    /// Comment; may be empty.
     pub text: String,
     /// The name of the supervisor's token.
     pub by: String,
-    /// When it was left.
+    /// When it was scored.
     pub at: String,
 }
 
-/// A place of a recording where sound is missing.
+/// A gap in a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordingGap {
-    /// Where it is.
+    /// Offset in the recording.
     pub at_ms: u64,
-    /// How much is missing. At most two seconds of silence stand for it.
+    /// Missing duration, replaced by at most two seconds of silence.
     pub missing_ms: u64,
-    /// `takeover` (another node took the call over) or `pause` (somebody had paused the recording, or
-    /// nobody talked).
+    /// `takeover` (failover to another node) or `pause` (recording paused, or no conversation in progress).
     pub cause: String,
 }
 
-/// A mark and a sentence to be left on a recording.
+/// A request to score a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ReviewWish {
-    /// From 1, the worst, to 5.
+    /// Score from 1 (worst) to 5.
     pub mark: u8,
-    /// The sentence.
+    /// Comment.
     #[serde(default)]
     pub text: String,
 }
 
-/// Whether a recording is to be kept, however old it gets.
+/// A request to set or release a legal hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HoldWish {
-    /// True to keep it until further notice.
+    /// True to exempt the recording from retention until released.
     pub on: bool,
 }
 
-/// A link with which a browser plays a recording without a token.
+/// A playback link that requires no token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordingLink {
     /// Its path, the same on every node.
     pub path: String,
-    /// When it stops working.
+    /// Expiry time.
     pub expires_at: String,
 }

@@ -7,33 +7,33 @@ use utoipa::ToSchema;
 
 use super::CustomerReject;
 
-/// A kind of record with its fields. The first one, `customer`, has the fields of customers.
+/// A record type and its fields. The first, `customer`, describes customer fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Kind {
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// Its fields, in the order in which people read them.
+    /// Fields, in display order.
     pub fields: Vec<KindField>,
 }
 
 /// A field of customers or records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KindField {
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
     /// `text`, `number`, `money`, `date`, `yes`, `choice`, `phone`, `email` or `link`.
     pub form: String,
-    /// The words to choose from.
+    /// Allowed values.
     #[serde(default)]
     pub choices: Vec<String>,
-    /// The kind of record that it names, for a link.
+    /// Target record type of a link.
     #[serde(default)]
     pub link: Option<String>,
-    /// True if a customer is not of full use before it is filled in.
+    /// True for a key field, which a complete customer profile requires.
     #[serde(default)]
     pub key: bool,
     /// The question that agents read when it is missing.
@@ -88,23 +88,23 @@ impl Kind {
 /// A record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Record {
-    /// Its kind.
+    /// Record type.
     pub kind: String,
-    /// The id in the company's own system, else one such as `purchase_…`.
+    /// External id, or a generated one such as `purchase_…`.
     pub id: String,
-    /// The customer to whom it belongs.
+    /// Customer id.
     pub customer: Option<String>,
-    /// The client company to which it belongs.
+    /// Client.
     pub client: Option<String>,
-    /// The values of its fields, by name.
+    /// Field values, by name.
     pub fields: BTreeMap<String, String>,
-    /// Rises by one with each edit, from 1.
+    /// Incremented on each edit, starting at 1.
     pub version: u64,
     /// When it was created.
     pub created_at: String,
     /// When it was last edited.
     pub updated_at: String,
-    /// The token or the import with which it was last edited.
+    /// The token or import that last edited it.
     pub by: Option<String>,
 }
 
@@ -121,95 +121,94 @@ pub fn record_doubt(
     }
     if customer.is_none() {
         return Some(format!(
-            "this {kind} has no customer, so it counts for nobody"
+            "this {kind} is not linked to a customer"
         ));
     }
     let date = fields.get("date").filter(|_| kind == "purchase")?;
     let is_ahead = date.len() == today.len() && date.as_str() > today;
-    is_ahead.then(|| format!("this {kind} has a date that is still to come, {date}"))
+    is_ahead.then(|| format!("this {kind} has a future date, {date}"))
 }
 
-/// The data to store for a record. Numbers, dates and choices may be written as people do in the tenant's country.
+/// The data to store for a record. Numbers, dates and choices may use the tenant's local format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RecordWish {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
-    /// The customer to whom it belongs: the id, or a telephone number that only one customer has.
+    /// Customer id, or a phone number unique to one customer.
     #[serde(default)]
     pub customer: Option<String>,
-    /// The client company to which it belongs.
+    /// Client.
     #[serde(default)]
     pub client: Option<String>,
-    /// The values of its fields.
+    /// Field values.
     #[serde(default)]
     pub fields: BTreeMap<String, String>,
-    /// Version this edit was made from, 0 for a new record. When absent, any version is replaced.
+    /// Expected version, or 0 for a new record; not checked if omitted.
     #[serde(default)]
     pub version: Option<u64>,
 }
 
-/// Changes to a record. Absent fields stay as they are.
+/// Changes to a record. Omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RecordPatch {
-    /// Chosen by the sender; comes back in the outcome event.
+    /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
-    /// The customer to whom it belongs; an empty text means nobody.
+    /// Customer; an empty string clears it.
     #[serde(default)]
     pub customer: Option<String>,
-    /// The client company to which it belongs; an empty text means none.
+    /// Client; an empty string clears it.
     #[serde(default)]
     pub client: Option<String>,
     /// Fields to set; `null` removes one.
     #[serde(default)]
     pub fields: BTreeMap<String, Option<String>>,
-    /// Version this edit was made from; when absent, the present one.
+    /// Expected version; defaults to the current one.
     #[serde(default)]
     pub version: Option<u64>,
 }
 
-/// The next rows of a file of records, in the order of the file.
+/// A batch of record import rows, in file order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RecordUpload {
-    /// Id of the import. The same file must have the same id when it is sent again.
+    /// Import id. Reuse it when resending the same file.
     pub import: String,
-    /// Number of rows of the file before these, refused ones included.
+    /// Number of preceding rows, including rejected ones.
     pub offset: u64,
-    /// True to begin the import anew; only with `offset` 0.
+    /// Restart the import; requires `offset` 0.
     #[serde(default)]
     pub restart: bool,
-    /// True when no rows follow.
+    /// True for the final batch.
     #[serde(default)]
     pub last: bool,
-    /// The rows, together with `rejects` at most 1,000.
+    /// Rows; at most 1,000 including `rejects`.
     pub rows: Vec<RecordLine>,
-    /// Lines the sender could not read.
+    /// Lines the sender could not parse.
     #[serde(default)]
     pub rejects: Vec<CustomerReject>,
-    /// The columns of the file: `customer`, `client`, and the names of fields. They mean the same as in a file of
-    /// customers.
+    /// The file's columns: `customer`, `client` and field names. They behave as in a customer import.
     #[serde(default)]
     pub columns: Vec<String>,
-    /// True if the file counts in all its columns, also where it is empty or says nothing new.
+    /// Overwrite every listed column, even with empty or unchanged values.
     #[serde(default)]
     pub overwrite: bool,
 }
 
-/// One row of a file of records.
+/// A record import row.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RecordLine {
-    /// Line of the file, from 1.
+    /// Line number, starting at 1.
     pub line: u64,
-    /// The id in the company's own system.
+    /// External id.
     pub id: String,
-    /// The customer to whom it belongs, as in [`RecordWish`].
+    /// Customer, as in [`RecordWish`].
     #[serde(default)]
     pub customer: Option<String>,
-    /// The client company to which it belongs.
+    /// Client.
     #[serde(default)]
     pub client: Option<String>,
-    /// The values of its fields, as written.
+    /// Field values, as written.
     #[serde(default)]
     pub fields: BTreeMap<String, String>,
 }
@@ -217,22 +216,22 @@ pub struct RecordLine {
 /// A version of a customer or record, or of a customer who was merged into this one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PastVersion {
-    /// Its number, from 1.
+    /// Version number, starting at 1.
     pub version: u64,
     /// When it was written.
     pub from_at: String,
-    /// When another one took its place; `null` for the present one.
+    /// When it was superseded; `null` for the current version.
     pub until_at: Option<String>,
-    /// The writer: the name of a token, an import, or the company's own system.
+    /// Author: a token name, an import or an external CRM.
     pub by: Option<String>,
-    /// All that it says, by name.
+    /// All field values, by name.
     pub texts: BTreeMap<String, String>,
-    /// The differences from the version before it, if that is still kept.
+    /// Changes from the previous version, if that is still retained.
     pub changes: Vec<PastChange>,
     /// The ids of customers who were merged into this one with this version.
     #[serde(default)]
     pub merged: Vec<String>,
-    /// The id of a merged customer whose version it is; `null` if it is one of the customer or record itself.
+    /// Id of the merged customer this version belongs to; otherwise `null`.
     #[serde(default)]
     pub of: Option<String>,
 }
@@ -240,11 +239,11 @@ pub struct PastVersion {
 /// A difference between two versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PastChange {
-    /// The name of the text.
+    /// Field name.
     pub name: String,
-    /// The text before; `null` if there was none.
+    /// Old value; `null` if unset.
     pub before: Option<String>,
-    /// The text since then; `null` if there is none.
+    /// New value; `null` if unset.
     pub since: Option<String>,
 }
 

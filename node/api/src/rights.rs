@@ -3,74 +3,73 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The person to be erased: a customer, or the number of somebody who is none.
+/// An erasure request (GDPR) for a customer, or for a phone number without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct ErasureWish {
     /// Id of the customer.
     pub customer: Option<String>,
-    /// The number, with country code or as it is dialled in the country of the site.
+    /// Phone number, in E.164 or national format.
     pub number: Option<String>,
-    /// Go ahead although something is still to be done for this person.
+    /// Proceed even if the person has open items.
     pub sure: bool,
 }
 
-/// An erasure of a person. The answer has no name and no number.
+/// Status of an erasure. It contains no name or phone number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Erasure {
-    /// Its id.
+    /// Id.
     pub id: String,
-    /// When somebody has asked for it.
+    /// When it was requested.
     pub asked_at: String,
-    /// The name of that token.
+    /// Name of the requesting token.
     pub by: String,
-    /// `waits` for the end of a call with the person, `goes_on`, `gone` from all rows, or `confirmed` by the disks of
-    /// all nodes.
+    /// `waits` (for the person's call to end), `goes_on` (in progress), `gone` (removed from the database) or
+    /// `confirmed` (purged from every node's disk).
     pub state: String,
-    /// When no row named the person any more.
+    /// When removal from the database completed.
     pub gone_at: Option<String>,
-    /// When the last node had confirmed that its disk has nothing of the person any more.
+    /// When the last node confirmed its disk purge.
     pub confirmed_at: Option<String>,
-    /// Records of calls from which the person was taken out. They stay, since sums have to agree with bills.
+    /// CDRs anonymised. They are retained so that totals match billing.
     pub calls: u64,
     /// Recordings that were deleted.
     pub recordings: u64,
-    /// Messages in mailboxes that were deleted.
+    /// Voicemails deleted.
     pub messages: u64,
-    /// Recordings that somebody has to keep. They go when they are released.
+    /// Recordings under legal hold, which are deleted on release.
     pub held: Vec<String>,
-    /// The nodes, and whether the disk of each is clean.
+    /// Purge status per node.
     pub nodes: Vec<ErasureNode>,
-    /// Backups that still have the person, oldest first.
+    /// Backups that still contain the person's data, oldest first.
     pub backups: Vec<ErasureBackup>,
-    /// Places of which only people can take care, in words. Only the answer to the request has them.
+    /// Locations that need manual erasure. Returned only in response to the erasure request.
     pub elsewhere: Vec<String>,
 }
 
-/// How far a node has come with an erasure.
+/// A node's erasure progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct ErasureNode {
     /// The node.
     pub node: String,
-    /// True if its disk has nothing of the person any more.
+    /// True once the data is purged from its disk.
     pub clean: bool,
-    /// Since when it is down, if it is.
+    /// When it went down, if it is down.
     pub down_since_at: Option<String>,
 }
 
-/// A backup in which an erased person still is.
+/// A backup that still contains erased data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct ErasureBackup {
-    /// The node on whose machine it is.
+    /// The node that stores it.
     pub node: String,
-    /// Its folder there.
+    /// Its directory on that node.
     pub place: String,
     /// When it was taken.
     pub taken_at: String,
-    /// When newer ones will have taken its place; `null` if somebody has taken it by hand: then somebody has to delete
-    /// it.
+    /// When it will be rotated out; `null` for a manual backup, which must be deleted manually.
     pub gone_at: Option<String>,
 }

@@ -6,12 +6,12 @@ use utoipa::ToSchema;
 /// Stands before a text where a key of a site could name a sound file.
 pub const SITE_SPOKEN: &str = "say:";
 
-/// A text to be spoken at a phone.
+/// A request to preview TTS on a phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SayWish {
     /// The text.
     pub text: String,
-    /// The voice; that of the site unless given.
+    /// TTS voice; defaults to the configured one.
     #[serde(default)]
     pub voice: Option<String>,
     /// The extension of the phone.

@@ -3,27 +3,27 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Secret digits for which an agent can ask.
+/// A secure DTMF capture available to an agent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskSecret {
-    /// Their name, for the command `call_secret`.
+    /// Name, for the `call_secret` command.
     pub name: String,
-    /// Their name as people read it.
+    /// Display name.
     pub title: String,
 }
 
-/// The result of a question for secret digits.
+/// The result of a secure DTMF capture.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GivenSecret {
-    /// Which ones, by the name that people read.
+    /// Display name of the capture.
     pub secret: String,
-    /// `asked` (they are typed now), `valid`, `invalid`, `unchecked` (typed, and nobody could say whether they are
-    /// right), `missing` (nothing was typed), or `unfinished` (the question was taken back, or somebody hung up).
+    /// `asked` (in progress), `valid`, `invalid`, `unchecked` (entered but could not be verified), `missing` (no
+    /// input) or `unfinished` (cancelled or hung up).
     pub outcome: String,
-    /// The agent who has asked.
+    /// The agent who started it.
     pub agent: Option<String>,
-    /// When that was known, or when an `unfinished` question was put; `null` while they are typed.
+    /// Time of the result, or the start time if `unfinished`; `null` while in progress.
     pub at: Option<String>,
 }

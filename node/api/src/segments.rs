@@ -3,26 +3,25 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A party that is in a call now.
+/// A current party to a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Party {
     /// Its leg.
     pub leg: String,
-    /// `customer`, `extension`, `agent`, `outside` (a number beyond a trunk that we called), or
-    /// `supervisor`, who only listens or whispers.
+    /// `customer`, `extension`, `agent`, `outside` (an external number called over a trunk) or `supervisor`
+    /// (listening or whispering).
     pub role: String,
     /// Legs that it hears; or `music`, `announcement`, `ringing` or `tone`. Empty while it hears
     /// nothing.
     pub hears: Vec<String>,
     /// State of its leg: `ringing`, `proceeding`, `answered` or `held`.
     pub state: String,
-    /// True while it talks with a party that has another codec, so that the exchange decodes the
-    /// sound and encodes it again: one has G.722 or Opus, and the other G.711, for example.
+    /// True while its audio is transcoded, for example between G.722 or Opus and G.711.
     #[serde(default)]
     pub transcoded: bool,
 }
 
-/// A supervisor who listens to a call, or has joined it.
+/// A supervisor monitoring or barging into a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Listener {
     /// The extension of the supervisor's phone.
@@ -31,34 +30,31 @@ pub struct Listener {
     pub mode: String,
 }
 
-/// A part of a call: who did what, with whom, from when to when.
+/// A call segment: one party's activity over a period.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Segment {
-    /// `ring`, `queue`, `menu`, `talk`, `hold`, `park`, `consult` (the party asks another one before it
-    /// passes the call on), or `conference` (it talks with several others, and each has such a part).
+    /// `ring`, `queue`, `menu`, `talk`, `hold`, `park`, `consult` (before an attended transfer) or `conference`
+    /// (one segment per participant).
     pub kind: String,
-    /// The party whose phones rang, or who waited, talked, held or was parked: a number, or an agent's
-    /// name.
+    /// The segment's party: a number or agent name.
     pub party: String,
-    /// The other party, the queue, or the menu or flow, such as `menu:main`.
+    /// The other party, the queue, or the IVR menu or flow, such as `menu:main`.
     pub with: Option<String>,
-    /// When it began.
+    /// Start time.
     pub from: String,
     /// When it ended.
     pub to: Option<String>,
-    /// The party that hung up, declined or passed the other one on; `null` if the exchange ended
-    /// it, or if the call simply went on.
+    /// The party that hung up, declined or transferred; `null` if the PBX ended the segment or the call continued.
     pub ended_by: Option<String>,
-    /// The extensions that forwarded the call to the party or queue, the first one first.
+    /// Extensions that forwarded the call here, in order.
     #[serde(default)]
     pub forwarded_by: Vec<String>,
-    /// The choices of the party in a menu or flow, in order: keys and digits, without secret ones, and the ids
-    /// of what was recorded there.
+    /// IVR input, in order: DTMF digits, excluding masked ones, and ids of recorded answers.
     #[serde(default)]
     pub keys: Vec<String>,
 }
 
-/// A queue left for another destination by rule.
+/// A queue overflow or exit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Exit {
     /// The queue.

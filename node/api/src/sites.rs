@@ -39,27 +39,27 @@ pub fn is_word_file(name: &str) -> bool {
     SITE_WORD_TEXTS.contains(&name) || name.ends_with(SITE_WORD_SOUND)
 }
 
-/// A site as sent for validation, dry run or application.
+/// A site file to validate, dry-run or apply.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteUpload {
-    /// Name of the file, for messages.
+    /// File name, for error messages.
     pub file: String,
-    /// Its text, TOML.
+    /// TOML content.
     pub text: String,
-    /// The files it names, such as sounds and tables, base64, by the path written in the site file.
+    /// Referenced files, such as audio and CSV files, base64-encoded and keyed by their path in the site file.
     pub attachments: BTreeMap<String, String>,
     /// Validate and show the difference only.
     pub dry_run: bool,
 }
 
-/// Extensions with known passwords to be added to the site in force.
+/// Extensions with existing passwords to add to the active site configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ExtensionImport {
-    /// Name of the file, for messages.
+    /// File name, for error messages.
     pub file: String,
-    /// Its text: CSV with the header `extension,password`.
+    /// CSV with the header `extension,password`.
     pub text: String,
-    /// Also remove extensions of earlier imports that this file leaves out.
+    /// Also remove previously imported extensions that are not in this file.
     #[serde(default)]
     pub replace: bool,
     /// Validate and count only.
@@ -70,36 +70,36 @@ pub struct ExtensionImport {
 /// The changes an import made, or would make.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ExtensionsImported {
-    /// Version of the site in force afterwards.
+    /// Resulting site configuration version.
     pub version: u64,
     /// True when nothing was imported.
     pub dry_run: bool,
-    /// Extensions that are new.
+    /// Extensions added.
     pub added: u64,
-    /// Extensions that existed and now have another password.
+    /// Extensions whose password changed.
     pub updated: u64,
-    /// Extensions that had this password already.
+    /// Extensions unchanged.
     pub unchanged: u64,
     /// Extensions removed.
     pub removed: u64,
 }
 
-/// The changes that applying a site made, or would make.
+/// The changes that applying a site file made, or would make.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteChange {
-    /// Version in force afterwards.
+    /// Resulting site configuration version.
     pub version: u64,
     /// True when nothing was applied.
     pub dry_run: bool,
     /// Changes, as lines `+ …`, `- …`, `~ …`.
     pub diff: Vec<String>,
-    /// Live calls that the change affects.
+    /// Active calls that the change affects.
     pub calls_affected: u64,
     /// Agents that the change affects.
     pub agents_affected: u64,
     /// Passwords generated for new extensions. They are shown only here.
     pub generated: Vec<GeneratedSecret>,
-    /// Things in the site that may do harm, in words.
+    /// Configuration warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
@@ -113,10 +113,10 @@ pub struct GeneratedSecret {
     pub password: String,
 }
 
-/// One version of a site.
+/// A version of the site configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteVersion {
-    /// Rises by one with each change.
+    /// Incremented on each change.
     pub version: u64,
     /// When it was applied.
     pub applied_at: String,
@@ -124,13 +124,12 @@ pub struct SiteVersion {
     pub hash: String,
     /// The text; only in `site show`.
     pub text: Option<String>,
-    /// The files that the text names and that `GET /v1/site?file=…` gives back; only in `site show`. Those with secrets
-    /// are not among them.
+    /// Referenced files available from `GET /v1/site?file=…`, excluding those with secrets; only in `site show`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
-    /// The file that was asked for, base64. A table of extensions comes without their passwords.
+    /// The requested file, base64-encoded. Passwords are removed from extension lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<String>,
-    /// True for the version in force.
+    /// True for the active version.
     pub current: bool,
 }

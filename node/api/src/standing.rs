@@ -3,99 +3,99 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Everything that was worked out about a customer.
+/// A customer's computed profile: key field status, segments, values and sales offer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerStanding {
-    /// True if no key field is missing, and none has to be confirmed.
+    /// True if no key field is missing or unconfirmed.
     pub effective: bool,
-    /// The key fields that are missing, in the order of the site.
+    /// The key fields that are missing, in configured order.
     pub missing: Vec<MissingField>,
-    /// The key fields that are known and have to be confirmed, in the order of the site.
+    /// Key fields awaiting confirmation, in configured order.
     pub unconfirmed: Vec<MissingField>,
-    /// The segments to which the customer belongs, in the order of the site.
+    /// The segments to which the customer belongs, in configured order.
     pub segments: Vec<SegmentName>,
-    /// The values of the customer, in the order of the site.
+    /// Computed values, in configured order.
     pub values: Vec<GivenValue>,
-    /// The tier by which the customer is served: the one that a person has written, or else that of the segments.
+    /// Effective VIP tier: assigned manually, or otherwise derived from segments.
     pub tier: Option<String>,
     /// The offer for the customer; `null` if there is none.
     pub offer: Option<CustomerOffer>,
-    /// The last offer that the customer has answered.
+    /// The last sales offer the customer responded to.
     pub answered: Option<AnsweredOffer>,
 }
 
-/// A key field that is missing, or has to be confirmed.
+/// A missing or unconfirmed key field.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MissingField {
-    /// Its name, by which `PATCH /v1/customers/{id}` sets it.
+    /// Field name, as used in `PATCH /v1/customers/{id}`.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
     /// The question that the agent asks.
     pub ask: String,
-    /// The answers to choose from; empty if they are typed.
+    /// Allowed values; empty for free text.
     pub choices: Vec<String>,
-    /// The value that is known; `null` if it is missing.
+    /// Current value; `null` if missing.
     pub value: Option<String>,
 }
 
-/// A segment as people read it.
+/// A segment's name and display name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct SegmentName {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
 }
 
-/// A value of a customer.
+/// A customer's computed value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GivenValue {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// The value, such as `1240.5`, `2026-03-02`, `yes`, or a text.
+    /// The value, such as `1240.5`, `2026-03-02`, `yes`, or a string.
     pub value: String,
 }
 
-/// An offer on the card of a customer.
+/// A sales offer in a customer's screen pop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerOffer {
-    /// The segment whose offer it is.
+    /// The offer's segment.
     pub segment: String,
     /// The line that the agent reads.
     pub text: String,
-    /// The script that goes with it.
+    /// Associated agent script.
     pub script: Option<String>,
 }
 
-/// An offer that a customer has answered.
+/// A customer's response to a sales offer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct AnsweredOffer {
-    /// The segment whose offer it was.
+    /// The offer's segment.
     pub segment: String,
     /// `taken` or `declined`.
     pub result: String,
-    /// When the answer was written down.
+    /// When the response was recorded.
     pub at: String,
 }
 
-/// The segments of customers and what customers are worth, with the last look at all of them.
+/// Customer segments and computed values, with the last segmentation run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerSegments {
-    /// The segments, in the order of the site.
+    /// The segments, in configured order.
     pub segments: Vec<CustomerSegment>,
-    /// The values, in the order of the site. Those that come with the exchange are first.
+    /// Computed values: built-in ones first, then in configured order.
     pub values: Vec<CustomerValue>,
-    /// The last look at all customers; `null` before the first.
+    /// The last segmentation run; `null` before the first.
     pub sorting: Option<Sorting>,
     /// All customers.
     pub customers: u64,
@@ -105,77 +105,77 @@ pub struct CustomerSegments {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerSegment {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// The formula that customers meet; `null` for all of them.
+    /// Membership formula; `null` matches all customers.
     pub when: Option<String>,
-    /// Only so many in a hundred of those, the best ones.
+    /// Limits the segment to this top percentage of matches.
     pub top_percent: Option<u64>,
-    /// The value by which they are the best.
+    /// The value they are ranked by.
     pub by: Option<String>,
-    /// The value from which on they are; `null` before it is known.
+    /// Cut-off value; `null` until computed.
     pub least: Option<String>,
-    /// The tier that follows from the segment.
+    /// VIP tier the segment assigns.
     pub tier: Option<String>,
-    /// The offer on the card.
+    /// Sales offer shown in the screen pop.
     pub offer: Option<String>,
-    /// The script that goes with it.
+    /// Associated agent script.
     pub script: Option<String>,
     /// Customers who belong to it.
     pub customers: u64,
-    /// Talks in which the offer was taken.
+    /// Calls in which the offer was accepted.
     pub taken: u64,
-    /// Talks in which it was declined.
+    /// Calls in which the offer was declined.
     pub declined: u64,
 }
 
-/// A value of customers.
+/// The definition of a computed value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerValue {
-    /// Its name in the site.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// The formula by which it is worked out.
+    /// Formula.
     pub formula: String,
-    /// An example of it.
+    /// Example.
     pub example: String,
 }
 
-/// A look at all customers after a change of the rules, or because a day has passed.
+/// A segmentation run over all customers, daily or after a rule change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Sorting {
-    /// `waiting` if it begins within seconds, `running` or `ended`.
+    /// `waiting` (about to start), `running` or `ended`.
     pub state: String,
-    /// Customers looked at so far.
+    /// Customers evaluated so far.
     pub looked: u64,
-    /// Those for whom something has changed.
+    /// Customers changed.
     pub changed: u64,
-    /// When it began.
+    /// Start time.
     pub began_at: String,
-    /// When the last customer was looked at.
+    /// End time.
     pub ended_at: Option<String>,
 }
 
-/// The next customers who were looked at to find those whom a formula picks.
+/// A page of results from testing a formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct SegmentTry {
-    /// Customers looked at in this part.
+    /// Customers evaluated for this page.
     pub looked: u64,
-    /// Those of them whom the formula picks.
+    /// Customers that match.
     pub found: u64,
-    /// The first ones, as many as were wanted.
+    /// The first matches, up to the requested limit.
     pub customers: Vec<Picked>,
-    /// Give it as `after` to look on; `null` if nobody is left.
+    /// Cursor for the next page; pass it as `after`. `null` on the last page.
     pub cursor: Option<String>,
 }
 
-/// A customer whom a formula picks.
+/// A customer matching a formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Picked {
@@ -183,45 +183,45 @@ pub struct Picked {
     pub id: String,
     /// Name.
     pub name: String,
-    /// The reason in words, with the values of the customer, line by line.
+    /// Line-by-line explanation with the customer's values.
     pub why: Vec<String>,
 }
 
-/// How many customers lack a key field, or have one that has to be confirmed.
+/// The number of customers with a key field missing or unconfirmed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MissingCount {
-    /// Its name.
+    /// Name.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// The customers.
+    /// Number of customers.
     pub customers: u64,
 }
 
-/// The steps from a name to a sale. Each number is a count of all customers, so one without a key field may be in a
-/// segment all the same. The answers count talks.
+/// The sales funnel. Each stage is counted over all customers, so one with a missing key field may still be in a
+/// segment. Offer responses count calls.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CustomerSteps {
-    /// The client company whose customers these are; `null` for all of them.
+    /// Client; `null` for all clients.
     pub client: Option<String>,
     /// All customers.
     pub customers: u64,
-    /// Those of whom all key fields are known, and confirmed where the site wants that.
+    /// Customers with all key fields filled in, and confirmed where required.
     pub effective: u64,
-    /// Key fields that are missing, the one that is missing most first. A customer may lack several.
+    /// Missing key fields, most frequent first. A customer may lack several.
     pub missing: Vec<MissingCount>,
-    /// Key fields that are known and have to be confirmed, likewise.
+    /// Unconfirmed key fields, most frequent first.
     pub unconfirmed: Vec<MissingCount>,
-    /// Those who belong to a segment.
+    /// Customers in at least one segment.
     pub in_segments: u64,
-    /// Those who are worth something by one of the values.
+    /// Customers who score on at least one computed value.
     pub valued: u64,
-    /// Those with an offer on their card.
+    /// Customers with a sales offer.
     pub with_offer: u64,
-    /// Talks in which an offer was taken.
+    /// Calls in which an offer was accepted.
     pub taken: u64,
-    /// Talks in which it was declined.
+    /// Calls in which the offer was declined.
     pub declined: u64,
 }

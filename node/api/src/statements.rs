@@ -3,102 +3,102 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The statement of a client company for a month: its calls, how well callers were served, and the money. Each
-/// call is counted once, in the month in which it ended.
+/// A client's monthly billing statement: call volume, service metrics and charges. Each call counts once, in the
+/// month it ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Statement {
-    /// Name of the client company.
+    /// Name of the client.
     pub client: String,
-    /// The same as people read it.
+    /// Display name.
     pub title: String,
-    /// The month by the clock of the site, such as `2026-11`.
+    /// Month in the tenant's time zone, such as `2026-11`.
     pub month: String,
-    /// Its beginning.
+    /// Start of the month.
     pub from_at: String,
-    /// The beginning of the next one.
+    /// Start of the next month.
     pub to_at: String,
-    /// False while the month goes on: the numbers are those so far.
+    /// False for a month-to-date statement.
     pub is_over: bool,
-    /// When the numbers were made.
+    /// When it was generated.
     pub made_at: String,
-    /// Set if records of calls of this month were deleted because of their age: those of calls that ended up to
-    /// this time. Then the numbers are those of the statement that was sent, or there are none.
+    /// Set if retention deleted this month's CDRs up to this end time. Values then come from the sent statement, if
+    /// any.
     pub deleted_to_at: Option<String>,
-    /// The currency of amounts of money; empty if the site names none.
+    /// Currency; empty if not configured.
     pub currency: String,
     /// Volume, service, work and quality.
     pub figures: Vec<StatementFigure>,
-    /// Calls with a talk, by their outcome.
+    /// Handled calls, by outcome.
     pub outcomes: Vec<StatementFigure>,
-    /// All that the client company pays.
+    /// Charges to the client.
     pub prices: Vec<StatementCharge>,
-    /// Their sum, rounded to the hundredth.
+    /// Total charges, rounded to two decimals.
     pub total: Option<String>,
-    /// The same for each call with a talk.
+    /// Total per handled call.
     pub total_per_contact: Option<String>,
-    /// All that the calls cost the house. Only administrators see it, and supervisors of the whole house.
+    /// Internal costs. Visible only to administrators and unscoped supervisors.
     pub costs: Vec<StatementCharge>,
-    /// Their sum, rounded to the hundredth.
+    /// Total charges, rounded to two decimals.
     pub cost: Option<String>,
-    /// The same for each call with a talk.
+    /// Total per handled call.
     pub cost_per_contact: Option<String>,
-    /// How money is rounded, in words.
+    /// Description of the rounding rule.
     pub rounding: String,
-    /// When the statement was made that the client company has got; `null` if it has got none.
+    /// When the statement sent to the client was generated; `null` if none was sent.
     pub sent_at: Option<String>,
-    /// Numbers that differ from it by now.
+    /// Values that have changed since it was sent.
     pub changes: Vec<StatementChange>,
 }
 
-/// A figure of a statement.
+/// A metric on a statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StatementFigure {
-    /// Its name: `statement` of lists of call records takes it if there are calls behind it.
+    /// Metric name. If it counts calls, the `statement` filter of CDR lists accepts it.
     pub name: String,
     /// `volume`, `service`, `work`, `quality` or `outcomes`.
     pub part: String,
-    /// Its name in the trade.
+    /// Display name.
     pub title: String,
-    /// How it is counted.
+    /// Definition.
     pub words: String,
-    /// The number; `null` where there is nothing to divide by, or nothing was agreed on.
+    /// Value; `null` if the denominator is zero or no target was agreed.
     pub value: Option<u64>,
     /// `calls`, `ms` or `permille`.
     pub unit: String,
-    /// Where exactly these calls are listed; `null` for shares and means.
+    /// Link to the underlying CDRs; `null` for ratios and averages.
     pub calls: Option<String>,
 }
 
-/// Some units at one price.
+/// A line item.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StatementCharge {
     /// `call`, `minute`, `outcome`, `month`, `agent_minute` or `trunk_minute`.
     pub per: String,
-    /// The outcome, if that is paid for.
+    /// The billed outcome, if any.
     pub outcome: Option<String>,
-    /// The unit in words.
+    /// Description of the unit.
     pub title: String,
     /// Number of units.
     pub units: u64,
-    /// Price of one, such as `0.80`.
+    /// Unit price, such as `0.80`.
     pub price: String,
-    /// The product.
+    /// Line total.
     pub sum: String,
-    /// Where the calls are listed from which it comes.
+    /// Link to the underlying CDRs.
     pub calls: Option<String>,
 }
 
-/// A number that differs from the statement that was sent.
+/// A value that differs from the sent statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StatementChange {
-    /// The figure, outcome or sum in words.
+    /// Display name of the metric, outcome or total.
     pub title: String,
-    /// The number that was sent.
+    /// Value as sent.
     pub sent: String,
-    /// The number now.
+    /// Current value.
     pub now: String,
 }

@@ -5,90 +5,90 @@ use utoipa::ToSchema;
 
 use super::CustomerReject;
 
-/// A list of calls that agents make. `due`, `later`, `dialling`, `again`, `done` and `never` add up to `all`.
+/// An outbound campaign. `due`, `later`, `dialling`, `again`, `done` and `never` add up to `all`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Campaign {
-    /// Its name in the site file.
+    /// Name in the site file.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
-    /// `calling`, `paused`, `closed` outside its hours or with no call left for today, `later` before its first day,
-    /// or `over` after its last one.
+    /// `calling`, `paused`, `closed` (outside calling hours or at the daily limit), `later` (before the start date)
+    /// or `over` (after the end date).
     pub state: String,
-    /// The client company for which the calls are made.
+    /// The client for which the calls are made.
     pub client: Option<String>,
     /// The queue whose agents call.
     pub queue: Option<String>,
     /// `preview` or `progressive`.
     pub pace: String,
-    /// The opening hours in which customers are called.
+    /// Calling hours.
     #[serde(default)]
     pub hours: String,
     /// When these hours open or close next.
     #[serde(default)]
     pub hours_change_at: Option<String>,
-    /// Why no agent can take a task now: `nobody_at_work`, `on_pause`, `busy`, or `callers_wait`, who come first.
-    /// `null` if one can, or if nobody may be called now.
+    /// Why no agent can take a task: `nobody_at_work`, `on_pause`, `busy` or `callers_wait` (inbound calls have
+    /// priority). `null` if an agent can, or if no calls are allowed now.
     #[serde(default)]
     pub held_up: Option<String>,
-    /// The rule about the customers who are to be called.
+    /// Formula that selects customers to call.
     pub when: Option<String>,
-    /// Tasks for which nobody has called yet, and which can be called now.
+    /// Unattempted tasks that are due.
     pub due: u64,
-    /// Tasks for which nobody has called yet, and whose time is still to come.
+    /// Unattempted tasks scheduled for later.
     #[serde(default)]
     pub later: u64,
-    /// Tasks for which an agent is calling.
+    /// Tasks with a call in progress.
     pub dialling: u64,
-    /// Tasks for which somebody will call again.
+    /// Tasks awaiting a retry.
     pub again: u64,
-    /// Open tasks: the four above together.
+    /// Open tasks: the sum of `due`, `later`, `dialling` and `again`.
     pub left: u64,
-    /// Tasks that are done.
+    /// Completed tasks.
     pub done: u64,
-    /// Tasks whose customers do not want to be called.
+    /// Tasks closed as do-not-call.
     pub never: u64,
-    /// All tasks it ever had.
+    /// Total tasks ever created.
     pub all: u64,
-    /// Tasks in which an agent has talked with the customer.
+    /// Tasks whose customer was reached.
     pub reached: u64,
-    /// Calls that were begun today.
+    /// Calls placed today.
     pub calls_today: u64,
-    /// Calls that may be made on a day; `null` without limit.
+    /// Daily call limit; `null` if unlimited.
     pub calls_per_day: Option<u64>,
-    /// The last look of the rule at all customers.
+    /// The last run of the selection formula.
     pub round: Option<CampaignRound>,
 }
 
-/// A look of a rule at all customers.
+/// A run of a campaign's selection formula over all customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CampaignRound {
-    /// When it began.
+    /// Start time.
     pub begun_at: String,
-    /// When it ended; `null` while it goes on.
+    /// End time; `null` while running.
     pub ended_at: Option<String>,
-    /// Customers looked at.
+    /// Customers evaluated.
     pub customers: u64,
-    /// Tasks made.
+    /// Tasks created.
     pub made: u64,
 }
 
-/// A part of the answer to who would be called. Nothing is made.
+/// A page of a campaign dry run. No tasks are created.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CampaignTrial {
-    /// Customers looked at.
+    /// Customers evaluated.
     pub customers: u64,
-    /// Customers about whom the rule is.
+    /// Customers matching the formula.
     pub found: u64,
-    /// Those of them who would get a task.
+    /// Matches that would get a task.
     pub callable: u64,
-    /// The first of them, with the reasons.
+    /// The first matches, with explanations.
     pub people: Vec<CampaignPerson>,
-    /// Where the next part begins; `null` after the last one.
+    /// Cursor for the next page; `null` on the last page.
     pub next: Option<String>,
 }
 
-/// A customer about whom the rule of a campaign is.
+/// A customer matching a campaign's formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CampaignPerson {
     /// The customer.
@@ -97,16 +97,16 @@ pub struct CampaignPerson {
     pub name: String,
     /// The number that would be called.
     pub number: Option<String>,
-    /// Why the rule holds, line by line.
+    /// Line-by-line explanation of the match.
     pub why: Vec<String>,
-    /// Why nobody will call all the same.
+    /// Why the customer would be skipped.
     pub hindrance: Option<String>,
 }
 
-/// A call that agents have to make.
+/// An entry in a campaign's call list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Task {
-    /// Its id, such as `task_0000000001A46`.
+    /// Id, such as `task_0000000001A46`.
     pub id: String,
     /// The campaign.
     pub campaign: String,
@@ -114,65 +114,65 @@ pub struct Task {
     pub state: String,
     /// The customer to be called.
     pub customer: Option<String>,
-    /// The name of that customer.
+    /// Customer name.
     #[serde(default)]
     pub name: Option<String>,
     /// The number to be called.
     pub number: String,
-    /// Nobody calls before this time.
+    /// Earliest time to call.
     pub due_at: String,
-    /// The agent who has promised to call.
+    /// Preferred agent, who promised the call.
     pub agent: Option<String>,
-    /// The case for which it is.
+    /// Related case.
     pub case: Option<String>,
-    /// The reason of the call.
+    /// Reason for the call.
     pub why: String,
-    /// Why it waits or has ended, if that is not plain from its attempts.
+    /// Why it was deferred or closed, if not evident from its attempts.
     pub note: String,
-    /// The consent on which the campaign relied when the task was made.
+    /// The campaign's consent basis when the task was created.
     pub consent: String,
-    /// When it was made.
+    /// When it was created.
     pub made_at: String,
-    /// The token or the import with which it was made; `null` if a rule has made it.
+    /// The token or import that created it; `null` if a rule did.
     pub made_by: Option<String>,
-    /// When it was changed last.
+    /// When it was last changed.
     pub changed_at: String,
-    /// True if an agent has talked with the customer.
+    /// True if the customer was reached.
     pub reached: bool,
-    /// The calls that were made for it, oldest first.
+    /// Call attempts, oldest first.
     pub attempts: Vec<TaskAttempt>,
 }
 
-/// A part of a list of tasks.
+/// A page of tasks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskPage {
     /// The tasks.
     pub tasks: Vec<Task>,
-    /// Where the next part begins; `null` after the last one.
+    /// Cursor for the next page; `null` on the last page.
     pub next: Option<String>,
 }
 
-/// A call that was made for a task.
+/// A call attempt for a task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskAttempt {
     /// The call.
     pub call: String,
     /// When the agent took the task.
     pub at: String,
-    /// The number that was called.
+    /// Called number.
     pub number: String,
     /// The agent.
     pub agent: String,
-    /// How the call ended, as in records; `null` while it goes on.
+    /// Call disposition, as in CDRs; `null` while in progress.
     pub disposition: Option<String>,
-    /// The outcome that the agent has chosen.
+    /// Outcome (disposition code) selected by the agent.
     pub outcome: Option<String>,
-    /// Its recording, if there is one and it is still kept. Only single tasks say it.
+    /// Its recording, if retained. Not included in lists.
     #[serde(default)]
     pub recording: Option<String>,
 }
 
-/// The wish for a task.
+/// A request to create a task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskWish {
     /// The campaign.
@@ -180,52 +180,52 @@ pub struct TaskWish {
     /// The customer to be called, by id.
     #[serde(default)]
     pub customer: Option<String>,
-    /// The number to be called; the main one of the customer unless given.
+    /// Number to call; defaults to the customer's primary number.
     #[serde(default)]
     pub number: Option<String>,
-    /// Nobody calls before this time: RFC 3339, or a day or time of the tenant's time zone.
+    /// Earliest time to call: RFC 3339, or a date or time in the tenant's time zone.
     #[serde(default)]
     pub due: Option<String>,
-    /// The agent who has promised to call. After an hour, others may do it too.
+    /// Preferred agent. After an hour, any agent may take the task.
     #[serde(default)]
     pub agent: Option<String>,
-    /// The reason of the call, for the agent.
+    /// Reason for the call, shown to the agent.
     #[serde(default)]
     pub why: Option<String>,
 }
 
-/// Another time for the call of a task.
+/// A request to reschedule a task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskEdit {
-    /// Nobody calls before this time: `now`, RFC 3339, or a day or time of the tenant's time zone.
+    /// Earliest time to call: `now`, RFC 3339, or a date or time in the tenant's time zone.
     pub due: String,
 }
 
-/// The next call with the customer of a talk, on which both have agreed.
+/// A follow-up call agreed with the customer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NextCall {
-    /// The campaign; that of the talk unless given.
+    /// Campaign; defaults to that of the current call.
     pub campaign: Option<String>,
-    /// The time: RFC 3339, or a day or time of the tenant's time zone.
+    /// An RFC 3339 timestamp, or a date or time in the tenant's time zone.
     pub at: String,
-    /// True if anybody may call then, and not first the agent whose token it is.
+    /// True if any agent may call; otherwise the authenticated agent is preferred.
     pub anybody: bool,
-    /// The reason of the call, for the agent.
+    /// Reason for the call, shown to the agent.
     pub why: Option<String>,
 }
 
-/// The next rows of a file of people who are to be called. Sent twice, they make no second tasks.
+/// A batch of call list rows. Resending it creates no duplicate tasks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskUpload {
     /// The rows, at most 1,000.
     pub rows: Vec<TaskLine>,
 }
 
-/// One row of such a file.
+/// A call list row.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskLine {
-    /// Line of the file, from 1.
+    /// Line number, starting at 1.
     pub line: u64,
     /// As in [`TaskWish`].
     #[serde(default)]
@@ -244,86 +244,86 @@ pub struct TaskLine {
     pub why: Option<String>,
 }
 
-/// The fate of such rows.
+/// The result of a call list upload.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TasksTaken {
     /// New tasks.
     pub made: u64,
-    /// People who had an open task in the campaign already.
+    /// Rows that already had an open task in the campaign.
     pub known: u64,
-    /// Lines that were refused.
+    /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
 }
 
-/// A number that nobody may dial for campaigns.
+/// An entry in the do-not-call (DNC) list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct OptOut {
     /// The number.
     pub number: String,
-    /// Since when.
+    /// Start time.
     pub at: String,
-    /// The token or the import with which it was noted; `null` if it follows from a call.
+    /// The token or import that added it; `null` if it came from a call.
     pub by: Option<String>,
     /// The reason.
     pub why: String,
-    /// The call in which the customer has said so.
+    /// The call in which the customer opted out.
     pub call: Option<String>,
 }
 
-/// Numbers that nobody is to dial for campaigns any more.
+/// Numbers to add to the do-not-call (DNC) list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct OptOutWish {
-    /// The numbers, at most 1,000, as dialled in the tenant's country or with country code.
+    /// Up to 1,000 numbers, in national or E.164 format.
     pub numbers: Vec<String>,
     /// The reason.
     #[serde(default)]
     pub why: Option<String>,
 }
 
-/// Campaigns on the screen of an agent.
+/// Campaigns on the agent desktop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskTasks {
-    /// Those for which the agent calls, in the order in which they come.
+    /// The agent's campaigns, in dialling order.
     pub campaigns: Vec<DeskCampaign>,
-    /// Callers who wait for this agent. While there are some, the agent gets no task.
+    /// Queued calls waiting for this agent, who gets no task until they are served.
     pub callers_first: u64,
-    /// The task of the call on the desk, also while the agent's own phone rings for it.
+    /// The current call's task, including while the agent's phone is ringing.
     pub task: Option<DeskTask>,
 }
 
-/// A campaign on the screen of an agent.
+/// A campaign on the agent desktop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskCampaign {
-    /// Its name, for `task_next`.
+    /// Name, for `task_next`.
     pub name: String,
-    /// Its name as people read it.
+    /// Display name.
     pub title: String,
     /// True while customers may be called.
     pub calling: bool,
-    /// Open tasks, without those that the agent cannot take yet.
+    /// Open tasks, excluding those the agent cannot take yet.
     pub left: u64,
 }
 
-/// The task of the call on the desk.
+/// The current call's task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskTask {
-    /// Its id.
+    /// Id.
     pub id: String,
     /// The campaign.
     pub campaign: String,
-    /// The campaign's name as people read it.
+    /// The campaign's display name.
     pub title: String,
-    /// The reason of the call.
+    /// Reason for the call.
     pub why: String,
-    /// The consent on which the call relies.
+    /// Consent basis for the call.
     pub consent: String,
-    /// The case for which it is.
+    /// Related case.
     pub case: Option<String>,
-    /// When the customer wants to be called again, if that was noted.
+    /// Requested follow-up time, if any.
     pub again_at: Option<String>,
-    /// All calls for it, this one included.
+    /// All attempts, including this one.
     pub attempts: Vec<TaskAttempt>,
 }

@@ -3,36 +3,36 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One party of a call passed the other one on.
+/// A call transfer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Transfer {
-    /// The extension that asked for it, or an agent at a device without one.
+    /// The transferring extension, or an agent on a static device.
     pub by: String,
-    /// The number that was dialled for it.
+    /// Transfer destination.
     pub to: String,
-    /// When it was asked for.
+    /// When it was requested.
     pub at: String,
-    /// 200 if somebody took the call there; else the SIP status that says why not.
+    /// 200 if the destination answered; otherwise the SIP failure status.
     pub status: u16,
-    /// How long the two had talked; 0 if they talked on.
+    /// Talk time before the transfer; 0 if the conversation continued.
     pub talk_ms: u64,
-    /// The queue from which that talk came.
+    /// Queue of the original conversation.
     pub queue: Option<String>,
-    /// The agent in that talk.
+    /// Agent in the original conversation.
     pub agent: Option<String>,
-    /// The call in which the party there was asked first.
+    /// The consult call of an attended transfer.
     #[serde(default)]
     pub consult: Option<String>,
 }
 
-/// A forward that the call could not follow.
+/// A failed call forward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NotForwarded {
-    /// The extension that forwards its calls.
+    /// Forwarding extension.
     pub by: String,
-    /// The number to which it does, or its phone. The call could not go there.
+    /// The forwarding destination that failed.
     pub to: String,
-    /// `phone` if the phone named the number. Else the calls that the extension forwards there: `always`, `busy`,
-    /// `no_answer` or `unreachable`.
+    /// `phone` for a redirect by the phone; otherwise the forwarding condition: `always`, `busy`, `no_answer` or
+    /// `unreachable`.
     pub why: String,
 }
