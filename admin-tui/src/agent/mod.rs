@@ -54,7 +54,7 @@ const LAST_COMMAND: Duration = Duration::from_secs(1);
 pub fn run(client: Client) -> Result<(), Failure> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::Terminal {
-            why: "stdin or stdout is none".to_owned(),
+            why: "stdin or stdout is not a TTY".to_owned(),
         });
     }
     // A command takes as long as the nodes need to agree, and a note may wait behind the one before.

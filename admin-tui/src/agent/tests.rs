@@ -220,7 +220,7 @@ fn card_and_keys_are_there_at_every_size() {
         for (desk, wanted) in [
             (
                 ringing(),
-                ["王伟", "上次投诉发货延迟", "[ Space ANSWER ]", "d not now"],
+                ["王伟", "上次投诉发货延迟", "[ Space ANSWER ]", "d decline"],
             ),
             (
                 in_call("talking"),
@@ -228,19 +228,19 @@ fn card_and_keys_are_there_at_every_size() {
             ),
             (
                 in_call("consulting"),
-                ["王伟", "t pass on", "b back", "c all three"],
+                ["王伟", "t complete transfer", "b back", "c merge"],
             ),
             (
                 wrap_up(),
-                ["WRAP-UP 0:08", "1 order", "2 complaint", "+ 1 min more"],
+                ["WRAP-UP 0:08", "1 order", "2 complaint", "+ extend 1 min"],
             ),
             (
                 at_rest("ready"),
-                ["READY", "p pause", "l call last", "23 calls"],
+                ["READY", "p not ready", "l redial", "23 calls"],
             ),
             (
                 at_rest("signed_out"),
-                ["SIGNED OUT", "i sign in", "23 calls", "q leave"],
+                ["SIGNED OUT", "i sign in", "23 calls", "q quit"],
             ),
         ] {
             let mut station = Station::at(desk);
@@ -382,7 +382,7 @@ fn text_that_is_typed_while_it_rings_turns_nobody_away() {
     let mut station = Station::at(ringing());
     assert!(station.keys("we add a").is_empty(), "no key of it counts");
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("Space once more answers"), "{last}");
+    assert!(last.contains("Space again to answer"), "{last}");
     station.now += 400;
     assert!(station.keys("d").is_empty(), "typed as well");
     station.now += 400;
@@ -394,7 +394,7 @@ fn text_that_is_typed_while_it_rings_turns_nobody_away() {
         station.now += 350;
     }
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("q once more leaves"), "{last}");
+    assert!(last.contains("q again to quit"), "{last}");
 
     let mut station = Station::at(wrap_up());
     assert!(station.keys("nsend").is_empty());
@@ -429,7 +429,7 @@ fn message_is_closed_by_its_key_or_by_the_next_call() {
     };
     let shows = |station: &mut Station| {
         let last = station.screen(80, 24).pop().expect("a line");
-        last.contains("[m read] sue: tea?")
+        last.contains("[m dismiss] sue: tea?")
     };
     let mut station = Station::at(with_message(at_rest("ready")));
     assert!(shows(&mut station));
@@ -594,7 +594,7 @@ fn another_node_is_named_and_silence_is_told() {
     let mut station = Station::at(in_call("talking"));
     station.read("127.0.0.2", in_call("talking"));
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("127.0.0.2 answers now"), "{last}");
+    assert!(last.contains("127.0.0.2 connected"), "{last}");
     let silent = Failure::NoNode {
         tried: String::new(),
     };
@@ -602,7 +602,7 @@ fn another_node_is_named_and_silence_is_told() {
     let read = Msg::Read("127.0.0.2".to_owned(), Box::new(Err(silent)));
     station.commands(read);
     let last = station.screen(80, 24).pop().expect("a line");
-    assert_eq!(last, " 0:09  no node answers, trying again");
+    assert_eq!(last, " 0:09  connection lost, reconnecting");
 }
 
 #[test]

@@ -17,7 +17,7 @@ use super::keys::{Act, BINDINGS, Verb};
 use super::target::{Kind, Target};
 use super::view::View;
 use super::views::{agent_label, page_name, thing_name};
-use super::words::english;
+use super::words::{english, with_aliases};
 use crate::client::segment;
 use crate::error::{self, Failure};
 use crate::text;
@@ -25,7 +25,7 @@ use crate::text;
 /// Deeds without a key, because nothing takes them back: words by which people look for them, and the commands.
 const ELSEWHERE: [(&str, &str); 1] = [(
     "delete forget remove",
-    english("erase a person for good: strowger customer erase ID"),
+    english("permanently erase a customer: strowger customer erase ID"),
 )];
 
 /// A priority above all others; the exchange cuts it to the highest there is.
@@ -167,11 +167,11 @@ impl App {
         let last = self.last.take();
         let back = last.as_ref().and_then(|last| last.back.clone());
         let (Some(last), Some(back)) = (last, back) else {
-            let text = self.words().say("nothing can be taken back").to_owned();
+            let text = self.words().say("nothing to undo").to_owned();
             return self.follow(Plan::No(text));
         };
         let values = [("deed", last.what.as_str())];
-        let what = self.words().fill("take back: {deed}", &values);
+        let what = self.words().fill("undo: {deed}", &values);
         let is_harmful = is_harmful(&back) || is_forgotten;
         let undoing = Deed {
             what,
@@ -238,7 +238,7 @@ impl App {
     }
 
     fn no_plan(&self) -> Plan {
-        Plan::No(self.words().say("not possible here").to_owned())
+        Plan::No(self.words().say("action not available here").to_owned())
     }
 
     fn plan_for_call(&self, verb: Verb, target: &Target) -> Plan {
@@ -255,7 +255,7 @@ impl App {
                     call: call.clone(),
                     weight,
                 });
-                let what = with("serve {call} first");
+                let what = with("prioritise {call}");
                 Plan::Now(deed(
                     what,
                     Action::CallPrioritize {
@@ -266,7 +266,7 @@ impl App {
                 ))
             }
             Verb::Prefer => {
-                let text = with("keep {call} for which agent?");
+                let text = with("reserve {call} for which agent?");
                 let items = self.agents(|one| one.state != "signed_out", |one| one.id.clone());
                 Plan::Ask(Question::new(
                     text,
@@ -294,25 +294,25 @@ impl App {
             Verb::PassOn | Verb::AskFirst => {
                 let consult = verb == Verb::AskFirst;
                 let text = if consult {
-                    with("ask about {call}: which number?")
+                    with("consult on {call}: which number?")
                 } else {
-                    with("pass on {call}: which number?")
+                    with("transfer {call} to which number?")
                 };
                 let items = self.agents(|one| one.state == "ready", extension_of);
                 let then = Then::PassOn { call, consult };
                 Plan::Ask(Question::new(text, then, items, Freedom::Number))
             }
             Verb::Connect => {
-                let what = with("connect the party on hold in {call}");
+                let what = with("complete transfer of {call}");
                 Plan::Sure(deed(what, Action::CallComplete { call }, None))
             }
             Verb::TakeBack => {
-                let what = with("take the party on hold in {call} back");
+                let what = with("retrieve held party in {call}");
                 Plan::Now(deed(what, Action::CallReconnect { call }, None))
             }
             Verb::JoinAll => {
                 let (to, by) = (None, None);
-                let what = with("let all three talk in {call}");
+                let what = with("merge {call} into a conference");
                 Plan::Sure(deed(what, Action::CallJoin { call, to, by }, None))
             }
             Verb::Park => {
@@ -327,7 +327,7 @@ impl App {
                 let known = self.model.call(&call);
                 let is_on = known.is_some_and(|one| one.recording.as_deref() == Some("on"));
                 let what = if is_on {
-                    with("pause the recording of {call}")
+                    with("pause recording of {call}")
                 } else {
                     with("record {call}")
                 };
@@ -351,10 +351,10 @@ impl App {
         match wanted {
             AtPhone::Listen { call, mode } => {
                 let text = match mode {
-                    "whisper" => english("whisper at {at} in {call}"),
-                    "join" => english("join {call} at {at}"),
-                    "take_over" => english("take over {call} at {at}"),
-                    _ => english("listen at {at} to {call}"),
+                    "whisper" => english("whisper on {call} from {at}"),
+                    "join" => english("barge into {call} from {at}"),
+                    "take_over" => english("take over {call} from extension {at}"),
+                    _ => english("listen to {call} from {at}"),
                 };
                 let who = name(Kind::Call, &call);
                 let what = words.fill(text, &[("at", at.as_str()), ("call", who.as_str())]);
@@ -375,7 +375,7 @@ impl App {
             AtPhone::Recording(call) => {
                 let who = name(Kind::Call, &call);
                 let what = words.fill(
-                    "play the recording of {call} at {at}",
+                    "play recording of {call} on {at}",
                     &[("call", who.as_str()), ("at", at.as_str())],
                 );
                 Plan::Now(play(
@@ -387,7 +387,7 @@ impl App {
             AtPhone::Message(id) => {
                 let who = page_name(&self.model, words, &Target::new(Kind::Message, &id));
                 let what = words.fill(
-                    "play {message} at {at}",
+                    "play {message} on {at}",
                     &[("message", who.as_str()), ("at", at.as_str())],
                 );
                 Plan::Now(play(
@@ -402,7 +402,7 @@ impl App {
     fn phone_question(&self, wanted: Option<AtPhone>) -> Question {
         let text = self
             .words()
-            .say("at which extension do you sit?")
+            .say("what is your extension?")
             .to_owned();
         Question::new(text, Then::Phone(wanted), Vec::new(), Freedom::Text)
     }
@@ -415,7 +415,7 @@ impl App {
         match (target.kind, verb) {
             (Kind::Callback, Verb::Cancel) => {
                 let action = Action::CallbackCancel { callback: id };
-                Plan::Sure(deed(with("cancel the callback of {who}"), action, None))
+                Plan::Sure(deed(with("cancel callback to {who}"), action, None))
             }
             (Kind::Unreached, Verb::CallBack) => {
                 if let Some(no) = self.no_callback(&id, &who) {
@@ -425,7 +425,7 @@ impl App {
                     callback: id.clone(),
                 };
                 let action = Action::CallbackTake { caller: id };
-                let what = with("put {who} among the callbacks");
+                let what = with("queue a callback to {who}");
                 Plan::Now(deed(what, action, Some(back)))
             }
             (Kind::Customer, Verb::Dial) if self.model.customer(&id).is_none() => {
@@ -459,7 +459,7 @@ impl App {
             },
             extension_of,
         );
-        let text = with("call {who} at whose phone? It rings first");
+        let text = with("call {who} from which extension? It rings first");
         let then = Then::Dial(to);
         Plan::Ask(Question::new(text, then, items, Freedom::FirstOrNumber))
     }
@@ -472,7 +472,7 @@ impl App {
     fn plan_to_know(&self, target: &Target) -> Plan {
         let open = self.opened.last().map(|page| &page.target);
         if open == Some(target) {
-            return Plan::No(self.words().say("waiting for an answer").to_owned());
+            return Plan::No(self.words().say("loading…").to_owned());
         }
         Plan::Show(target.clone())
     }
@@ -483,7 +483,7 @@ impl App {
         match verb {
             Verb::Hear => self.at_phone(AtPhone::Message(id.to_owned())),
             Verb::Give => {
-                let text = words.fill("hand {message} to whom?", &[("message", who.as_str())]);
+                let text = words.fill("assign {message} to whom?", &[("message", who.as_str())]);
                 let items = self.model.mailboxes.iter().map(|mailbox| {
                     let mut agents = self.model.agents.iter();
                     let owner = agents.find(|one| one.extension.as_ref() == Some(&mailbox.name));
@@ -513,7 +513,7 @@ impl App {
         let with = |text: &str| words.fill(text, &[("who", who.as_str())]);
         match (target.kind, verb) {
             (Kind::Phone, Verb::Forward) => {
-                let text = with("forward {who} to which number? None ends all forwards");
+                let text = with("forward {who} to which number? Leave empty to clear all");
                 Plan::Ask(Question::new(
                     text,
                     Then::Forward(who),
@@ -528,20 +528,20 @@ impl App {
                 };
                 let on = verb == Verb::Silence;
                 let what = if on {
-                    with("let the phones of {who} not ring")
+                    with("enable DND for {who}")
                 } else {
-                    with("let the phones of {who} ring")
+                    with("disable DND for {who}")
                 };
                 Plan::Now(deed(what, silent(on), Some(silent(!on))))
             }
             (Kind::Node, Verb::TakeOut) => {
                 let back = Action::NodeUndrain { node: id.clone() };
-                let what = with("drain {who}: no new calls there");
+                let what = with("drain {who} (no new calls)");
                 Plan::Sure(deed(what, Action::NodeDrain { node: id }, Some(back)))
             }
             (Kind::Node, Verb::PutBack) => {
                 let back = Action::NodeDrain { node: id.clone() };
-                let what = with("use {who} again");
+                let what = with("return {who} to service");
                 Plan::Now(deed(what, Action::NodeUndrain { node: id }, Some(back)))
             }
             (Kind::Trunk, Verb::TakeOut | Verb::PutBack) => {
@@ -551,20 +551,20 @@ impl App {
                 };
                 if verb == Verb::PutBack {
                     return Plan::Now(deed(
-                        with("use {who} again"),
+                        with("return {who} to service"),
                         using(true),
                         Some(using(false)),
                     ));
                 }
-                let what = with("let no calls go out over {who}");
+                let what = with("disable outbound calls on {who}");
                 Plan::Sure(deed(what, using(false), Some(using(true))))
             }
             (Kind::Hours, Verb::Open | Verb::Close) => {
                 let open = verb == Verb::Open;
                 let text = if open {
-                    with("open {who} for how long? Such as 30m or 2h")
+                    with("open {who} for how long? E.g. 30m or 2h")
                 } else {
-                    with("close {who} for how long? Such as 30m or 2h")
+                    with("close {who} for how long? E.g. 30m or 2h")
                 };
                 let then = Then::Hours { hours: id, open };
                 Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
@@ -573,7 +573,7 @@ impl App {
                 let mut known = self.model.hours.iter();
                 let known = known.find(|one| one.name == id);
                 let by_hand = known.is_some_and(|one| one.overridden_until_at.is_some());
-                let deed = deed(with("let {who} follow the site"), follow_site(id), None);
+                let deed = deed(with("clear override of {who}"), follow_site(id), None);
                 if by_hand {
                     Plan::Sure(deed)
                 } else {
@@ -594,7 +594,7 @@ impl App {
                 let who = name(Kind::Call, &call);
                 let agent = name(Kind::Agent, &answer);
                 let what = words.fill(
-                    "keep {call} for {agent}",
+                    "reserve {call} for {agent}",
                     &[("call", who.as_str()), ("agent", agent.as_str())],
                 );
                 let action = Action::CallPrefer {
@@ -606,9 +606,9 @@ impl App {
             Then::PassOn { call, consult } => {
                 let who = name(Kind::Call, &call);
                 let text = if consult {
-                    english("ask {to} about {call}")
+                    english("consult {to} on {call}")
                 } else {
-                    english("pass {call} on to {to}")
+                    english("transfer {call} to {to}")
                 };
                 let what = words.fill(text, &[("call", who.as_str()), ("to", answer.as_str())]);
                 let action = Action::CallTransfer {
@@ -647,7 +647,7 @@ impl App {
             Then::Give(message) => {
                 let who = name(Kind::Message, &message);
                 let what = words.fill(
-                    "hand {message} to {to}",
+                    "assign {message} to {to}",
                     &[("message", who.as_str()), ("to", answer.as_str())],
                 );
                 let path = format!("/v1/messages/{}/forward", segment(&message));
@@ -658,18 +658,18 @@ impl App {
                 })
             }
             Then::Message(_) if answer.trim().is_empty() => {
-                Plan::No(words.say("nothing was written").to_owned())
+                Plan::No(words.say("no text entered").to_owned())
             }
             Then::Message(agent) => {
                 let who = name(Kind::Agent, &agent);
-                let what = words.fill("write to {who}", &[("who", who.as_str())]);
+                let what = words.fill("send message to {who}", &[("who", who.as_str())]);
                 let text = answer;
                 Plan::Now(deed(what, Action::Message { agent, text }, None))
             }
             Then::Mark(call) => self.mark(&call, &answer),
             Then::Dial(to) => {
                 let what = words.fill(
-                    "call {to} at {at}",
+                    "call {to} from {at}",
                     &[("to", to.as_str()), ("at", answer.as_str())],
                 );
                 let action = Action::CallDial {
@@ -680,7 +680,7 @@ impl App {
                 Plan::Now(deed(what, action, None))
             }
             Then::Hours { hours, open } => match text::duration_s(&answer) {
-                Err(_) => Plan::No(words.say("write a time such as 30m, 2h or 1d").to_owned()),
+                Err(_) => Plan::No(words.say("invalid duration: use e.g. 30m, 2h or 1d").to_owned()),
                 Ok(seconds) => {
                     let text = if open {
                         english("open {hours} for {time}")
@@ -717,20 +717,20 @@ impl App {
             let mut keys = BINDINGS.iter().filter(|one| one.act == Act::Show(view));
             let key = keys.next().map_or("", |one| one.name);
             let label = format!("{}  {key}", words.say(view.title()));
-            let value = format!("{} {}", view.title(), view.other_words());
+            let value = format!("{} {}", with_aliases(view.title()), view.other_words());
             items.push(item(&value, label.trim_end()));
             acts.push(Act::Show(view));
         }
         for binding in self.bindings(now).filter(|one| !one.word.is_empty()) {
             let label = format!("{}  {}", words.say(binding.word), binding.name);
-            items.push(item(binding.word, &label));
+            items.push(item(&with_aliases(binding.word), &label));
             acts.push(binding.act);
         }
         for (others, text) in ELSEWHERE {
             items.push(item(others, words.say(text)));
             acts.push(Act::Tell(text));
         }
-        let text = words.say("go to, or do").to_owned();
+        let text = words.say("view or command").to_owned();
         Question::new(text, Then::Command(acts), items, Freedom::None)
     }
 

@@ -574,7 +574,7 @@ impl App {
     /// Carries out a command.
     pub(super) fn act(&mut self, act: Act, now: Instant) -> Vec<Effect> {
         if self.is_read_only && act.changes() {
-            let text = self.words().say("read only: R lets you change things");
+            let text = self.words().say("read-only mode: press R to allow changes");
             self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_bad: true,

@@ -189,7 +189,7 @@ async fn follow(client: &Client, index: usize, mut open: EventStream, to: &Sende
             },
             _ = look.tick() => {
                 if client.attached() != index {
-                    return format!("{} gave no answer", client.endpoint(index));
+                    return format!("{} did not respond", client.endpoint(index));
                 }
             }
         }

@@ -65,7 +65,7 @@ impl App {
         if is_text {
             let text = self
                 .words()
-                .say("this looks like typing: wait a second, then press the key");
+                .say("typing detected: wait a second, then press the key again");
             self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_bad: true,

@@ -65,19 +65,19 @@ use words::Languages;
 /// How the user wants the console.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ConsoleArgs {
-    /// Language: en, zh, or a file with translations; by default that of the environment. L changes it
+    /// Language: en, zh or a translation file; defaults to your locale. Press L to switch
     #[arg(long, value_name = "LANGUAGE")]
     pub language: Option<String>,
-    /// The extension at which you sit, for listening and playing; otherwise you are asked once
+    /// Your extension, for call monitoring and playback; prompted for once if omitted
     #[arg(long, value_name = "EXTENSION")]
     pub phone: Option<String>,
-    /// Leave the mouse to the terminal, so that it marks and copies text
+    /// Disable mouse capture, so the terminal can select and copy text
     #[arg(long)]
     pub no_mouse: bool,
-    /// Change nothing, whatever you press; R lets you change things again
+    /// Start in read-only mode; press R to allow changes
     #[arg(long, alias = "read-only")]
     pub readonly: bool,
-    /// Print the Chinese translation, from which another one can be made
+    /// Print the Chinese translation file as a template for other languages
     #[arg(long)]
     pub texts: bool,
 }
@@ -99,7 +99,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     app.has_browser = has_desktop();
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::Terminal {
-            why: "stdin or stdout is none".to_owned(),
+            why: "stdin or stdout is not a TTY".to_owned(),
         });
     }
     // With a second thread, each event would wake both.

@@ -75,7 +75,7 @@ impl App {
             let values = [("deed", deed.what.as_str())];
             let text = self
                 .words()
-                .fill("outcome unknown, see the list of calls: {deed}", &values);
+                .fill("result unknown, check the Calls view: {deed}", &values);
             self.notice = Some(Notice { text, is_bad: true });
         }
     }

@@ -310,24 +310,24 @@ fn assert_look(desk: &mut Desk, name: &str, size: (u16, u16), words: &[&str]) {
 fn first_screen_says_who_waits_and_what_is_wrong() {
     let mut desk = Desk::new();
     let always = [
-        " 4 PROBLEMS ",
-        "node 2/3 up",
+        " 4 ALARMS ",
+        "nodes 2/3 up",
         "14:32:07 CST live",
         "WAITING 18",
         "LONGEST 1:44",
-        "FREE 0",
-        "IN 20 s 71% goal 80%",
+        "READY 0",
+        "SL 20 s 71% goal 80%",
         "nobody free",
         "客户服务",
         "★王伟 北京朝阳区食品",
     ];
     let usual = [
-        "GAVE UP 5 (5%)",
+        "ABANDONED 5 (5%)",
         "node_3 is down",
         "58% ▼",
-        "next to be served: 客户服务",
-        "VIP; waits for 王小明 (talking)",
-        "gave up 1× before",
+        "next callers: 客户服务",
+        "VIP; reserved: 王小明 (on call)",
+        "abandoned 1× before",
         "15 more below",
         "午餐 (max 0:30)",
         "Enter open",
@@ -335,8 +335,8 @@ fn first_screen_says_who_waits_and_what_is_wrong() {
     let wide = [
         "LAST 30 MIN 58%",
         "午餐 (max 0:30)",
-        "then: training",
-        "no sound from caller, 0:50",
+        "next: training",
+        "no audio from caller, 0:50",
         "on hold for 6:20",
         "14 more below",
         "6 more needed",
@@ -375,18 +375,18 @@ fn every_list_shows_what_matters() {
         (
             "agents",
             "3",
-            &["王小明 agent001", "午餐", "then signs out"],
+            &["王小明 agent001", "午餐", "signing out"],
         ),
         ("calls", "4", &["★王伟", "王小明", "talking", "waiting"]),
         ("phones", "5", &["1001", "sip:佐藤@127.0.0.9"]),
         ("nodes", "6", &["leader", "down"]),
-        ("problems", "7", &["node_3 is down", "0 lists them"]),
+        ("problems", "7", &["node_3 is down", "press 0 to view"]),
         ("trunks", "8", &["peer", "1000"]),
         ("gave_up", "9", &["北京食品", "2:25", "10:00"]),
         ("mailboxes", "0", &["客户服务", "1002"]),
         ("callbacks", ":callb\n", &["01062345765", "waiting"]),
         ("actors", ":actors\n", &["trunk", "telco", "node_2", "17"]),
-        ("hours", ":hours\n", &["office", "is open", "4008"]),
+        ("hours", ":hours\n", &["office", "open now", "4008"]),
         ("anyone", "/王", &["王小明 agent001", "customer", "VIP"]),
     ] {
         let mut desk = Desk::new();
@@ -406,15 +406,15 @@ fn everything_can_be_opened() {
         (
             "agent",
             "3\n",
-            &["王小明 agent001", "talking", "01062345700"],
+            &["王小明 agent001", "on call", "01062345700"],
         ),
         (
             "call",
             "4\n",
             &[
                 "★王伟  VIP",
-                "Last contacts",
-                "For technicians",
+                "Recent contacts",
+                "Technical details",
                 "14:31:07+08",
             ],
         ),
@@ -425,7 +425,7 @@ fn everything_can_be_opened() {
             &["42 busy; 2 on pause", "its log says why it ended"],
         ),
         ("trunk", "8\n", &["60", "Destinations"]),
-        ("caller", "9\n", &["waited in all", "2:25"]),
+        ("caller", "9\n", &["total wait", "2:25"]),
         ("mailbox", "0\n", &["● 01062345762", "0:31"]),
         (
             "customer",
@@ -443,7 +443,7 @@ fn everything_can_be_opened() {
 fn questions_and_help_look_like_boxes_and_tables() {
     for (name, keys, words) in [
         ("sure", "4x", &["hang up 王伟 – 王小明", "y  yes"][..]),
-        ("reason", "3p", &["pause 王小明 agent001: why?", "training"]),
+        ("reason", "3p", &["reason for 王小明 agent001", "training"]),
         ("help", "?", &["Help: keys", "whisper"]),
         ("filter", "3/赵", &["赵强", "1 of 5"]),
     ] {
@@ -458,7 +458,7 @@ fn what_technicians_need_stands_below_the_people_of_a_call() {
     let mut desk = Desk::new();
     desk.keys("4\nG");
     let screen = desk.screen((80, 24));
-    for text in ["PCMA, in the clear", "c0ffee2@127.0.0.1"] {
+    for text in ["PCMA, unencrypted", "c0ffee2@127.0.0.1"] {
         assert!(screen.contains(text), "{text} in {screen}");
     }
 }
@@ -474,7 +474,7 @@ fn agents_are_shown_with_those_to_whom_they_talk() {
     for (party, shown) in [
         (with(Some("Anna Meyer"), true), "Anna Meyer"),
         (with(None, true), "+49221471"),
-        (with(Some("Anna Meyer"), false), "calls Anna Meyer"),
+        (with(Some("Anna Meyer"), false), "out: Anna Meyer"),
     ] {
         desk.answer(Answer::Agents(vec![party]));
         for keys in ["1", "3"] {
@@ -500,7 +500,7 @@ fn problems_name_people_and_leave_no_line_empty() {
     desk.answer(Answer::Board(Box::new(board)));
     let screen = desk.screen(SIZES[1]);
     let lines: Vec<&str> = screen.lines().collect();
-    assert!(lines[3].ends_with("r ends the pause"), "{screen}");
+    assert!(lines[3].ends_with("r sets Ready"), "{screen}");
     assert!(lines[4].contains("queues, worst first"), "{screen}");
     desk.keys("L");
     let screen = desk.screen(SIZES[1]);
@@ -531,7 +531,7 @@ fn every_problem_can_be_read_to_its_end() {
     };
     desk.answer(Answer::Board(Box::new(board)));
     let screen = desk.screen((80, 24));
-    assert!(screen.contains("5 more: key 7 shows all"), "{screen}");
+    assert!(screen.contains("5 more: press 7 for all"), "{screen}");
     desk.keys("7G\n");
     let screen = desk.screen((80, 24));
     for part in ["2 on pause", "its log says why it ended"] {
@@ -544,8 +544,8 @@ fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
     let mut desk = Desk::new();
     desk.answer(Answer::Mailboxes(Vec::new()));
     for (waiting, text) in [
-        (3, "3 waiting and nobody free for them yet"),
-        (0, "nothing: all is well"),
+        (3, "3 waiting, no agent available yet"),
+        (0, "no active alarms"),
     ] {
         let board = Board {
             alarms: Vec::new(),
@@ -578,7 +578,7 @@ fn top_line_says_what_too_few_nodes_mean() {
     };
     desk.answer(Answer::Board(Box::new(board)));
     for (size, text) in [
-        (SIZES[0], "NO NEW CALLS: too few"),
+        (SIZES[0], "NO NEW CALLS: quorum lost"),
         (SIZES[2], "NO NEW CALLS"),
     ] {
         let screen = desk.screen(size);
@@ -652,7 +652,7 @@ fn columns_stand_under_each_other_with_wide_names() {
         text::width(before)
     };
     let head = at("QUEUES", "STATE");
-    assert_eq!((at("赵强", "paused"), at("Lisa", "ready")), (head, head));
+    assert_eq!((at("赵强", "not ready"), at("Lisa", "ready")), (head, head));
     assert_eq!(at("QUEUES", "QUEUES"), at("赵强", "客户服务"));
 }
 
@@ -704,8 +704,8 @@ fn a_failure_is_shown_whole_until_the_next_key() {
     let screen = desk.screen((80, 24));
     let words: Vec<&str> = screen.split_whitespace().collect();
     for part in [
-        "make Lisa Berg agent002 ready: SW0903 the node gave no answer",
-        "repeat the command",
+        "set Lisa Berg agent002 to Ready: SW0903 no response from the node",
+        "before retrying",
     ] {
         assert!(words.join(" ").contains(part), "{part} in {screen}");
     }

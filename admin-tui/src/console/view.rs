@@ -78,37 +78,43 @@ impl View {
     /// Its name in English.
     pub fn title(self) -> &'static str {
         match self {
-            Self::Now => "Now",
+            Self::Now => "Overview",
             Self::Queues => "Queues",
             Self::Agents => "Agents",
             Self::Calls => "Calls",
             Self::Phones => "Phones",
             Self::Nodes => "Nodes",
-            Self::Alarms => "Problems",
+            Self::Alarms => "Alarms",
             Self::Trunks => "Trunks",
-            Self::Unreached => "Gave up",
-            Self::Mailboxes => "Messages",
+            Self::Unreached => "Abandoned",
+            Self::Mailboxes => "Voicemail",
             Self::Cases => "Cases",
-            Self::Causes => "Why they call",
+            Self::Causes => "Call reasons",
             Self::Campaigns => "Campaigns",
             Self::Steps => "Customers",
             Self::Callbacks => "Callbacks",
-            Self::Hours => "Hours",
+            Self::Hours => "Business hours",
             Self::Reports => "Reports",
-            Self::Unwritten => "Unwritten calls",
+            Self::Unwritten => "CRM write-backs",
             Self::Recordings => "Recordings",
             Self::Actors => "Actors",
-            Self::Anyone => "Anyone",
+            Self::Anyone => "Search",
         }
     }
 
     /// Other words by which people look for it.
     pub fn other_words(self) -> &'static str {
-        if self == Self::Reports {
-            "statements bills invoices"
-        } else {
-            ""
-        }
+        let synonyms = [
+            (Self::Now, "dashboard"),
+            (Self::Phones, "registrations extensions"),
+            (Self::Nodes, "cluster"),
+            (Self::Alarms, "alerts"),
+            (Self::Mailboxes, "mailboxes"),
+            (Self::Steps, "segments"),
+            (Self::Reports, "statements bills invoices"),
+        ];
+        let found = synonyms.into_iter().find(|(view, _)| *view == self);
+        found.map_or("", |(_, words)| words)
     }
 
     /// The view so many places further on; behind the last comes the first.

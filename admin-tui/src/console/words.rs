@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use crate::error::Failure;
 
@@ -14,6 +15,31 @@ pub const EXAMPLE: &str = KNOWN[0].1;
 
 /// The environment names the language in the first of these that is set.
 const VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
+
+/// Pairs of old and current keys, which keep existing translation files and `:` names working.
+static RENAMED: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+    let table: BTreeMap<String, toml::Value> =
+        toml::from_str(include_str!("words/renamed.toml")).unwrap_or_default();
+    let mut pairs = Vec::new();
+    for (old, value) in table {
+        let keys = match value {
+            toml::Value::Array(keys) => keys,
+            key => vec![key],
+        };
+        for new in keys.iter().filter_map(toml::Value::as_str) {
+            pairs.push((old.clone(), new.to_owned()));
+        }
+    }
+    pairs
+});
+
+/// A view or command name followed by its old names, for matching on the `:` line.
+pub fn with_aliases(name: &str) -> String {
+    let aliases = RENAMED.iter().filter(|(_, new)| new == name);
+    let mut names = vec![name];
+    names.extend(aliases.map(|(old, _)| old.as_str()));
+    names.join(" ")
+}
 
 /// Marks a text that is translated later.
 pub const fn english(text: &'static str) -> &'static str {
@@ -28,12 +54,18 @@ pub struct Words {
 }
 
 impl Words {
-    /// Reads a translation: TOML with the English text as key.
+    /// Reads a translation: TOML with the English text as key. An old key applies unless its current key is present.
     ///
     /// # Errors
     /// The mistake in the file.
     pub fn read(text: &str) -> Result<Self, String> {
-        let texts = toml::from_str(text).map_err(|error| error.to_string())?;
+        let mut texts: BTreeMap<String, String> =
+            toml::from_str(text).map_err(|error| error.to_string())?;
+        for (old, new) in RENAMED.iter() {
+            if let Some(translation) = texts.get(old).cloned() {
+                texts.entry(new.clone()).or_insert(translation);
+            }
+        }
         Ok(Self { texts })
     }
 
@@ -128,8 +160,8 @@ fn read_file(path: &Path) -> Result<Words, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     text.and_then(|text| Words::read(&text))
         .map_err(|why| Failure::Usage {
-            what: format!("{} is no language: {why}", path.display()),
-            next: "write en, zh, or a file with translations as docs/console.md shows".to_owned(),
+            what: format!("cannot load language {}: {why}", path.display()),
+            next: "use en, zh or a translation file; see docs/supervisors/console.md".to_owned(),
         })
 }
 
@@ -210,6 +242,24 @@ mod tests {
                     assert_eq!(places(english), places(own), "{name}: {own}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn old_translation_keys_still_apply() {
+        let file = "'pass on' = 'a'\n'GAVE UP' = 'b'\nProblems = 'old'\nAlarms = 'new'";
+        let words = Words::read(file).expect("a translation");
+        let shown = ["transfer", "ABANDONED", "ABAND", "Alarms"].map(|key| words.say(key));
+        assert_eq!(shown, ["a", "b", "b", "new"]);
+    }
+
+    #[test]
+    fn renamed_keys_map_to_current_keys() {
+        let current: BTreeMap<String, String> = toml::from_str(EXAMPLE).expect("a translation");
+        assert!(!RENAMED.is_empty());
+        for (old, new) in RENAMED.iter() {
+            assert!(current.contains_key(new), "{new}");
+            assert_eq!(places(old), places(new), "{old}");
         }
     }
 

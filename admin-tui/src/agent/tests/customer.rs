@@ -68,7 +68,7 @@ fn card_says_what_to_offer_and_to_ask() {
     let screen = station.screen(80, 24).join("\n");
     for text in [
         "➜ Say sorry first",
-        "[y took it]",
+        "[y accepted]",
         "? In which region do you live?",
         "[e answer]",
         "Repaired again and again   Money: 1240.5",
@@ -108,7 +108,7 @@ fn secret_digits_are_asked_for_and_only_their_result_is_shown() {
     ]);
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).join("\n");
-    let told = "PIN: not valid   Card number: valid";
+    let told = "PIN: invalid   Card number: valid";
     assert!(screen.contains(told), "{screen}");
     assert!(station.keys("d").is_empty());
     assert!(station.screen(80, 24).join("\n").contains("2 PIN"));
@@ -320,7 +320,7 @@ fn known_field_is_confirmed_with_one_key_or_corrected() {
     desk["can"] = json!(["key_field", "confirm"]);
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).join("\n");
-    assert!(screen.contains("City: Berlin   still right?"), "{screen}");
+    assert!(screen.contains("City: Berlin   still correct?"), "{screen}");
     let (call, field) = ("call_1".to_owned(), "city".to_owned());
     let confirm = Action::Confirm {
         call: call.clone(),
@@ -447,7 +447,7 @@ fn screen_says_why_there_is_no_next_call() {
     desk["tasks"]["callers_first"] = json!(3);
     let screen = Station::at(desk).screen(80, 24).join("\n");
     assert!(
-        screen.contains("3 waiting for you: callers come first"),
+        screen.contains("3 waiting: inbound calls take priority"),
         "{screen}"
     );
 }

@@ -57,7 +57,7 @@ fn wanted_key_counts_soon_after_a_slip() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("zx").is_empty());
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("once more"), "{last}");
+    assert!(last.contains("again to confirm"), "{last}");
     // In a hurry it is pressed again and again.
     let pressed = [150, 150].map(|ms| {
         station.now += ms;
@@ -94,7 +94,7 @@ fn text_keeps_its_place_when_the_call_is_over() {
     station.read("127.0.0.1", at_rest("ready"));
     station.now += 5_000;
     assert!(station.keys("aks, so").is_empty(), "however slowly");
-    assert!(station.screen(80, 24).join("\n").contains("Enter goes on"));
+    assert!(station.screen(80, 24).join("\n").contains("Enter to continue"));
     station.keys("\n");
     assert_eq!(station.app.mode, Mode::Keys);
 }
@@ -121,7 +121,7 @@ fn note_stays_with_its_call_when_the_next_one_comes() {
         station.read("127.0.0.1", next_call(state));
         assert!(station.keys("m any more credit").is_empty());
         let screen = station.screen(80, 24).join("\n");
-        assert!(screen.contains("note on the call before"), "{screen}");
+        assert!(screen.contains("note for previous call"), "{screen}");
         let whole = note("call_1", "do not give him any more credit");
         assert_eq!(station.keys("\n"), [whole]);
         assert_eq!(station.keys("nnew\n"), [note("call_2", "new")]);
@@ -170,7 +170,7 @@ fn question_mark_says_where_the_keys_are() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("?").is_empty());
     let last = station.screen(80, 24).pop().expect("a line");
-    assert!(last.contains("keys that work now"), "{last}");
+    assert!(last.contains("available keys"), "{last}");
 }
 
 #[test]

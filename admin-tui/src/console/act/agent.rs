@@ -30,7 +30,7 @@ impl App {
                 if items.is_empty() {
                     return Plan::Sure(self.pause(&agent, "supervisor"));
                 }
-                let text = words.fill("pause {who}: why?", &[("who", who.as_str())]);
+                let text = words.fill("Not ready reason for {who}", &[("who", who.as_str())]);
                 Plan::Ask(Question::new(
                     text,
                     Then::Pause(agent),
@@ -43,7 +43,7 @@ impl App {
                     agent: agent.clone(),
                     reason,
                 });
-                let what = words.fill("make {who} ready", &[("who", who.as_str())]);
+                let what = words.fill("set {who} to Ready", &[("who", who.as_str())]);
                 Plan::Now(deed(what, Action::AgentReady { agent }, back))
             }
             Verb::SignIn => {
@@ -66,12 +66,12 @@ impl App {
                 Plan::Sure(deed(what, Action::AgentSignOut { agent }, Some(back)))
             }
             Verb::Message => {
-                let text = words.fill("what do you write to {who}?", &[("who", who.as_str())]);
+                let text = words.fill("message to {who}", &[("who", who.as_str())]);
                 let then = Then::Message(agent);
                 Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
             }
             Verb::HelpSeen => {
-                let what = words.fill("help {who}", &[("who", who.as_str())]);
+                let what = words.fill("acknowledge help request from {who}", &[("who", who.as_str())]);
                 Plan::Now(deed(what, Action::HelpSeen { agent }, None))
             }
             _ => {
@@ -79,7 +79,7 @@ impl App {
                 let call = known.and_then(|one| one.call.clone());
                 match call.or_else(|| noticed.and_then(|one| one.call.clone())) {
                     Some(call) => self.plan_for_call(verb, &Target::new(Kind::Call, &call)),
-                    None => Plan::No(words.fill("{who} has no call now", &[("who", who.as_str())])),
+                    None => Plan::No(words.fill("{who} is not on a call", &[("who", who.as_str())])),
                 }
             }
         }
@@ -94,9 +94,9 @@ impl App {
         let is_busy = known
             .is_some_and(|one| matches!(&*one.state, "offered" | "talking" | "held" | "wrap_up"));
         let text = if is_busy {
-            english("pause {who} after the call ({reason})")
+            english("set {who} to Not ready after the call ({reason})")
         } else {
-            english("pause {who} ({reason})")
+            english("set {who} to Not ready ({reason})")
         };
         let what = words.fill(text, &[("who", who.as_str()), ("reason", reason)]);
         let (agent, reason) = (agent.to_owned(), reason.to_owned());

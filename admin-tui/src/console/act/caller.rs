@@ -10,9 +10,9 @@ impl App {
     pub(super) fn no_callback(&self, caller: &str, who: &str) -> Option<Plan> {
         let known = self.model.unreached.iter().find(|one| one.id == caller)?;
         let text = match (known.no_callback.as_deref()?, &known.dial) {
-            ("queue", Some(_)) => english("the queue {queue} has no callbacks; c calls {who} now"),
-            ("queue", None) => english("the queue {queue} has no callbacks"),
-            _ => english("no route for callbacks leads to {who}"),
+            ("queue", Some(_)) => english("callbacks are disabled for queue {queue}; press c to call {who} now"),
+            ("queue", None) => english("callbacks are disabled for queue {queue}"),
+            _ => english("no outbound route for a callback to {who}"),
         };
         let values = [("queue", known.queue.as_str()), ("who", who)];
         Some(Plan::No(self.words().fill(text, &values)))
@@ -23,11 +23,11 @@ impl App {
         // Somebody who leads some queues only is not told which trunks there are.
         let knows_trunks = self.model.books.has(Topic::Trunks) && !self.is_refused(Topic::Trunks);
         let text = if is_customer {
-            english("no number of {who} is known")
+            english("{who} has no phone number")
         } else if knows_trunks && self.model.trunks.is_empty() {
-            english("{who} cannot be called: the site has no route to numbers outside")
+            english("cannot call {who}: no outbound routes are configured")
         } else {
-            english("{who} cannot be called: no route of the site leads there")
+            english("cannot call {who}: no outbound route matches")
         };
         Plan::No(self.words().fill(text, &[("who", who)]))
     }

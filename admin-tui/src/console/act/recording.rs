@@ -17,7 +17,7 @@ impl App {
     pub(super) fn plan_to_mark(&self, call: &Target) -> Plan {
         let who = thing_name(&self.model, call);
         let text = self.words().fill(
-            "which mark for {call}? 1 to 5, then a sentence",
+            "score {call}: 1 to 5, then a comment",
             &[("call", who.as_str())],
         );
         let then = Then::Mark(call.id.clone());
@@ -66,13 +66,13 @@ impl App {
         let is_longer = sentence.starts_with(|letter: char| letter.is_ascii_digit());
         let mark = mark.filter(|mark| (1..=5).contains(mark) && !is_longer);
         let Some(mark) = mark else {
-            let why = words.say("begin with a digit from 1 to 5");
+            let why = words.say("start with a score from 1 to 5");
             return Plan::No(why.to_owned());
         };
         let who = thing_name(&self.model, &Target::new(Kind::Talk, call));
         let shown = mark.to_string();
         let what = words.fill(
-            "leave mark {mark} on {call}",
+            "score {call}: {mark}",
             &[("mark", shown.as_str()), ("call", who.as_str())],
         );
         let path = format!("/v1/recordings/{}/review", segment(call));

@@ -45,33 +45,33 @@ impl App {
             Verb::Dial => self.plan_to_dial(&who, case.call_back_to.clone(), None),
             Verb::List => self.plan_for_list(target),
             Verb::Assign => {
-                let text = with("give {case} to whom?");
+                let text = with("assign {case} to whom?");
                 ask(text, Service::Assign(id), self.owners(), Freedom::None)
             }
             Verb::Note => {
-                let text = with("what do you note about {case}?");
+                let text = with("note for {case}");
                 ask(text, Service::Note(id), Vec::new(), Freedom::Text)
             }
             Verb::Advance => self.plan_to_advance(case, &who),
             Verb::Date if case.call_back_at.is_some() && !is_closed => {
                 let items = [
-                    item("call", words.say("the promised call")),
-                    item("close", words.say("the end of the case")),
+                    item("call", words.say("callback time")),
+                    item("close", words.say("case due date")),
                 ];
-                let text = with("which date of {case}?");
+                let text = with("reschedule which date of {case}?");
                 let which = Service::WhichDate(id);
                 ask(text, which, items.to_vec(), Freedom::None)
             }
             Verb::Date => self.plan_to_close_until(&id, &who),
-            Verb::Settle if is_closed => Plan::No(with("{case} is closed already")),
+            Verb::Settle if is_closed => Plan::No(with("{case} is already closed")),
             Verb::Settle => {
-                let text = with("how did {case} end? Enter closes it");
+                let text = with("resolution note for {case} (Enter closes the case)");
                 ask(text, Service::Settle(id), Vec::new(), Freedom::Text)
             }
-            Verb::Reopen if !is_closed => Plan::No(with("{case} is open")),
+            Verb::Reopen if !is_closed => Plan::No(with("{case} is already open")),
             Verb::Reopen => {
                 let (wish, back) = (json!({"state": "open"}), json!({"state": "closed"}));
-                let what = with("open {case} again");
+                let what = with("reopen {case}");
                 Plan::Now(change(&what, &id, wish, Some(back)))
             }
             _ => self.no_plan(),
@@ -81,7 +81,7 @@ impl App {
     /// Asks until when a case is to be closed.
     fn plan_to_close_until(&self, id: &str, who: &str) -> Plan {
         let text = self.words().fill(
-            "until when is {case} to be closed? Such as 3 days or 2026-11-27",
+            "new due date for {case}, e.g. 3 days or 2026-11-27",
             &[("case", who)],
         );
         let then = Then::Serve(Service::Date(id.to_owned()));
@@ -92,7 +92,7 @@ impl App {
     pub(super) fn plan_to_call_at(&self, target: &Target, then: Service) -> Plan {
         let who = thing_name(&self.model, target);
         let text = self.words().fill(
-            "when is {who} to be called? Such as now or 2026-11-27 10:00",
+            "when to call {who}? E.g. now or 2026-11-27 10:00",
             &[("who", who.as_str())],
         );
         let then = Then::Serve(then);
@@ -114,14 +114,14 @@ impl App {
             .position(|step| Some(&step.title) == case.step.as_ref());
         let (before, after) = steps.split_at(place.map_or(0, |place| place + 1));
         if after.is_empty() {
-            return Plan::No(with("no step of {case} follows: x closes it"));
+            return Plan::No(with("{case} has no next step: press x to close it"));
         }
         // The present step is the last of those before.
         let before = before.split_last().map_or(&[][..], |(_, before)| before);
         let steps = after.iter().chain(before);
         let items = steps.map(|step| item(&step.title, &step.title)).collect();
         let then = Then::Serve(Service::Advance(case.id.clone()));
-        let text = with("which step of {case} is next?");
+        let text = with("next step for {case}");
         Plan::Ask(Question::new(text, then, items, Freedom::None))
     }
 
@@ -162,11 +162,11 @@ impl App {
         });
         let items: Vec<Item> = items.collect();
         if items.is_empty() {
-            return Plan::No(words.say("there is no campaign that calls").to_owned());
+            return Plan::No(words.say("no active campaign").to_owned());
         }
         let who = thing_name(&self.model, target);
         let text = words.fill(
-            "on the list of which campaign does {who} come?",
+            "add {who} to which campaign?",
             &[("who", who.as_str())],
         );
         let then = Then::Serve(Service::List(target.clone()));
@@ -197,20 +197,20 @@ impl App {
                 let to = owner_label(model, words, answer);
                 let owner = before.and_then(|case| case.owner.as_ref());
                 let back = owner.map(|owner| json!({"owner": owner}));
-                let what = with("give {case} to {to}", &to);
+                let what = with("assign {case} to {to}", &to);
                 change(&what, id, json!({"owner": answer}), back)
             }
             Service::Note(_) if answer.is_empty() => {
-                return Plan::No(words.say("nothing was written").to_owned());
+                return Plan::No(words.say("no text entered").to_owned());
             }
             Service::Note(_) => {
-                let what = with("note something about {case}", "");
+                let what = with("add note to {case}", "");
                 change(&what, id, json!({"note": answer}), None)
             }
             Service::Advance(_) => {
                 let step = before.and_then(|case| case.step.as_ref());
                 let back = step.map(|step| json!({"step": step}));
-                let what = with("{case} goes on: {to}", answer);
+                let what = with("move {case} to step {to}", answer);
                 change(&what, id, json!({"step": answer}), back)
             }
             Service::WhichDate(_) if answer == "close" => {
@@ -221,19 +221,19 @@ impl App {
                 return self.plan_to_call_at(&case, Service::CallTime(id.to_owned()));
             }
             Service::Date(_) | Service::CallTime(_) if answer.is_empty() => {
-                return Plan::No(words.say("nothing was written").to_owned());
+                return Plan::No(words.say("no text entered").to_owned());
             }
             Service::CallTime(_) => {
                 let time = before.and_then(|case| case.call_back_at.as_ref());
                 let back = time.filter(is_ahead).map(|time| json!({"call_back": time}));
-                let what = with("call for {case}: {to}", answer);
+                let what = with("schedule callback for {case}: {to}", answer);
                 change(&what, id, json!({"call_back": answer}), back)
             }
             Service::Date(_) => {
                 // A date that has passed cannot be set again.
                 let due = before.and_then(|case| case.due_at.as_ref());
                 let back = due.filter(is_ahead).map(|due| json!({"due": due}));
-                let what = with("close {case} until {to}", answer);
+                let what = with("set due date of {case} to {to}", answer);
                 change(&what, id, json!({"due": answer}), back)
             }
             Service::Settle(_) => {
@@ -258,11 +258,11 @@ impl App {
     /// Plans another time for the call of a task.
     fn call_task_at(&self, id: &str, answer: &str) -> Plan {
         if answer.is_empty() {
-            return Plan::No(self.words().say("nothing was written").to_owned());
+            return Plan::No(self.words().say("no text entered").to_owned());
         }
         let who = thing_name(&self.model, &Target::new(Kind::Task, id));
         let values = [("who", who.as_str()), ("to", answer)];
-        let what = self.words().fill("call {who}: {to}", &values);
+        let what = self.words().fill("schedule call to {who}: {to}", &values);
         let edit =
             |due: &str| Order::Patch(format!("/v1/tasks/{}", segment(id)), json!({"due": due}));
         // A time that has passed cannot be set again.
@@ -276,7 +276,7 @@ impl App {
         let values = [("who", who.as_str()), ("campaign", campaign)];
         let what = self
             .words()
-            .fill("put {who} on the list of {campaign}", &values);
+            .fill("add {who} to campaign {campaign}", &values);
         let case = self.model.find_case(&target.id);
         let case = case.filter(|_| target.kind == Kind::Case);
         let mut kinds = self.model.case_kinds.iter();
@@ -320,11 +320,11 @@ impl App {
         let with = |text: &str| words.fill(text, &[("campaign", who.as_str())]);
         match verb {
             Verb::Halt => {
-                let what = with("pause the campaign {campaign}");
+                let what = with("pause campaign {campaign}");
                 Plan::Now(request(&what, turn("pause"), Some(turn("resume"))))
             }
             Verb::Resume => {
-                let what = with("let the campaign {campaign} go on");
+                let what = with("resume campaign {campaign}");
                 Plan::Now(request(&what, turn("resume"), Some(turn("pause"))))
             }
             Verb::DryRun => Plan::Show(Target::new(Kind::Trial, &target.id)),
@@ -337,7 +337,7 @@ impl App {
         let who = thing_name(&self.model, target);
         let what = self
             .words()
-            .fill("take {who} off the list", &[("who", who.as_str())]);
+            .fill("remove {who} from the call list", &[("who", who.as_str())]);
         let path = format!("/v1/tasks/{}", segment(&target.id));
         Plan::Sure(request(&what, Order::Delete(path), None))
     }

@@ -198,18 +198,18 @@ fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, part: Part) {
     let words = app.words();
     let queue = app.model.board.queue.as_deref().unwrap_or_default();
     let (title, view) = match part {
-        Part::Alarms => (words.say("needs you").to_owned(), View::Alarms),
+        Part::Alarms => (words.say("needs attention").to_owned(), View::Alarms),
         Part::Queues | Part::List(_) => (words.say("queues, worst first").to_owned(), View::Queues),
         Part::Callers => {
             let values = [("queue", queue)];
-            let title = words.fill("next to be served: {queue}", &values);
+            let title = words.fill("next callers: {queue}", &values);
             (text::clean(&title).into_owned(), View::Calls)
         }
         Part::Agents => (
-            words.say("agents, who needs a look first").to_owned(),
+            words.say("agents, exceptions first").to_owned(),
             View::Agents,
         ),
-        Part::Stuck => (words.say("calls that look stuck").to_owned(), View::Calls),
+        Part::Stuck => (words.say("stuck calls").to_owned(), View::Calls),
     };
     rule(canvas, area, &title, app.focus() == part);
     canvas.spot(line(area, 0), Hit::Show(view));
@@ -331,7 +331,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
         let hidden = (all - shown).to_string();
         let more = app
             .words()
-            .fill("{n} more: key 7 shows all", &[("n", hidden.as_str())]);
+            .fill("{n} more: press 7 for all", &[("n", hidden.as_str())]);
         let (place, last) = ((1, area.height.saturating_sub(1)), theme.key());
         if area.height > 1 {
             canvas.put_spot(area, place, (more.as_str(), last), Hit::Show(View::Alarms));
@@ -347,11 +347,11 @@ fn calm(app: &App) -> (String, Tone) {
         .map(|one| one.waiting.saturating_sub(one.ringing))
         .sum();
     if waiting == 0 {
-        return (words.say("nothing: all is well").to_owned(), Tone::Good);
+        return (words.say("no active alarms").to_owned(), Tone::Good);
     }
     let waiting = waiting.to_string();
     let text = words.fill(
-        "{n} waiting and nobody free for them yet",
+        "{n} waiting, no agent available yet",
         &[("n", waiting.as_str())],
     );
     (text, Tone::Warn)
@@ -401,7 +401,7 @@ fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
             free,
         ]
     });
-    let names = [look.say("waiting"), look.say("service"), look.say("free")];
+    let names = [look.say("waiting"), look.say("SL"), look.say("ready")];
     let lines = [waiting, bars(&levels, 1_000), free];
     let texts = texts.unwrap_or_default();
     for (y, ((name, bars), text)) in (1..).zip(names.into_iter().zip(lines).zip(texts)) {
@@ -426,7 +426,7 @@ fn bars(values: &[u64], most: u64) -> String {
 /// Nodes and trunks in a line each.
 fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
     let (model, theme) = (look.model, canvas.theme);
-    rule(canvas, area, look.say("exchange"), false);
+    rule(canvas, area, look.say("cluster"), false);
     let mut x = 1;
     for node in &model.nodes {
         let is_up = node.state == "up";

@@ -39,7 +39,7 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     } else if app.is_known(now) {
         rows(canvas, area, app, (part, &grid));
     } else {
-        canvas.put(area, (1, 1), app.words().say("waiting for an answer"), dim);
+        canvas.put(area, (1, 1), app.words().say("loading…"), dim);
     }
 }
 
@@ -55,12 +55,12 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part,
     if grid.rows.is_empty() {
         let all = grid.total.to_string();
         let among = [("n", all.as_str())];
-        let among = app.words().fill("none of the first {n} matches", &among);
+        let among = app.words().fill("no match in the first {n} rows", &among);
         let why = match (grid.total, app.view) {
             (0, View::Anyone) if app.filter().trim().is_empty() => {
                 app.words().say("type a name or number")
             }
-            (0, View::Anyone) => app.words().say("nobody found with this name or number"),
+            (0, View::Anyone) => app.words().say("no match for this name or number"),
             (0, _) => app.words().say("none"),
             _ if grid.has_more => among.as_str(),
             _ => app.words().say("nothing matches the filter"),
@@ -81,7 +81,7 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part,
         let below = format!("{below}{plus}");
         let more = if below == "0+" {
             app.words()
-                .say("there are more: / looks for some")
+                .say("more rows available: press / to filter")
                 .to_owned()
         } else {
             app.words().fill("{n} more below", &[("n", below.as_str())])

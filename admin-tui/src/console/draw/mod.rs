@@ -49,7 +49,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Dra
     };
     if area.width < limits::TERMINAL_MIN.0 || area.height < limits::TERMINAL_MIN.1 {
         let (width, height) = limits::TERMINAL_MIN;
-        let text = format!("at least {width}×{height}, please");
+        let text = format!("terminal must be at least {width}×{height}");
         canvas.put(area, (0, 0), &text, Style::default());
         return drawn;
     }
@@ -113,8 +113,8 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let all = problems.to_string();
     let text = match problems {
         0 => String::new(),
-        1 => words.say(" 1 PROBLEM ").to_owned(),
-        _ => words.fill(" {n} PROBLEMS ", &[("n", all.as_str())]),
+        1 => words.say(" 1 ALARM ").to_owned(),
+        _ => words.fill(" {n} ALARMS ", &[("n", all.as_str())]),
     };
     let style = if is_critical {
         theme.alarm()
@@ -137,7 +137,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let values = [("up", up.as_str()), ("all", all.as_str())];
         let text = match is_stale(app, now) {
             true => words.say("nodes: unknown").to_owned(),
-            false => words.fill("node {up}/{all} up", &values),
+            false => words.fill("nodes {up}/{all} up", &values),
         };
         let style = if up == all {
             theme.title()
@@ -152,7 +152,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let why = if area.width < SENTENCE_WIDTH {
             words.say("NO NEW CALLS")
         } else {
-            words.say("NO NEW CALLS: too few nodes")
+            words.say("NO NEW CALLS: quorum lost")
         };
         why.clone_into(&mut fresh);
     } else if app.is_read_only && !is_stale(app, now) {
@@ -220,8 +220,8 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let is_below = |one: Option<u64>| one.zip(total.sl_goal_permille).is_some_and(|(a, b)| a < b);
     let seconds = total.sl_target_ms.map(|ms| (ms / 1_000).to_string());
     let in_time = match &seconds {
-        Some(seconds) => words.fill("IN {n} s", &[("n", seconds.as_str())]),
-        None => words.say("IN TIME").to_owned(),
+        Some(seconds) => words.fill("SL {n} s", &[("n", seconds.as_str())]),
+        None => words.say("SL").to_owned(),
     };
     let sl_today = today.and_then(|one| one.sl_permille);
     let shown = level(sl_today);
@@ -240,19 +240,19 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             longest.map_or_else(|| "-".to_owned(), text::duration),
             waits,
         ),
-        (words.say("FREE").to_owned(), total.free.to_string(), free),
+        (words.say("READY").to_owned(), total.free.to_string(), free),
         (
             in_time,
             words.fill("{level} goal {goal}", &values),
             tone(is_below(sl_today)),
         ),
         (
-            words.say("GAVE UP").to_owned(),
+            words.say("ABANDONED").to_owned(),
             format!("{gone} ({share})"),
             Tone::Plain,
         ),
         (
-            words.say("LAST 30 MIN").to_owned(),
+            words.say("SL LAST 30 MIN").to_owned(),
             level(half_hour),
             tone(is_below(half_hour)),
         ),
@@ -356,7 +356,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let hit = Hit::Key(KeyCode::Char('u'));
         canvas.put_spot(area, (x, 0), (undo, theme.key()), hit);
     } else if let Some(deed) = app.passing.last() {
-        let text = words.fill("no answer yet: {deed}", &[("deed", deed.what.as_str())]);
+        let text = words.fill("awaiting answer: {deed}", &[("deed", deed.what.as_str())]);
         canvas.put(area, (1, 0), &text, theme.tone(Tone::Warn));
     } else if let Some(trouble) = app.link.trouble.as_ref().filter(|_| !is_stale(app, now)) {
         canvas.put(area, (1, 0), trouble, theme.tone(Tone::Warn));
@@ -392,8 +392,8 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let enter = ("Enter", KeyCode::Enter);
     let esc = ("Esc", KeyCode::Esc);
     let keys = match app.mode {
-        Mode::Filter => vec![(enter, words.say("keep")), (esc, words.say("no filter"))],
-        Mode::Ask(_) => vec![(enter, words.say("do it")), (esc, words.say("give it up"))],
+        Mode::Filter => vec![(enter, words.say("apply")), (esc, words.say("clear filter"))],
+        Mode::Ask(_) => vec![(enter, words.say("confirm")), (esc, words.say("cancel"))],
         Mode::Confirm(_) => vec![
             (("y", KeyCode::Char('y')), words.say("yes")),
             (("n", KeyCode::Char('n')), words.say("no")),

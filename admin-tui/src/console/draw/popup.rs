@@ -49,7 +49,7 @@ pub fn ask(canvas: &mut Canvas<'_>, area: Rect, question: &Question, words: &Wor
     let typed = typed.iter().skip(typed.len().saturating_sub(shown));
     let mut lines: Vec<&str> = text.iter().chain(typed).map(String::as_str).collect();
     if fitting.is_empty() && !question.typed.is_empty() {
-        lines.push(words.say("none of the list fits"));
+        lines.push(words.say("no matches"));
     }
     let items = fitting.iter().enumerate().skip(first).take(shown);
     let items: Vec<(usize, &str)> = items.map(|(at, (_, item))| (at, &*item.label)).collect();
@@ -67,8 +67,8 @@ pub fn ask(canvas: &mut Canvas<'_>, area: Rect, question: &Question, words: &Wor
 
 /// Shows a link to a recording.
 pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Words) {
-    let about = words.say("plays the recording for an hour, for everybody who has this link");
-    let copied = words.say("It is on your clipboard, if your terminal permits that.");
+    let about = words.say("anyone with this link can play the recording for one hour");
+    let copied = words.say("Copied to the clipboard, if your terminal allows it.");
     let texts = [about, "", link, "", copied].map(|text| wrapped(&text::clean(text), area));
     let lines: Vec<&str> = texts.iter().flatten().map(String::as_str).collect();
     frame(canvas, area, &lines);

@@ -217,7 +217,7 @@ fn problem_of_an_agent_who_calls_for_help_is_the_agent() {
         alarms: made(json!([alarm(
             "SW0670",
             "agent001",
-            "王小明 calls for help: 请来一下"
+            "王小明 needs help: 请来一下"
         )])),
         ..board(0)
     };
@@ -227,7 +227,7 @@ fn problem_of_an_agent_who_calls_for_help_is_the_agent() {
     assert!(matches!(order, Order::Command(Action::CallListen { call, .. }) if call == "call_1"));
     desk.keys("\n");
     let screen = desk.screen(SIZE);
-    assert!(screen.contains("calls for help: 请来一下"), "{screen}");
+    assert!(screen.contains("needs help: 请来一下"), "{screen}");
     assert!(desk.keys("m \n").is_empty(), "an empty message is not sent");
 }
 
@@ -237,13 +237,13 @@ fn a_pause_during_a_call_says_that_it_follows() {
     let effects = desk.keys("3p\n");
     desk.done(effects);
     let screen = desk.screen((120, 30));
-    let said = "done: pause 王小明 agent001 after the call (午餐)";
+    let said = "done: set 王小明 agent001 to Not ready after the call (午餐)";
     assert!(screen.contains(said), "{screen}");
     let mut agents = desk.app.model.agents.clone();
     agents[0].next_pause = Some(own("午餐"));
     desk.answer(Answer::Agents(agents));
     let screen = desk.screen((120, 30));
-    assert!(screen.contains("then pause: 午餐"), "{screen}");
+    assert!(screen.contains("next: Not ready (午餐)"), "{screen}");
 }
 
 #[test]
@@ -277,7 +277,7 @@ fn greeting_of_an_owner_is_heard_and_deleted() {
         let effects = desk.keys(keys);
         assert_eq!(desk.done(effects), order, "{keys}");
         let screen = desk.screen(SIZE);
-        assert!(screen.contains("greeting of the owner"), "{screen}");
+        assert!(screen.contains("personal greeting"), "{screen}");
     }
 }
 
@@ -306,7 +306,7 @@ fn nothing_is_changed_while_the_console_only_reads() {
     }
     let screen = desk.screen(SIZE);
     assert!(screen.contains("READ ONLY"), "{screen}");
-    assert!(!screen.contains("p pause"), "{screen}");
+    assert!(!screen.contains("p not ready"), "{screen}");
     let effects = desk.keys("Rp\n");
     let paused = Action::AgentPause {
         agent: own("agent002"),
@@ -370,7 +370,7 @@ fn row_that_moved_just_now_is_still_the_one_that_is_meant() {
     desk.answer(Answer::Board(Box::new(after)));
     desk.keys("\n");
     let screen = desk.screen(SIZE);
-    let over = "this problem is over now: 客户服务";
+    let over = "alarm cleared: 客户服务";
     assert!(screen.contains(over), "{screen}");
     desk.keys("\n");
     assert!(desk.screen(SIZE).contains("Lisa Berg"), "its queue");
@@ -384,7 +384,7 @@ fn done_deeds_leave_the_screen_and_are_taken_back_after_a_yes() {
     let effects = desk.keys("3↓p\n");
     desk.done(effects);
     desk.now += Duration::from_secs(14);
-    assert!(desk.screen(SIZE).contains("done: pause Lisa"));
+    assert!(desk.screen(SIZE).contains("done: set Lisa"));
     desk.now += Duration::from_secs(1);
     assert!(!desk.screen(SIZE).contains("done: "));
     assert!(desk.keys("u").is_empty());
@@ -408,7 +408,7 @@ fn key_line_begins_with_what_a_silent_call_needs() {
     let keys = desk.screen(SIZE).lines().last().map(str::to_owned);
     let keys = keys.expect("a line");
     assert!(keys.contains("l listen  x hang up"), "{keys}");
-    assert!(!keys.contains("serve first"), "{keys}");
+    assert!(!keys.contains("prioritise"), "{keys}");
 }
 
 #[test]
@@ -419,7 +419,7 @@ fn search_without_result_says_so() {
     assert!(desk.screen(SIZE).contains("type a name or number"));
     desk.keys("wei");
     let screen = desk.screen(SIZE);
-    assert!(screen.contains("nobody found with this name"), "{screen}");
+    assert!(screen.contains("no match for this name"), "{screen}");
 }
 
 #[test]
@@ -504,11 +504,11 @@ fn caller_is_not_offered_what_the_site_cannot_do() {
     assert!(desk.keys("b").is_empty());
     let told = |desk: &Desk| desk.app.notice().map(|notice| notice.text.clone());
     let told_b = told(&desk).expect("a reason");
-    assert!(told_b.contains("main has no callbacks"), "{told_b}");
+    assert!(told_b.contains("disabled for queue main"), "{told_b}");
     desk.answer(Answer::Trunks(Vec::new()));
     assert!(desk.keys("c").is_empty());
     let told_c = told(&desk).expect("a reason");
-    assert!(told_c.contains("no route to numbers outside"), "{told_c}");
+    assert!(told_c.contains("no outbound routes"), "{told_c}");
 }
 
 #[test]
@@ -582,13 +582,13 @@ fn everything_on_the_screen_can_be_clicked() {
     desk.click("sales");
     assert_eq!(desk.app.opened.len(), 1, "a second click opens it");
     desk.keys("\u{1b}");
-    desk.click("PROBLEMS");
+    desk.click("ALARMS");
     assert_eq!(desk.app.view, View::Alarms);
     desk.click("3 Agents");
     desk.click("AGENT");
     assert!(desk.app.sort(Part::List(View::Agents)).is_some());
     desk.click("Lisa");
-    desk.click("p pause");
+    desk.click("p not ready");
     desk.click("training");
     let last = desk.click("sign out");
     assert!(last.is_empty() && matches!(desk.app.mode, Mode::Confirm(_)));
@@ -615,7 +615,7 @@ fn stray_typing_changes_nothing() {
     desk.keys("3↓");
     assert!(desk.keys("hello you").is_empty());
     assert_eq!(desk.app.mode, Mode::Browse);
-    assert!(desk.screen(SIZE).contains("looks like typing"));
+    assert!(desk.screen(SIZE).contains("typing detected"));
     desk.now += Duration::from_secs(1);
     assert!(
         desk.keys("okay").is_empty(),
@@ -645,9 +645,9 @@ fn queue_that_misses_its_goal_needs_somebody() {
     board.alarms.clear();
     desk.answer(Answer::Board(Box::new(board)));
     let screen = desk.screen(SIZE);
-    let wanted = "客户服务: 58% answered in time in the last 30 minutes, goal 80%";
+    let wanted = "客户服务: service level 58% in the last 30 minutes, goal 80%";
     assert!(screen.contains(wanted), "{screen}");
-    assert!(screen.contains(" 3 PROBLEMS "), "{screen}");
+    assert!(screen.contains(" 3 ALARMS "), "{screen}");
 }
 
 #[test]
@@ -661,4 +661,13 @@ fn agents_who_are_signed_out_come_last() {
     let screen = desk.screen(SIZE);
     let place = |name: &str| screen.find(name).expect("the agent is there");
     assert!(place("Lisa Berg") < place("Ann Away"), "{screen}");
+}
+
+#[test]
+fn views_open_by_current_name_old_name_and_synonym() {
+    for name in ["alarms", "problems", "alerts"] {
+        let mut desk = Desk::new();
+        desk.keys(&format!(":{name}\n"));
+        assert_eq!(desk.app.view, View::Alarms, "{name}");
+    }
 }

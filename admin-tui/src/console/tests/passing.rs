@@ -13,19 +13,19 @@ pub(super) fn ended(call: &str, status: u16) -> Msg {
 #[test]
 fn transfer_is_done_only_when_somebody_has_taken_the_call() {
     for (end, told) in [
-        (ended("call_1", 200), "done: pass"),
+        (ended("call_1", 200), "done: transfer"),
         (ended("call_1", 486), "1005: busy or declined"),
         (ended("call_1", 480), "1005: nobody has answered"),
-        (ended("call_2", 486), "no answer yet: pass"),
-        (event("call.consulted", "call_1"), "no answer yet: pass"),
+        (ended("call_2", 486), "awaiting answer: transfer"),
+        (event("call.consulted", "call_1"), "awaiting answer: transfer"),
         (event("call.ended", "call_1"), "1005: the call is over"),
-        (Msg::Lost(String::new()), "outcome unknown"),
+        (Msg::Lost(String::new()), "result unknown"),
     ] {
         let mut desk = Desk::new();
         let effects = desk.keys("3t1005\n");
         desk.done(effects);
         let screen = desk.screen(SIZE);
-        assert!(screen.contains("no answer yet: pass"), "{screen}");
+        assert!(screen.contains("awaiting answer: transfer"), "{screen}");
         desk.send(end);
         let screen = desk.screen(SIZE);
         assert!(screen.contains(told), "{told}: {screen}");
@@ -50,7 +50,7 @@ fn question_is_done_when_the_colleague_answers() {
     desk.done(effects);
     assert!(desk.app.done(desk.now).is_none());
     desk.send(event("call.consulted", "call_1"));
-    assert!(desk.screen(SIZE).contains("done: ask 1005"));
+    assert!(desk.screen(SIZE).contains("done: consult 1005"));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn taking_the_party_back_is_no_failure() {
     desk.done(effects);
     desk.send(ended("call_1", 487));
     let screen = desk.screen(SIZE);
-    assert!(screen.contains("done: take the party"), "{screen}");
+    assert!(screen.contains("done: retrieve held party"), "{screen}");
 }
 
 #[test]

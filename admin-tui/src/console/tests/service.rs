@@ -202,7 +202,7 @@ fn lists_for_customers_show_the_worst_first() {
         (
             "cases",
             "C",
-            &["王伟", "3 h late", "call in 1 h", "team service", "nobody"][..],
+            &["王伟", "3 h late", "call in 1 h", "team service", "unassigned"][..],
         ),
         (
             "causes",
@@ -212,12 +212,12 @@ fn lists_for_customers_show_the_worst_first() {
         (
             "campaigns",
             "M",
-            &["Winter check", "nobody at work", "call-backs"],
+            &["Winter check", "unstaffed", "call-backs"],
         ),
         (
             "steps",
             "V",
-            &["1 all key fields known", "80%", "Repaired again"],
+            &["1 key fields complete", "80%", "Repaired again"],
         ),
         ("reports", ":report\n", &["acme-bill", "statement"]),
         ("unwritten", ":unwr\n", &["own", "王伟", "15 min"]),
@@ -239,7 +239,7 @@ fn everything_about_a_customer_can_be_opened() {
         (
             "campaign",
             "M\n",
-            &["called again", "Winter check", "Who is called"],
+            &["awaiting retry", "Winter check", "Selection rule"],
         ),
         ("step", "V↓\n", &["Region", "200", "800"]),
         (
@@ -360,7 +360,7 @@ fn problem_leads_to_the_list_behind_it() {
     for (code, about, shown) in [
         ("SW0690", "complaint", "Cases /complaint"),
         ("SW0702", "check", "Winter check"),
-        ("SW0674", "acme-bill", "WRITTEN UNTIL"),
+        ("SW0674", "acme-bill", "GENERATED TO"),
         ("SW0665", "own", "SYSTEM"),
     ] {
         let mut desk = Desk::new();
@@ -385,10 +385,10 @@ fn filter_finds_cases_by_kind_and_product() {
     let mut page = desk.app.model.cases.clone();
     page.next = Some("00".to_owned());
     desk.answer(Answer::Cases(page));
-    assert!(desk.screen(SIZE).contains("there are more"));
+    assert!(desk.screen(SIZE).contains("more rows available"));
     desk.keys("C/zz\n");
     let screen = desk.screen(SIZE);
-    assert!(screen.contains("none of the first 3 matches"), "{screen}");
+    assert!(screen.contains("no match in the first 3 rows"), "{screen}");
 }
 
 #[test]
@@ -482,8 +482,8 @@ fn dry_run_goes_on_until_all_customers_were_looked_at() {
     let mut desk = Desk::new();
     desk.keys("Mw");
     for (next, told) in [
-        (Some("c1"), "the others are looked at now"),
-        (None, "40000 customers, 4 are meant, 2 would be called"),
+        (Some("c1"), "evaluating remaining customers"),
+        (None, "4 of 40000 customers match, 2 would be called"),
     ] {
         let path = desk.app.model.trial.next().expect("it goes on").to_owned();
         let part = CampaignTrial {

@@ -8,7 +8,7 @@ use crate::console::target::Kind;
 
 /// The columns of the list.
 pub static COLUMNS: [Column; 5] = [
-    left("KIND", 6),
+    left("TYPE", 6),
     left("ACTOR", 18),
     left("NODE", 8),
     left("STATE", 8),

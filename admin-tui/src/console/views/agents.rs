@@ -16,20 +16,26 @@ use crate::{limits, text};
 pub static NOTICES: [Column; 4] = [
     left("AGENT", 8),
     left("STATE", 7),
-    right("FOR", 5),
-    vital("WITH / WHY", 10),
+    right("TIME", 5),
+    vital("DETAILS", 10),
 ];
 
 /// Columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("AGENT", 14),
-    left("STATE", 8),
-    right("FOR", 5),
-    vital("WITH / WHY", 12),
+    left("STATE", 9),
+    right("TIME", 5),
+    vital("DETAILS", 12),
     left("EXT", 4),
     right("CALLS", 5),
     left("QUEUES", 8),
 ];
+
+/// An agent's state, abbreviated for the overview's narrow column.
+fn short_state(look: &Look<'_>, state: &str) -> Cell {
+    let label = look.state(state).replace("not ready", "not rdy");
+    words(&label).tone(agent_tone(state))
+}
 
 /// Agents who need a look, the worst first; then the others at work, as far as a screen can have room for them.
 pub fn notices(look: &Look<'_>) -> Grid {
@@ -37,7 +43,7 @@ pub fn notices(look: &Look<'_>) -> Grid {
     let first = notices.iter().map(|agent| {
         let cells = vec![
             words(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
+            short_state(look, &agent.state),
             lasting(look.since(&agent.since_at)),
             words(&why(look, agent)),
         ];
@@ -52,7 +58,7 @@ pub fn notices(look: &Look<'_>) -> Grid {
     let others = others.into_iter().map(|agent| {
         let cells = vec![
             words(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
+            short_state(look, &agent.state),
             lasting(look.since(&agent.since_at)),
             remark(look, agent),
         ];
@@ -67,15 +73,15 @@ fn why(look: &Look<'_>, agent: &BoardAgent) -> String {
     let values = [("reason", reason), ("limit", limit.as_str())];
     match agent.why.as_str() {
         "pause_over" => look.words.fill("{reason} (max {limit})", &values),
-        "help" if reason.is_empty() => look.say("calls for help").to_owned(),
-        "help" => look.words.fill("calls for help: {reason}", &values),
+        "help" if reason.is_empty() => look.say("needs help").to_owned(),
+        "help" => look.words.fill("needs help: {reason}", &values),
         "hold" => {
             let text = look.say("caller on hold");
             with_party(look, agent, text)
         }
-        "long_talk" => with_party(look, agent, &look.words.fill("usual is {limit}", &values)),
-        "pause_follows" => look.words.fill("then: {reason}", &values),
-        "sign_out_follows" => look.say("then signs out").to_owned(),
+        "long_talk" => with_party(look, agent, &look.words.fill("typical: {limit}", &values)),
+        "pause_follows" => look.words.fill("next: {reason}", &values),
+        "sign_out_follows" => look.say("signing out").to_owned(),
         "missed" => {
             let times = reason.trim_start_matches(|letter: char| !letter.is_ascii_digit());
             look.words.fill("no answer {times}×", &[("times", times)])
@@ -119,10 +125,10 @@ pub fn grid(look: &Look<'_>) -> Grid {
 fn remark(look: &Look<'_>, agent: &Agent) -> Cell {
     let caller = with(look, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
-        (_, true) => Some(look.say("then signs out").to_owned()),
+        (_, true) => Some(look.say("signing out").to_owned()),
         (Some(reason), _) => Some(
             look.words
-                .fill("then pause: {reason}", &[("reason", reason.as_str())]),
+                .fill("next: Not ready ({reason})", &[("reason", reason.as_str())]),
         ),
         (None, false) => agent.reason.clone(),
     };
@@ -145,7 +151,7 @@ pub(super) fn with(look: &Look<'_>, agent: &Agent) -> Option<String> {
     // The agent's phone is up, and rings at the other end.
     let calls = agent.state == "talking" && !party.talks;
     Some(if calls {
-        look.words.fill("calls {who}", &[("who", who.as_str())])
+        look.words.fill("out: {who}", &[("who", who.as_str())])
     } else {
         who
     })
@@ -164,12 +170,12 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
             look.say("state"),
             words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
         ),
-        field(look.say("for"), lasting(look.since(&agent.since_at))),
+        field(look.say("duration"), lasting(look.since(&agent.since_at))),
         field(
             look.say("since"),
             words(&look.model.moment(&agent.since_at)),
         ),
-        field(look.say("remark"), remark(look, agent)),
+        field(look.say("details"), remark(look, agent)),
         field(look.say("extension"), maybe(agent.extension.as_deref())),
         field(look.say("calls answered"), number(agent.calls)),
         field(look.say("team"), maybe(agent.team.as_deref())),

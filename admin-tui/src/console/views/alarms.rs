@@ -25,9 +25,9 @@ const CALLERS_JUDGED_MIN: u64 = 10;
 
 /// Columns of the list. The first screen shows what is wrong and what to do.
 pub static COLUMNS: [Column; 5] = [
-    left("WHAT IS WRONG", 30),
-    left("WHAT TO DO", 12),
-    right("FOR", 7),
+    left("PROBLEM", 30),
+    left("ACTION", 12),
+    right("TIME", 7),
     right("COUNT", 5),
     left("CODE", 6),
 ];
@@ -76,7 +76,7 @@ fn goal_row(look: &Look<'_>, late: &BelowGoal<'_>) -> Row {
         ("goal", goal.as_str()),
     ];
     let what = look.words.fill(
-        "{queue}: {level} answered in time in the last 30 minutes, goal {goal}",
+        "{queue}: service level {level} in the last 30 minutes, goal {goal}",
         &values,
     );
     let cells = vec![
@@ -153,11 +153,11 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
     let names = names.join(", ");
     let values = [("n", count.as_str()), ("names", names.as_str())];
     let messages = (messages > 0).then(|| {
-        let what = look.words.fill("unheard messages: {n} ({names})", &values);
+        let what = look.words.fill("new voicemail: {n} ({names})", &values);
         (
             View::Mailboxes,
             what,
-            look.say("key 0 lists them"),
+            look.say("press 0 to view"),
             messages,
         )
     });
@@ -166,11 +166,11 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
         let values = [("n", number_of.as_str())];
         let what = look
             .words
-            .fill("gave up and not reached since: {n}", &values);
+            .fill("abandoned callers not yet reached: {n}", &values);
         (
             View::Unreached,
             what,
-            look.say("key 9 lists them"),
+            look.say("press 9 to view"),
             unreached,
         )
     });
@@ -185,15 +185,15 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
 
 /// Next steps for which the exchange names a command, since it cannot know that a supervisor reads them here.
 static HERE: [(&str, &str); 7] = [
-    ("SW0612", "ask the agent; r ends the pause"),
-    ("SW0613", "ask the agent; r ends the pause"),
-    ("SW0615", "when the work on it is done, r uses it again"),
+    ("SW0612", "check with agent; r sets Ready"),
+    ("SW0613", "check with agent; r sets Ready"),
+    ("SW0615", "after maintenance, press r to undrain it"),
     (
         "SW0617",
-        "when the work on it is done: 8, then r uses it again",
+        "after maintenance, press 8, then r to enable it",
     ),
-    ("SW0620", "ask the agent; Enter shows the call"),
-    ("SW0690", "Enter lists them"),
+    ("SW0620", "check with agent; Enter shows the call"),
+    ("SW0690", "press Enter to view"),
     ("SW0702", "sign agents in, or pause the campaign with p"),
 ];
 
@@ -286,13 +286,13 @@ fn found<'a>(look: &Look<'a>, wanted: &str) -> Option<&'a Alarm> {
 fn over(look: &Look<'_>, wanted: &str) -> Line {
     let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
     let Some(kind) = kind(code).filter(|_| !about.is_empty()) else {
-        return plain(look.say("this problem is over now"));
+        return plain(look.say("alarm cleared"));
     };
     let about_name = thing_name(look.model, &Target::new(kind, about));
     let values = [("about", about_name.as_str())];
     let text = look
         .words
-        .fill("this problem is over now: {about}", &values);
+        .fill("alarm cleared: {about}", &values);
     plain(&text).of(kind, about)
 }
 
@@ -302,14 +302,14 @@ pub fn detail(look: &Look<'_>, wanted: &str) -> Vec<Line> {
         return vec![over(look, wanted)];
     };
     let (what, next) = sentences(look, alarm);
-    let mut lines = vec![heading(look.say("What is wrong"))];
+    let mut lines = vec![heading(look.say("Problem"))];
     lines.extend(wrapped(&what));
     if what != text::clean(&alarm.what) {
         lines.extend(wrapped(&alarm.what));
     }
-    lines.push(heading(look.say("What to do")));
+    lines.push(heading(look.say("Action")));
     lines.extend(wrapped(&next));
-    lines.push(heading(look.say("Where")));
+    lines.push(heading(look.say("Affected")));
     for name in &alarm.about {
         let target = kind(&alarm.code).map(|kind| Target::new(kind, name));
         let shown = target.as_ref().map(|one| thing_name(look.model, one));
@@ -321,7 +321,7 @@ pub fn detail(look: &Look<'_>, wanted: &str) -> Vec<Line> {
     lines.extend([
         heading(&alarm.code),
         field(look.say("severity"), severity),
-        field(look.say("for"), lasting(look.since(&alarm.since_at))),
+        field(look.say("duration"), lasting(look.since(&alarm.since_at))),
     ]);
     lines
 }

@@ -26,7 +26,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     let card = card.filter(|card| Some(&card.customer.id) == call.customer.as_ref());
     let contacts = card.map_or(&[][..], |card| card.interactions.as_slice());
     if !contacts.is_empty() {
-        lines.push(heading(look.say("Last contacts")));
+        lines.push(heading(look.say("Recent contacts")));
         let contacts = contacts.iter().take(CONTACTS);
         lines.extend(contacts.flat_map(|one| contact(look, one)));
     }
@@ -65,31 +65,31 @@ pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
             look.say("state"),
             words(&look.state(&call.state)).tone(tone(call)),
         ),
-        field(look.say("for"), lasting(look.since(&call.started_at))),
+        field(look.say("duration"), lasting(look.since(&call.started_at))),
     ]);
     let waited = call.wait_ms;
     lines.extend(waited.map(|waited| field(look.say("wait"), lasting(Some(waited)))));
     if call.position.is_some() || call.parked_at.is_some() {
-        lines.push(field(look.say("place"), place(call)));
+        lines.push(field(look.say("position"), place(call)));
     }
     let menu = call.menu.as_deref();
-    lines.extend(menu.map(|menu| field(look.say("in"), words(menu))));
+    lines.extend(menu.map(|menu| field(look.say("IVR"), words(menu))));
     lines.extend(call.listeners.iter().map(|one| {
         let how = format!("{} ({})", one.extension, look.state(&one.mode));
-        field(look.say("listens"), words(&how))
+        field(look.say("monitored by"), words(&how))
     }));
     let recording = call.recording.as_deref();
     lines.extend(recording.map(|state| {
         let state = match state {
-            "on" => look.say("goes on"),
-            "paused" => look.say("interrupted"),
-            _ => look.say("refused by the caller"),
+            "on" => look.say("in progress"),
+            "paused" => look.say("recording paused"),
+            _ => look.say("caller opted out"),
         };
         field(look.say("recording"), words(state))
     }));
     for (name, parties) in [
-        (look.say("no sound from"), &call.sound.no_sound_from),
-        (look.say("hears nothing"), &call.sound.no_sound_to),
+        (look.say("no audio from"), &call.sound.no_sound_from),
+        (look.say("no audio to"), &call.sound.no_sound_to),
     ] {
         let parties = parties.iter();
         let parties = parties.map(|one| super::cases::agent_named(look.model, one));
@@ -102,12 +102,12 @@ pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
 fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
     let anchored = format!("{} epoch {}", call.address, call.epoch);
     let mut lines = vec![
-        heading(look.say("For technicians")),
+        heading(look.say("Technical details")),
         field(look.say("call"), words(&call.id)),
         field(look.say("from"), words(&call.from)),
         field(look.say("to"), words(&call.to)),
         field(
-            look.say("arrived"),
+            look.say("started"),
             words(&look.model.moment(&call.started_at)),
         ),
     ];
@@ -123,7 +123,7 @@ fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
             shown.extend(is_transcoded.then(|| look.say("transcoded")));
             shown.extend(leg.media.as_deref().map(|media| match media {
                 "srtp" => look.say("encrypted"),
-                _ => look.say("in the clear"),
+                _ => look.say("unencrypted"),
             }));
             shown.join(", ")
         });
@@ -137,9 +137,9 @@ fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
 /// How a leg sounds in one direction.
 fn sound_line(look: &Look<'_>, quality: &Quality) -> Line {
     let name = if quality.way == "to" {
-        look.say("sound to it")
+        look.say("audio sent")
     } else {
-        look.say("sound from it")
+        look.say("audio received")
     };
     let mut parts = Vec::new();
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
@@ -153,13 +153,13 @@ fn sound_line(look: &Look<'_>, quality: &Quality) -> Line {
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
     part(
-        english("lost {value}"),
+        english("loss {value}"),
         quality.loss_permille.map(text::share),
     );
     part(english("jitter {value}"), ms(quality.jitter_ms));
-    part(english("round trip {value}"), ms(quality.round_trip_ms));
+    part(english("RTT {value}"), ms(quality.round_trip_ms));
     part(
-        english("silent {value}"),
+        english("silence {value}"),
         quality.silent_ms.map(text::duration),
     );
     let is_bad = quality.mos.is_some_and(|mos| mos < MOS_BAD);
@@ -208,8 +208,8 @@ mod tests {
             ..Quality::default()
         };
         let silent = (
-            "sound from it".to_owned(),
-            "silent 0:50".to_owned(),
+            "audio received".to_owned(),
+            "silence 0:50".to_owned(),
             Tone::Plain,
         );
         assert_eq!(told(&quality), silent);
@@ -222,8 +222,8 @@ mod tests {
             round_trip_ms: Some(80),
             ..Quality::default()
         };
-        let words = "MOS 3.21 (worst 2), lost 12.0%, jitter 9 ms, round trip 80 ms";
-        let bad = ("sound to it".to_owned(), words.to_owned(), Tone::Warn);
+        let words = "MOS 3.21 (worst 2), loss 12.0%, jitter 9 ms, RTT 80 ms";
+        let bad = ("audio sent".to_owned(), words.to_owned(), Tone::Warn);
         assert_eq!(told(&quality), bad);
     }
 }

@@ -10,17 +10,17 @@ use crate::console::model::Model;
 use crate::console::target::Kind;
 
 /// Columns of the calls that look stuck.
-pub static STUCK: [Column; 2] = [left("CALLER", 12), vital("WHAT IS ODD", 20)];
+pub static STUCK: [Column; 2] = [left("CALLER", 12), vital("ISSUE", 20)];
 
 /// Columns of the list.
 pub static COLUMNS: [Column; 9] = [
     vital("FROM", 12),
     left("TO", 10),
     left("STATE", 8),
-    right("FOR", 6),
+    right("TIME", 6),
     left("QUEUE", 6),
     right("WAIT", 5),
-    right("PLACE", 5),
+    right("POS", 5),
     left("NUMBER", 12),
     left("NODE", 6),
 ];
@@ -38,8 +38,8 @@ pub fn stuck(look: &Look<'_>) -> Grid {
         let ago = ago.unwrap_or_default();
         let values = [("party", party.as_str()), ("time", ago.as_str())];
         let odd = match call.why.as_str() {
-            "no_sound_from" => look.words.fill("no sound from {party}, {time}", &values),
-            "no_sound_to" => look.words.fill("{party} hears nothing", &values),
+            "no_sound_from" => look.words.fill("no audio from {party}, {time}", &values),
+            "no_sound_to" => look.words.fill("no audio to {party}", &values),
             _ => look.words.fill("on hold for {time}", &values),
         };
         let who = outsider(call.name.as_deref(), &call.from);
@@ -159,7 +159,7 @@ fn state(look: &Look<'_>, call: &Call) -> Cell {
     if from.is_empty() && to.is_empty() {
         words(&look.state(&call.state)).tone(tone(call))
     } else {
-        words(look.say("no sound")).tone(Tone::Bad)
+        words(look.say("no audio")).tone(Tone::Bad)
     }
 }
 

@@ -24,9 +24,9 @@ pub static COLUMNS: [Column; 10] = [
     right("LEFT", 4),
     right("REACHED", 7),
     right("DONE", 4),
-    right("NEVER", 5),
+    right("DNC", 5),
     right("DUE", 5),
-    right("AGAIN", 5),
+    right("RETRY", 5),
     right("TODAY", 7),
     left("HOURS", 8),
 ];
@@ -83,13 +83,13 @@ fn state(look: &Look<'_>, campaign: &Campaign) -> Cell {
         .is_none_or(|most| campaign.calls_today < most);
     let word = |word: &str| cell(&look.word("campaign", word));
     match (campaign.state.as_str(), campaign.held_up.as_deref()) {
-        ("calling", _) if campaign.left == 0 => cell(look.say("nobody is left")).tone(Tone::Dim),
+        ("calling", _) if campaign.left == 0 => cell(look.say("list exhausted")).tone(Tone::Dim),
         ("calling", None) => word("calling").tone(Tone::Good),
-        ("calling", Some("nobody_at_work")) => cell(look.say("nobody at work")).tone(Tone::Bad),
-        ("calling", Some("on_pause")) => cell(look.say("agents on pause")).tone(Tone::Warn),
-        ("calling", Some("callers_wait")) => cell(look.say("callers come first")).tone(Tone::Warn),
-        ("calling", Some(_)) => cell(look.say("agents are busy")),
-        ("closed", _) if !has_calls => cell(look.say("no calls left today")),
+        ("calling", Some("nobody_at_work")) => cell(look.say("unstaffed")).tone(Tone::Bad),
+        ("calling", Some("on_pause")) => cell(look.say("agents not ready")).tone(Tone::Warn),
+        ("calling", Some("callers_wait")) => cell(look.say("inbound priority")).tone(Tone::Warn),
+        ("calling", Some(_)) => cell(look.say("agents busy")),
+        ("closed", _) if !has_calls => cell(look.say("daily limit reached")),
         ("closed", _) => cell(&opens(look, campaign)),
         ("paused", _) => word("paused").tone(Tone::Warn),
         (other, _) => word(other).tone(Tone::Dim),
@@ -105,7 +105,7 @@ fn opens(look: &Look<'_>, campaign: &Campaign) -> String {
             look.words
                 .fill("opens in {time}", &[("time", span.as_str())])
         }
-        None => look.say("hours are closed").to_owned(),
+        None => look.say("outside hours").to_owned(),
     }
 }
 
@@ -125,15 +125,15 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
         figure(look.say("due"), "due", campaign.due),
     ]);
     if campaign.later > 0 {
-        lines.push(field(look.say("due later"), number(campaign.later)));
+        lines.push(field(look.say("scheduled"), number(campaign.later)));
     }
     lines.extend([
-        figure(look.say("being called"), "dialling", campaign.dialling),
-        figure(look.say("called again"), "again", campaign.again),
-        field(look.say("left"), number(campaign.left)),
+        figure(look.say("dialling"), "dialling", campaign.dialling),
+        figure(look.say("awaiting retry"), "again", campaign.again),
+        field(look.say("remaining"), number(campaign.left)),
         figure(look.say("done"), "done", campaign.done),
-        figure(look.say("want no calls"), "never", campaign.never),
-        field(look.say("all"), number(campaign.all)),
+        figure(look.say("do not call"), "never", campaign.never),
+        field(look.say("total"), number(campaign.all)),
         field(look.say("reached"), number(campaign.reached)),
         field(look.say("calls today"), today(campaign)),
         hours(look, campaign),
@@ -142,11 +142,11 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
         lines.push(field(look.say("queue"), cell(queue)).of(Kind::Queue, queue));
     }
     if let Some(rule) = &campaign.when {
-        lines.push(heading(look.say("Who is called")));
+        lines.push(heading(look.say("Selection rule")));
         lines.extend(wrapped(rule));
         lines.extend(round(look, campaign));
     }
-    lines.push(heading(look.say("Tasks, the newest first")));
+    lines.push(heading(look.say("Tasks, newest first")));
     lines.extend(listed(look, &Target::new(Kind::Campaign, name)));
     lines
 }
@@ -172,21 +172,21 @@ fn round(look: &Look<'_>, campaign: &Campaign) -> Option<Line> {
     ];
     let told = look
         .words
-        .fill("{time}: {n} looked at, {made} new tasks", &values);
+        .fill("{time}: {n} evaluated, {made} new tasks", &values);
     Some(plain(&told))
 }
 
 /// The tasks that were asked for at the path of a thing.
 fn listed(look: &Look<'_>, target: &Target) -> Vec<Line> {
     let Some(page) = look.model.tasks.at(&paths::tasks(target)) else {
-        return vec![plain(look.say("waiting for an answer"))];
+        return vec![plain(look.say("loading…"))];
     };
     let mut lines: Vec<Line> = page.tasks.iter().map(|task| line(look, task)).collect();
     if lines.is_empty() {
         lines.push(plain(look.say("none")));
     }
     if page.next.is_some() {
-        lines.push(plain(look.say("and older ones")));
+        lines.push(plain(look.say("older tasks not shown")));
     }
     lines
 }
@@ -261,14 +261,14 @@ pub fn task(look: &Look<'_>, id: &str) -> Vec<Line> {
         field(look.say("campaign"), cell(&campaign)).of(Kind::Campaign, &task.campaign),
         field(look.say("state"), cell(&look.word("task", &task.state))),
         field(look.say("not before"), cell(&due)),
-        field(look.say("promised by"), maybe(agent.as_deref())),
+        field(look.say("scheduled by"), maybe(agent.as_deref())),
     ];
     if let Some(case) = &task.case {
         lines.push(field(look.say("case"), cell(case)).of(Kind::Case, case));
     }
     for (title, told) in [
-        (look.say("Why"), &task.why),
-        (look.say("Remark"), &task.note),
+        (look.say("Reason"), &task.why),
+        (look.say("Note"), &task.note),
         (look.say("Consent"), &task.consent),
     ] {
         if !told.is_empty() {
@@ -276,14 +276,14 @@ pub fn task(look: &Look<'_>, id: &str) -> Vec<Line> {
             lines.extend(wrapped(told));
         }
     }
-    lines.push(heading(look.say("On the list")));
+    lines.push(heading(look.say("Added")));
     let by = task.made_by.as_deref();
-    let by = by.unwrap_or_else(|| look.say("the rule of the campaign"));
+    let by = by.unwrap_or_else(|| look.say("campaign rule"));
     lines.push(plain(&format!(
         "{}  {by}",
         look.model.moment(&task.made_at)
     )));
-    lines.push(heading(look.say("Calls for it")));
+    lines.push(heading(look.say("Attempts")));
     lines.extend(task.attempts.iter().rev().map(|one| attempt(look, one)));
     lines
 }
@@ -291,7 +291,7 @@ pub fn task(look: &Look<'_>, id: &str) -> Vec<Line> {
 fn attempt(look: &Look<'_>, attempt: &TaskAttempt) -> Line {
     let result = match &attempt.disposition {
         Some(how) => look.state(how),
-        None => look.say("goes on").to_owned(),
+        None => look.say("in progress").to_owned(),
     };
     let agent = agent_named(look.model, &attempt.agent);
     let outcome = attempt.outcome.as_deref().unwrap_or_default();
@@ -316,13 +316,13 @@ pub fn trial(look: &Look<'_>, campaign: &str) -> Vec<Line> {
         ("callable", callable.as_str()),
     ];
     let told = look.words.fill(
-        "{n} customers, {found} are meant, {callable} would be called",
+        "{found} of {n} customers match, {callable} would be called",
         &values,
     );
     let mut lines = vec![heading(&title), plain(&told)];
     lines.push(plain(match trial.next() {
-        Some(_) => look.say("the others are looked at now"),
-        None => look.say("this was a dry run: nobody was called"),
+        Some(_) => look.say("evaluating remaining customers…"),
+        None => look.say("dry run: no calls were placed"),
     }));
     for person in &sum.people {
         let told = outsider(Some(person.name.as_str()), &person.customer);
@@ -331,7 +331,7 @@ pub fn trial(look: &Look<'_>, campaign: &str) -> Vec<Line> {
         lines.push(plain(&told).of(Kind::Customer, &person.customer));
         if let Some(hindrance) = &person.hindrance {
             let values = [("why", hindrance.as_str())];
-            let told = look.words.fill("not called: {why}", &values);
+            let told = look.words.fill("skipped: {why}", &values);
             lines.push(styled(cell(&format!("    {told}")).tone(Tone::Warn)));
         }
         lines.extend(person.why.iter().flat_map(|why| indented(why)));

@@ -44,7 +44,7 @@ pub fn card(look: &Look<'_>, id: &str) -> Vec<Line> {
     }
     let belongings = look.model.belongings.at(&paths::belongings(id));
     lines.extend(belongings.into_iter().flatten().flat_map(records));
-    lines.push(heading(look.say("Last contacts")));
+    lines.push(heading(look.say("Recent contacts")));
     let contacts = card.into_iter().flat_map(|card| &card.interactions);
     lines.extend(contacts.flat_map(|contact| self::contact(look, contact)));
     let path = paths::versions(&Target::new(Kind::Customer, id));
@@ -131,7 +131,7 @@ pub(super) fn contact(look: &Look<'_>, contact: &Interaction) -> Vec<Line> {
         None => line,
     }];
     let way = match contact.channel.as_str() {
-        "message" => Some(look.say("left a message")),
+        "message" => Some(look.say("left voicemail")),
         "callback" => Some(look.say("called back")),
         "campaign" => contact.campaign.as_deref(),
         _ => None,

@@ -21,18 +21,18 @@ const SOON_MS: u64 = 86_400_000;
 /// Columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("CUSTOMER", 14),
-    left("KIND", 9),
+    left("TYPE", 9),
     left("DUE", 11),
     left("OWNER", 9),
     left("STEP", 8),
     right("OPEN", 5),
-    left("MATTER", 12),
+    left("SUBJECT", 12),
 ];
 
 /// Columns of the counts.
 pub static CAUSES: [Column; 6] = [
-    left("ABOUT", 18),
-    left("WHAT", 7),
+    left("REASON", 18),
+    left("CATEGORY", 7),
     right("30 DAYS", 7),
     right("CLOSED", 6),
     right("OPEN", 5),
@@ -112,7 +112,7 @@ fn next_date(look: &Look<'_>, case: &Case) -> Cell {
 fn owner(look: &Look<'_>, case: &Case) -> Cell {
     match &case.owner {
         Some(owner) => cell(&owner_label(look.model, look.words, owner)),
-        None => cell(look.say("nobody")).tone(Tone::Warn),
+        None => cell(look.say("unassigned")).tone(Tone::Warn),
     }
 }
 
@@ -176,20 +176,20 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         Some(customer) => who.of(Kind::Customer, customer),
         None => who,
     });
-    let due = field(look.say("to be closed"), moment(&case.due_at));
+    let due = field(look.say("due date"), moment(&case.due_at));
     lines.extend([
         field(look.say("number"), maybe(case.call_back_to.as_deref())),
         field(look.say("state"), state(look, case)),
-        field(look.say("next"), next_date(look, case)),
+        field(look.say("next deadline"), next_date(look, case)),
         due,
-        field(look.say("promised call"), moment(&case.call_back_at)),
-        field(look.say("belongs to"), owner(look, case)),
+        field(look.say("callback due"), moment(&case.call_back_at)),
+        field(look.say("assigned to"), owner(look, case)),
         field(look.say("step"), maybe(case.step.as_deref())),
-        field(look.say("step until"), moment(&case.step_due_at)),
+        field(look.say("step due"), moment(&case.step_due_at)),
         field(look.say("opened"), moment(&Some(case.opened_at.clone()))),
     ]);
     if case.reopened > 0 {
-        lines.push(field(look.say("opened again"), number(case.reopened)));
+        lines.push(field(look.say("reopened"), number(case.reopened)));
     }
     lines.extend(fields(look, case));
     lines.push(heading(look.say("Notes")));
@@ -198,12 +198,12 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         lines.push(plain(&format!("{}  {by}", look.model.moment(&note.at))));
         lines.extend(indented(&note.text));
     }
-    lines.push(heading(look.say("Calls about it")));
+    lines.push(heading(look.say("Related calls")));
     lines.extend(case.calls.iter().zip(1..).map(|(call, place)| {
         let call_of = if place == 1 {
-            look.say("the first call")
+            look.say("first call")
         } else {
-            look.say("a further call")
+            look.say("follow-up call")
         };
         plain(&format!("{call_of}  {call}")).of(Kind::Talk, call)
     }));
@@ -240,7 +240,7 @@ pub fn changes(look: &Look<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line
     if versions.is_empty() {
         return Vec::new();
     }
-    let mut lines = vec![heading(look.say("Changes"))];
+    let mut lines = vec![heading(look.say("Change history"))];
     for version in versions.iter().take(limits::CHANGES_SHOWN) {
         let at = look.model.moment(&version.from_at);
         lines.push(plain(&format!(
@@ -280,9 +280,9 @@ pub fn causes(look: &Look<'_>) -> Grid {
         ];
         row(Kind::Cases, &count.name, cells).also(Some(&count.name))
     };
-    let none = look.say("no product named");
+    let none = look.say("no product");
     let kinds = causes.kinds.iter();
-    let kinds = kinds.map(|one| count_row(one, look.say("kind"), ""));
+    let kinds = kinds.map(|one| count_row(one, look.say("type"), ""));
     let products = causes.products.iter();
     let products = products.map(|one| count_row(one, look.say("product"), none));
     Grid::new(&CAUSES, kinds.chain(products).collect(), look.words)

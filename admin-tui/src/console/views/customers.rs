@@ -12,11 +12,11 @@ use crate::console::target::{Kind, Target};
 /// Columns of the callers who gave up.
 pub static UNREACHED: [Column; 6] = [
     left("CALLER", 16),
-    right("TIMES", 5),
+    right("ATTEMPTS", 5),
     right("WAITED", 6),
     right("AGO", 7),
     left("QUEUE", 8),
-    left("NOW", 12),
+    left("STATUS", 12),
 ];
 
 /// Columns of the callbacks.
@@ -24,7 +24,7 @@ pub static CALLBACKS: [Column; 6] = [
     left("CUSTOMER", 14),
     left("QUEUE", 8),
     left("STATE", 9),
-    right("ASKED AGO", 9),
+    right("AGE", 9),
     right("ATTEMPTS", 8),
     left("AGENT", 8),
 ];
@@ -32,9 +32,9 @@ pub static CALLBACKS: [Column; 6] = [
 /// Columns of the search.
 pub static ANYONE: [Column; 4] = [
     left("NAME", 16),
-    left("WHAT", 9),
+    left("CATEGORY", 9),
     left("NUMBER", 14),
-    left("NOW", 10),
+    left("STATUS", 10),
 ];
 
 /// Callers who gave up and were not reached since.
@@ -56,9 +56,9 @@ pub fn unreached(look: &Look<'_>) -> Grid {
 /// The steps that are taken about a caller already.
 fn present(look: &Look<'_>, caller: &Unreached) -> Cell {
     match caller.live.as_deref() {
-        Some("waits") => words(look.say("waits again")).tone(Tone::Warn),
-        Some(_) => words(look.say("is being called")).tone(Tone::Good),
-        None if caller.callback.is_some() => words(look.say("is called back")).tone(Tone::Good),
+        Some("waits") => words(look.say("back in queue")).tone(Tone::Warn),
+        Some(_) => words(look.say("dialling")).tone(Tone::Good),
+        None if caller.callback.is_some() => words(look.say("callback queued")).tone(Tone::Good),
         None => maybe(None),
     }
 }
@@ -71,18 +71,18 @@ pub fn unreached_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     let mut lines = vec![
         heading(&outsider(caller.name.as_deref(), &caller.from)),
         field(look.say("number"), words(&caller.from)),
-        field(look.say("gave up"), number(caller.times)),
-        field(look.say("waited in all"), lasting(Some(caller.waited_ms))),
+        field(look.say("abandons"), number(caller.times)),
+        field(look.say("total wait"), lasting(Some(caller.waited_ms))),
         field(
-            look.say("first at"),
+            look.say("first abandon"),
             words(&look.model.moment(&caller.since_at)),
         ),
         field(
-            look.say("last at"),
+            look.say("last abandon"),
             words(&look.model.moment(&caller.last_at)),
         ),
         field(look.say("queue"), words(&caller.queue)).of(Kind::Queue, &caller.queue),
-        field(look.say("now"), present(look, caller)),
+        field(look.say("status"), present(look, caller)),
     ];
     if let Some(customer) = &caller.customer {
         let who = outsider(caller.name.as_deref(), customer);
@@ -124,7 +124,7 @@ pub fn callback_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         field(look.say("state"), words(&look.state(&callback.state))),
         field(look.say("queue"), words(&callback.queue)).of(Kind::Queue, &callback.queue),
         field(
-            look.say("asked at"),
+            look.say("requested at"),
             words(&look.model.moment(&callback.taken_at)),
         ),
         field(look.say("attempts"), number(callback.attempts)),

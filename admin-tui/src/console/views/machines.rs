@@ -21,7 +21,7 @@ pub static PHONES: [Column; 5] = [
 pub static HOURS: [Column; 4] = [
     left("HOURS", 12),
     left("STATE", 7),
-    left("CHANGES", 10),
+    left("NEXT CHANGE", 10),
     left("NUMBERS", 10),
 ];
 
@@ -88,9 +88,9 @@ pub fn hours(look: &Look<'_>) -> Grid {
 /// In other languages, hours that are open and a row that is opened need different words.
 fn state(hours: &Hours) -> &'static str {
     if hours.state == "open" {
-        english("is open")
+        english("open now")
     } else {
-        english("is closed")
+        english("closed now")
     }
 }
 
@@ -108,7 +108,7 @@ pub fn hours_detail(look: &Look<'_>, name: &str) -> Vec<Line> {
         field(look.say("state"), words(look.say(state(hours)))),
         field(look.say("next change"), moment(&hours.next_change_at)),
         field(
-            look.say("by hand until"),
+            look.say("override until"),
             moment(&hours.overridden_until_at),
         ),
         field(look.say("time zone"), words(&hours.timezone)),

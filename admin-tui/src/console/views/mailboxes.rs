@@ -9,9 +9,9 @@ use crate::text;
 /// Columns of the list.
 pub static COLUMNS: [Column; 4] = [
     left("MAILBOX", 12),
-    left("OF", 9),
-    right("UNHEARD", 7),
-    right("HEARD", 5),
+    left("TYPE", 9),
+    right("NEW", 7),
+    right("OLD", 5),
 ];
 
 /// Mailboxes, those with unheard messages first.
@@ -50,7 +50,7 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
         let lasts = text::fit_right(&text::duration(message.length_ms), 6);
         let left = look.model.moment(&message.left_at);
         let lost = if message.lost {
-            format!("  {}", look.say("no sound"))
+            format!("  {}", look.say("no audio"))
         } else {
             String::new()
         };
@@ -63,7 +63,7 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
     let mut mailboxes = look.model.mailboxes.iter();
     let own = mailboxes.find(|one| one.name == name);
     if let Some(greeting) = own.and_then(|one| one.greeting.as_deref()) {
-        let line = plain(look.say("greeting of the owner"));
+        let line = plain(look.say("personal greeting"));
         lines.push(line.of(Kind::Message, greeting));
     }
     lines
@@ -78,7 +78,7 @@ pub fn is_greeting(model: &Model, id: &str) -> bool {
 /// A message, or a greeting.
 pub fn message(look: &Look<'_>, id: &str) -> Vec<Line> {
     if is_greeting(look.model, id) {
-        return vec![heading(look.say("greeting of the owner"))];
+        return vec![heading(look.say("personal greeting"))];
     }
     let Some(message) = look.model.messages.iter().find(|one| one.id == id) else {
         return Vec::new();
@@ -89,11 +89,11 @@ pub fn message(look: &Look<'_>, id: &str) -> Vec<Line> {
         heading(&message.from),
         field(look.say("dialled"), words(&message.to)),
         field(
-            look.say("left at"),
+            look.say("received"),
             words(&look.model.moment(&message.left_at)),
         ),
-        field(look.say("lasts"), words(&text::duration(message.length_ms))),
-        field(look.say("heard"), maybe(heard.as_deref())),
+        field(look.say("length"), words(&text::duration(message.length_ms))),
+        field(look.say("played"), maybe(heard.as_deref())),
     ];
     if let Some(customer) = &message.customer {
         lines.push(field(look.say("customer"), words(customer)).of(Kind::Customer, customer));

@@ -72,8 +72,7 @@ impl Look<'_> {
     /// The word for the state of a case, a campaign or a task. Other languages have it as `case open`, for example,
     /// since such a word means something else elsewhere.
     pub fn word(&self, of: &str, state: &str) -> String {
-        let own = self.words.find(&format!("{of} {state}"));
-        text::clean(own.unwrap_or(state)).into_owned()
+        text::clean(state_label(self.words, of, state)).into_owned()
     }
 
     /// The time that has passed since then, as people read it.
@@ -86,6 +85,20 @@ impl Look<'_> {
         let state = state.replace('_', "-");
         let english = match state.as_str() {
             "bridged" => "talking",
+            "talking" => "on call",
+            "paused" => "not ready",
+            "held" => "on hold",
+            "signed-out" => "signed out",
+            "no-phone" => "no phone",
+            "no-answer" => "no answer",
+            "node-lost" => "node failure",
+            "callback-taken" => "callback",
+            "resting" => "awaiting retry",
+            "menu" => "IVR",
+            "voter" => "follower",
+            "join" => "barge",
+            "take-over" => "take over",
+            "taken" => "accepted",
             "queued" => "waiting",
             "offered" => "ringing",
             "dialling" => "calling",
@@ -93,8 +106,20 @@ impl Look<'_> {
             _ => state.as_str(),
         };
         let own = self.words.find(&state);
-        text::clean(own.unwrap_or(english)).into_owned()
+        text::clean(own.unwrap_or_else(|| self.words.say(english))).into_owned()
     }
+}
+
+/// The display label for the API state of a case, campaign or task.
+fn state_label<'a>(words: &'a Words, of: &str, state: &'a str) -> &'a str {
+    let english = match (of, state) {
+        ("campaign", "later") => "scheduled",
+        ("campaign", "over") => "ended",
+        ("task", "again") => "retry",
+        ("task", "never") => "DNC",
+        _ => state,
+    };
+    words.find(&format!("{of} {state}")).unwrap_or(english)
 }
 
 /// The form of a line.
@@ -276,11 +301,11 @@ pub fn detail(target: &Target, look: &Look<'_>) -> Vec<Line> {
         Topic::OF_ONE.contains(&topic) || look.model.books.age(topic, look.now).is_none()
     });
     if is_coming {
-        return vec![plain(look.say("waiting for an answer"))];
+        return vec![plain(look.say("loading…"))];
     }
     let values = [("thing", target.id.as_str())];
     vec![plain(
-        &look.words.fill("{thing} is no longer there", &values),
+        &look.words.fill("{thing} no longer exists", &values),
     )]
 }
 
@@ -288,7 +313,7 @@ pub fn detail(target: &Target, look: &Look<'_>) -> Vec<Line> {
 pub fn refused(target: &Target, look: &Look<'_>, why: &str) -> Vec<Line> {
     // A call that goes on has no record yet.
     if target.kind == Kind::Talk && look.model.call(&target.id).is_some() {
-        return vec![plain(look.say("this call goes on")).of(Kind::Call, &target.id)];
+        return vec![plain(look.say("call in progress")).of(Kind::Call, &target.id)];
     }
     let mut lines = known(target, look);
     lines.extend(wrapped(why));
@@ -430,15 +455,14 @@ pub fn page_name(model: &Model, words: &Words, target: &Target) -> String {
     match target.kind {
         Kind::Trial => words.say("dry run").to_owned(),
         Kind::Message if mailboxes::is_greeting(model, &target.id) => {
-            words.say("greeting of the owner").to_owned()
+            words.say("personal greeting").to_owned()
         }
         Kind::Step => words
             .say(steps::step_title(&target.id).unwrap_or(""))
             .to_owned(),
         Kind::Tasks => {
             let state = target.id.split(' ').next().unwrap_or_default();
-            let own = words.find(&format!("task {state}"));
-            own.unwrap_or(state).to_owned()
+            state_label(words, "task", state).to_owned()
         }
         _ => thing_name(model, target),
     }

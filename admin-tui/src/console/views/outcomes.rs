@@ -40,7 +40,7 @@ pub fn name(id: &str) -> &str {
 pub fn talks(look: &Look<'_>, target: &Target) -> Vec<Line> {
     let mut lines = vec![heading(name(&target.id))];
     let Some(talks) = look.model.talks.at(&paths::talks(target)) else {
-        lines.push(plain(look.say("waiting for an answer")));
+        lines.push(plain(look.say("loading…")));
         return lines;
     };
     lines.extend(talks.iter().map(|talk| {
@@ -56,7 +56,7 @@ pub fn talks(look: &Look<'_>, target: &Target) -> Vec<Line> {
         lines.push(plain(look.say("none")));
     }
     if talks.len() >= limits::TALKS_SHOWN {
-        lines.push(plain(look.say("and earlier calls")));
+        lines.push(plain(look.say("earlier calls not shown")));
     }
     lines
 }

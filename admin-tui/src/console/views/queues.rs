@@ -15,15 +15,15 @@ use crate::text;
 
 /// Columns on the first screen.
 pub static BOARD: [Column; 9] = [
-    left("QUEUE", 9),
+    left("QUEUE", 8),
     right("WAIT", 4),
     right("LONGEST", 7),
-    right("FREE", 4),
+    right("READY", 4),
     right("BUSY", 4),
-    right("PAUSED", 6),
-    right("TODAY", 5),
-    right("30 MIN", 6),
-    right("GAVE UP", 7),
+    right("NOT RDY", 6),
+    right("SL DAY", 5),
+    right("SL 30M", 6),
+    right("ABAND", 5),
 ];
 
 /// Columns of the list.
@@ -31,12 +31,12 @@ pub static COLUMNS: [Column; 11] = [
     left("QUEUE", 10),
     right("WAIT", 4),
     right("LONGEST", 7),
-    right("FREE", 4),
+    right("READY", 4),
     right("BUSY", 4),
-    right("PAUSED", 6),
-    right("TODAY", 10),
-    right("30 MIN", 6),
-    right("GAVE UP", 7),
+    right("NOT RDY", 6),
+    right("SL DAY", 10),
+    right("SL 30M", 6),
+    right("ABAND", 5),
     right("ASA", 5),
     right("AHT", 5),
 ];
@@ -46,7 +46,7 @@ pub static CALLERS: [Column; 4] = [
     right("#", 1),
     left("CALLER", 16),
     right("WAITED", 6),
-    left("WHY STILL WAITING", 18),
+    left("WAIT REASON", 18),
 ];
 
 /// Queues on the first screen, the one in most danger first.
@@ -163,14 +163,14 @@ fn why(look: &Look<'_>, caller: &BoardCaller) -> String {
     let state = look.state(caller.agent_state.as_deref().unwrap_or_default());
     let values = [("agent", agent.as_str()), ("state", state.as_str())];
     let why = match caller.why.as_str() {
-        "rings" => look.words.fill("rings at {agent}", &values),
-        "kept" => look.words.fill("waits for {agent} ({state})", &values),
-        "nobody_at_work" => look.say("nobody at work who could").to_owned(),
-        "skills" => look.say("no free agent has the skills").to_owned(),
-        "missed" => look.say("free agents did not answer").to_owned(),
-        "turn" => look.say("an agent is free").to_owned(),
-        "unheard" => look.say("nothing heard of the caller yet").to_owned(),
-        _ => look.say("nobody free").to_owned(),
+        "rings" => look.words.fill("ringing {agent}", &values),
+        "kept" => look.words.fill("reserved: {agent} ({state})", &values),
+        "nobody_at_work" => look.say("no eligible agent signed in").to_owned(),
+        "skills" => look.say("no ready agent has the skills").to_owned(),
+        "missed" => look.say("ready agents did not answer").to_owned(),
+        "turn" => look.say("agent available").to_owned(),
+        "unheard" => look.say("no audio from caller yet").to_owned(),
+        _ => look.say("no agent ready").to_owned(),
     };
     let tier = caller.tier.as_ref().map(|tier| format!("{tier}; "));
     let mut text = format!("{}{why}", tier.unwrap_or_default());
@@ -178,7 +178,7 @@ fn why(look: &Look<'_>, caller: &BoardCaller) -> String {
         let times = caller.gave_up.to_string();
         let before = look
             .words
-            .fill("; gave up {times}× before", &[("times", times.as_str())]);
+            .fill("; abandoned {times}× before", &[("times", times.as_str())]);
         text.push_str(&before);
     }
     text
@@ -205,7 +205,7 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
     let unsent = self::callers(look).unsent;
     if is_shown && unsent > 0 {
         let unsent = unsent.to_string();
-        let more = look.words.fill("{n} more wait", &[("n", unsent.as_str())]);
+        let more = look.words.fill("{n} more waiting", &[("n", unsent.as_str())]);
         lines.push(plain(&more));
     }
     lines.push(heading(look.say("Agents")));
@@ -240,7 +240,7 @@ fn figures(look: &Look<'_>, queue: &BoardQueue) -> Vec<Line> {
     let target = queue.sl_target_ms.map(text::duration).unwrap_or_default();
     let values = [("goal", goal.as_str()), ("target", target.as_str())];
     let mut lines = vec![
-        heading(look.say("Service")),
+        heading(look.say("Service level")),
         field(
             look.say("goal"),
             words(&look.words.fill("{goal} answered within {target}", &values)),
@@ -249,7 +249,7 @@ fn figures(look: &Look<'_>, queue: &BoardQueue) -> Vec<Line> {
     if let Some(missing) = queue.missing_agents {
         let missing = missing.to_string();
         let text = look.words.fill(
-            "{n} more at work would reach it",
+            "{n} more needed to meet the goal",
             &[("n", missing.as_str())],
         );
         lines.push(field(look.say("agents"), words(&text).tone(Tone::Warn)));
@@ -268,8 +268,8 @@ fn figures(look: &Look<'_>, queue: &BoardQueue) -> Vec<Line> {
             field(look.say("calls offered"), number(service.offered)),
             field(look.say("calls answered"), number(service.answered)),
             field(look.say("calls abandoned"), number(service.abandoned)),
-            field(look.say("mean wait"), lasting(service.asa_ms)),
-            field(look.say("mean handling"), lasting(service.aht_ms)),
+            field(look.say("ASA"), lasting(service.asa_ms)),
+            field(look.say("AHT"), lasting(service.aht_ms)),
         ]);
     }
     lines

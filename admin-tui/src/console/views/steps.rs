@@ -19,7 +19,7 @@ pub static COLUMNS: [Column; 6] = [
     right("COUNT", 8),
     right("SHARE", 5),
     right("OTHERS", 8),
-    right("TAKEN", 5),
+    right("ACCEPTED", 5),
     right("DECLINED", 8),
 ];
 
@@ -29,11 +29,11 @@ fn steps(steps: &CustomerSteps) -> [(&'static str, &'static str, u64); 5] {
         ("all", english("all customers"), steps.customers),
         (
             "effective",
-            english("1 all key fields known"),
+            english("1 key fields complete"),
             steps.effective,
         ),
         ("in_segments", english("2 in a segment"), steps.in_segments),
-        ("valued", english("3 worth something"), steps.valued),
+        ("valued", english("3 with customer value"), steps.valued),
         ("with_offer", english("4 with an offer"), steps.with_offer),
     ]
 }
@@ -103,16 +103,16 @@ pub fn step(look: &Look<'_>, id: &str) -> Vec<Line> {
     lines.extend(sum(look, count, counts.customers));
     match id {
         "effective" => {
-            lines.push(heading(look.say("Missing for so many customers")));
+            lines.push(heading(look.say("Customers missing each field")));
             let missing = counts.missing.iter();
             lines.extend(missing.map(of_field));
             if !counts.unconfirmed.is_empty() {
-                lines.push(heading(look.say("To be confirmed by so many customers")));
+                lines.push(heading(look.say("Customers with unconfirmed fields")));
                 lines.extend(counts.unconfirmed.iter().map(of_field));
             }
         }
         "in_segments" => {
-            lines.push(heading(look.say("Segments; a customer may be in several")));
+            lines.push(heading(look.say("Segments (may overlap)")));
             lines.extend(segments.segments.iter().map(|segment| {
                 let line = counted(self::title(segment), segment.customers);
                 line.of(Kind::Segment, &segment.name)
@@ -145,13 +145,13 @@ fn sum(look: &Look<'_>, count: u64, all: u64) -> [Line; 3] {
     [
         field(look.say("customers"), number(count)),
         field(look.say("others"), number(all.saturating_sub(count))),
-        field(look.say("together"), number(all)),
+        field(look.say("total"), number(all)),
     ]
 }
 
 fn answers(look: &Look<'_>, taken: u64, declined: u64) -> [Line; 2] {
     [
-        field(look.say("offer taken"), number(taken)),
+        field(look.say("offer accepted"), number(taken)),
         field(look.say("offer declined"), number(declined)),
     ]
 }
@@ -161,7 +161,7 @@ fn value(look: &Look<'_>, value: &CustomerValue) -> Vec<Line> {
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {
         let values = [("example", value.example.as_str())];
-        lines.extend(wrapped(&look.words.fill("such as {example}", &values)));
+        lines.extend(wrapped(&look.words.fill("e.g. {example}", &values)));
     }
     lines
 }
@@ -180,7 +180,7 @@ fn sorting(look: &Look<'_>) -> Option<Line> {
         Some(_) => Tone::Plain,
         None => Tone::Warn,
     };
-    Some(field(look.say("sorted"), cell(&told).tone(tone)))
+    Some(field(look.say("segmented"), cell(&told).tone(tone)))
 }
 
 /// A segment with its rule, its offer and some of its customers.
@@ -199,11 +199,11 @@ pub fn segment(look: &Look<'_>, name: &str) -> Vec<Line> {
     if let (Some(percent), Some(by)) = (segment.top_percent, &segment.by) {
         let percent = percent.to_string();
         let values = [("n", percent.as_str()), ("value", by.as_str())];
-        let told = look.words.fill("the best {n}% by {value}", &values);
-        lines.push(field(look.say("only"), cell(&told)));
+        let told = look.words.fill("top {n}% by {value}", &values);
+        lines.push(field(look.say("limited to"), cell(&told)));
     }
     if let Some(rule) = &segment.when {
-        lines.push(heading(look.say("Who belongs to it")));
+        lines.push(heading(look.say("Membership rule")));
         lines.extend(wrapped(rule));
     }
     if let Some(offer) = &segment.offer {
@@ -211,7 +211,7 @@ pub fn segment(look: &Look<'_>, name: &str) -> Vec<Line> {
         lines.extend(wrapped(offer));
         lines.extend(answers(look, segment.taken, segment.declined));
     }
-    lines.push(heading(look.say("Some of its customers")));
+    lines.push(heading(look.say("Sample customers")));
     let members = look.model.members.at(&paths::members(name));
     lines.extend(members.into_iter().flatten().map(|customer| {
         let who = text::fit(&text::clean(&customer.name), 24);

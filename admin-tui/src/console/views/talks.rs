@@ -21,9 +21,9 @@ pub const CALLS_UNWRITTEN: &str = "SW0665";
 pub static UNWRITTEN: [Column; 5] = [
     left("SYSTEM", 10),
     left("CUSTOMER", 16),
-    right("WAITS", 6),
+    right("PENDING", 6),
     left("AGENT", 10),
-    left("WHAT IS WRONG", 20),
+    left("PROBLEM", 20),
 ];
 
 /// Columns of the recordings.
@@ -32,16 +32,16 @@ pub static RECORDINGS: [Column; 5] = [
     left("FROM", 12),
     left("QUEUE", 6),
     left("AGENT", 10),
-    left("MARK", 20),
+    left("SCORE", 20),
 ];
 
 /// Columns of the reports.
 pub static REPORTS: [Column; 5] = [
     left("REPORT", 14),
-    left("OF", 9),
-    left("WRITTEN UNTIL", 16),
+    left("TYPE", 9),
+    left("GENERATED TO", 16),
     left("CLIENT", 6),
-    left("WHAT IS WRONG", 20),
+    left("PROBLEM", 20),
 ];
 
 /// Calls that are still to be written to a company's own system, the oldest first.
@@ -99,9 +99,9 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     lines.extend([
         field(look.say("from"), cell(&talk.from)),
         field(look.say("to"), cell(&talk.to)),
-        field(look.say("arrived"), moment(&talk.started_at)),
+        field(look.say("started"), moment(&talk.started_at)),
         field(look.say("wait"), lasting(talk.wait_ms)),
-        field(look.say("talk"), lasting(Some(talk.talk_ms))),
+        field(look.say("talk time"), lasting(Some(talk.talk_ms))),
         field(look.say("result"), cell(&look.state(&talk.disposition))),
     ]);
     for (name, kind, thing) in [
@@ -131,9 +131,9 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     }
     let recording = if talk.recordings.is_empty() {
         let is_refused = talk.recording_refused;
-        is_refused.then(|| look.say("refused by the caller"))
+        is_refused.then(|| look.say("caller opted out"))
     } else {
-        Some(look.say("h plays it"))
+        Some(look.say("press h to play"))
     };
     lines.extend(recording.map(|words| field(look.say("recording"), cell(words))));
     if !summary.notes.is_empty() {
@@ -217,15 +217,15 @@ pub fn report(look: &Look<'_>, name: &str) -> Vec<Line> {
     let until = report.written_until_at.as_deref();
     let until = until.map(|time| look.model.moment(time));
     lines.extend([
-        field(look.say("about"), cell(&report.of)),
-        field(look.say("every"), cell(&report.every)),
-        field(look.say("form"), cell(&report.format)),
+        field(look.say("subject"), cell(&report.of)),
+        field(look.say("interval"), cell(&report.every)),
+        field(look.say("format"), cell(&report.format)),
         field(look.say("client"), maybe(report.client.as_deref())),
-        field(look.say("written until"), maybe(until.as_deref())),
+        field(look.say("generated to"), maybe(until.as_deref())),
         field(look.say("node"), maybe(report.node.as_deref())),
-        field(look.say("folder"), maybe(report.folder.as_deref())),
+        field(look.say("directory"), maybe(report.folder.as_deref())),
         field(
-            look.say("readers"),
+            look.say("recipients"),
             number(report.email.len().try_into().unwrap_or(0)),
         ),
     ]);

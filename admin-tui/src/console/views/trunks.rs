@@ -14,7 +14,7 @@ pub static COLUMNS: [Column; 7] = [
     right("CALLS", 5),
     right("CHANNELS", 8),
     right("PEAK", 4),
-    right("REFUSED", 7),
+    right("REJECTED", 7),
     left("REGISTRAR", 10),
 ];
 
@@ -50,9 +50,9 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
         field(look.say("channels"), number(trunk.channels)),
         field(look.say("peak"), number(trunk.peak)),
         field(look.say("peak at"), maybe(peak_at.as_deref())),
-        field(look.say("calls so far"), number(trunk.seized)),
-        field(look.say("refused"), number(trunk.refused)),
-        field(look.say("doubtful"), number(trunk.doubtful)),
+        field(look.say("total calls"), number(trunk.seized)),
+        field(look.say("rejected"), number(trunk.refused)),
+        field(look.say("no final reply"), number(trunk.doubtful)),
         field(look.say("registrar"), maybe(trunk.answer.as_deref())),
         field(look.say("registered"), maybe(trunk.registered.as_deref())),
         heading(look.say("Destinations")),
@@ -68,7 +68,7 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
 
 fn state(look: &Look<'_>, trunk: &Trunk) -> Cell {
     if trunk.off {
-        return words(look.say("out of use")).tone(Tone::Warn);
+        return words(look.say("disabled")).tone(Tone::Warn);
     }
     words(&look.state(&trunk.state)).tone(match trunk.state.as_str() {
         "up" => Tone::Good,

@@ -102,7 +102,7 @@ impl House for Here {
 
     async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String> {
         let way = self.way.as_ref();
-        let way = way.ok_or("the node file has no mail server")?;
+        let way = way.ok_or("no mail server is configured in the node file")?;
         way.send(letter, files).await
     }
 

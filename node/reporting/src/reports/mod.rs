@@ -381,7 +381,7 @@ impl Clerk<'_> {
         }
         if size > limits::REPORT_MAIL_BYTES {
             return Err(
-                "it is too large for an e-mail; use `folder`, or longer intervals".to_owned(),
+                "too large to send by e-mail; set `folder` or use longer intervals".to_owned(),
             );
         }
         let (mut enclosed, mut names) = (Vec::new(), String::new());
@@ -421,11 +421,11 @@ impl Clerk<'_> {
         // The mail server may have written anything into it.
         let why = why.replace(char::is_control, " ");
         let what = format!(
-            "the report {} of {} is missing: {why}",
+            "report {} for {} failed: {why}",
             due.name,
             due.period()
         );
-        let next = "see the page of this code; it is written again by itself";
+        let next = "it is retried automatically; for causes, see docs/errors/SW0674.md";
         let (conditions, key) = (self.house.conditions(), due.name.as_str());
         conditions.raise(code::REPORT_UNWRITTEN, key, Severity::Warning, what, next);
     }

@@ -14,7 +14,7 @@ use crate::statements::{self, Form, Reader};
 /// Why they cannot be written.
 pub(super) async fn files(context: &Arc<NodeContext>, due: &Due) -> Result<Vec<Ready>, String> {
     let client = due.spec.client.as_ref();
-    let client = client.ok_or("it names no client company")?;
+    let client = client.ok_or("the report has no `client` set")?;
     let (month, reader) = {
         let state = context.state.read();
         let reader = Reader {
@@ -23,7 +23,7 @@ pub(super) async fn files(context: &Arc<NodeContext>, due: &Due) -> Result<Vec<R
         };
         (Month::at(&state, client, due.from), reader)
     };
-    let month = month.ok_or("there is no site")?;
+    let month = month.ok_or("no site configuration has been applied")?;
     let statement = statements::keep(context, month).await?;
     let mut files = Vec::new();
     for form in Form::ALL {

@@ -80,7 +80,7 @@ impl Made {
     /// # Errors
     /// If records of the month were deleted: a client company is not to get a bill of the rest.
     fn counted(&self) -> Result<(TimeMs, Statement), String> {
-        let gone = "call records of this month were deleted because of their age";
+        let gone = "CDRs for this month were deleted by the retention policy";
         self.now.clone().ok_or_else(|| gone.to_owned())
     }
 

@@ -161,9 +161,10 @@ fn outcomes_of(
     let mut all: Vec<(&String, u64)> = sums.outcomes.iter().map(|(name, n)| (name, *n)).collect();
     all.sort_by_key(|(_, count)| Reverse(*count));
     let chosen = all.into_iter().map(|(name, count)| {
-        let title = match language {
-            Language::Zh if name == NONE_GIVEN => label("without_outcome", language),
-            Language::En | Language::Zh => name.clone(),
+        let title = if name == NONE_GIVEN {
+            label("without_outcome", language)
+        } else {
+            name.clone()
         };
         line(
             name,

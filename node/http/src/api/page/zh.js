@@ -193,7 +193,7 @@ export default {
   wall_waiting: '排队',
   wall_longest: '最长等待',
   wall_free: '示闲',
-  wall_recent: '近30分钟',
-  wall_today: '今日应答率',
+  wall_recent: '近30分钟服务水平',
+  wall_today: '今日服务水平',
   wall_gave_up: '放弃',
 };
