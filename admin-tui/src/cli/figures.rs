@@ -274,7 +274,7 @@ fn in_words(one: &Value, has_callers: bool) -> String {
             _ => meaning.words,
         };
         let value = render::cell(meaning.field, &one[meaning.field]);
-        json!({ "figure": meaning.title, "value": value, "words": words })
+        json!({ "figure": meaning.label(), "value": value, "words": words })
     });
     let outcomes = outcomes(one).into_iter().map(|(outcome, is_below)| {
         let indent = if is_below { "  " } else { "" };

@@ -60,6 +60,12 @@ impl Refused {
 
     /// The exchange refused.
     pub fn by_state(refusal: &Refusal) -> Self {
+        let mut refused = Self::with_stored_text(refusal);
+        refused.0.what = strowger_api::reword(&refused.0.what);
+        refused
+    }
+
+    fn with_stored_text(refusal: &Refusal) -> Self {
         match refusal {
             Refusal::NotFound(what) => Self::not_found(what),
             Refusal::Stale => {

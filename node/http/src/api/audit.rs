@@ -121,6 +121,6 @@ fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
         what: row.what,
         on: row.on,
         outcome: outcome.to_owned(),
-        error: row.refused,
+        error: row.refused.as_deref().map(strowger_api::reword),
     }
 }

@@ -259,7 +259,7 @@ pub async fn import(
             let (line, _) = part.get(usize::try_from(place).ok()?)?;
             Some(api::CustomerReject {
                 line: *line,
-                reason,
+                reason: strowger_api::reword(&reason),
             })
         });
         taken.rejects.extend(rejects);

@@ -54,7 +54,7 @@ pub(super) async fn addresses_fit(
         let state = context.state.read();
         for address in &site.service_addresses {
             if let Some(why) = state.unfit(*address, site.takeover) {
-                let mut fault = refused(*address, why);
+                let mut fault = refused(*address, strowger_api::reword(&why));
                 if state
                     .unfit(*address, strowger_core::site::TakeoverMode::Reinvite)
                     .is_none()
@@ -77,7 +77,7 @@ pub(super) async fn addresses_fit(
     match context.gauges.answering(new).await {
         None => Ok(()),
         Some((address, mac)) => {
-            let why = Bar::Answers(mac);
+            let why = strowger_api::reword(&Bar::Answers(mac).to_string());
             let what = format!("{address}: {why}; a service address must be an unused IP address");
             Err(refused(address, what))
         }

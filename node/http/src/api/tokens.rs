@@ -96,7 +96,7 @@ fn spec(wish: api::TokenWish, tenant: TenantId, secret: &str) -> Result<TokenSpe
     };
     let next = "see `strowger token create --help`";
     spec.check()
-        .map_err(|what| Refused::bad_request(what, next))?;
+        .map_err(|what| Refused::bad_request(strowger_api::reword(&what), next))?;
     Ok(spec)
 }
 

@@ -131,7 +131,7 @@ impl Line {
     pub(super) fn texts(&self, language: Language, agreed: &Agreed) -> [String; 2] {
         let usual = || {
             let known = MEANINGS.iter().find(|one| one.field == self.name());
-            known.map_or(["", ""], |one| [one.title, one.words])
+            known.map_or(["", ""], |one| [one.label(), one.words])
         };
         let [title, words] = match language {
             Language::En => self.english.unwrap_or_else(usual),

@@ -181,7 +181,7 @@ fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
             continue;
         };
         let id = &row.extension;
-        let what = format!("extension {id} {}", unusual.words());
+        let what = format!("extension {id} {}", strowger_api::reword(unusual.words()));
         let next = "check with its user; if they did not make the calls, change its password";
         let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
         found.push(finding.since(row.since).warning());
@@ -297,7 +297,7 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
         .filter(|(_, one)| one.reach == Reach::Down)
         .collect();
     let since = down.iter().map(|(_, one)| one.since).min()?;
-    let each = down.iter().map(|(uri, one)| format!("{uri} {}", one.why()));
+    let each = down.iter().map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.why())));
     let each = each.collect::<Vec<_>>().join(", ");
     let (name, next) = (
         &key.1,

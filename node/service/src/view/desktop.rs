@@ -174,7 +174,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
         since_at: agent.since.rfc3339(),
         reason: match shown {
             AgentState::Paused => agent.paused.clone(),
-            AgentState::NoPhone => Some(state.no_phone_reason(agent)),
+            AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(agent))),
             _ => None,
         },
         pending: pending(agent),

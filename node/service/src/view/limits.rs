@@ -147,7 +147,7 @@ pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
         let what = format!(
             "{} {}; calls rejected or disconnected in the last hour: {}",
             name_of(&row.payer),
-            last.limit.words(),
+            strowger_api::reword(last.limit.words()),
             hits.len()
         );
         let next = format!(
@@ -182,7 +182,7 @@ pub(super) fn refuses(
         ));
     }
     let told = |payer: &Payer, limit: Limit| {
-        let (name, words, key) = (name_of(payer), limit.words(), limit.as_str());
+        let (name, words, key) = (name_of(payer), strowger_api::reword(limit.words()), limit.as_str());
         if limit == Limit::Numbers {
             let why = closed_because(site, number);
             return format!("{name} may not call this number: {why} (`{key}`)");

@@ -28,7 +28,7 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
             let up = state.nodes.get(node).is_some_and(|node| node.up);
             // Where addresses do not move, other nodes are not expected to have them.
             if up && *why != Bar::NotHere {
-                let entry = barred.entry((*node, why.to_string()));
+                let entry = barred.entry((*node, strowger_api::reword(&why.to_string())));
                 let (addresses, _) = entry.or_insert((Vec::new(), why.next()));
                 addresses.push(row.address);
             }
@@ -74,7 +74,7 @@ fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
 fn unserved(row: &AddressRow) -> Option<Finding> {
     let address = row.address;
     if let (Some(holder), Some(why)) = (row.holder, &row.trouble) {
-        let what = format!("{holder} is not serving {address}, and no other node can take over: {why}");
+        let what = format!("{holder} is not serving {address}, and no other node can take over: {}", strowger_api::reword(&why.to_string()));
         return Some(Finding::new(
             code::ADDRESS_UNHELD,
             address,
@@ -88,7 +88,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     let mut what = format!("no node holds service address {address}: its phones have no service");
     let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, why) in &row.barred {
-        let nodes = reasons.entry(why.to_string()).or_default();
+        let nodes = reasons.entry(strowger_api::reword(&why.to_string())).or_default();
         nodes.push(node.to_string());
     }
     for (why, nodes) in reasons {
@@ -119,7 +119,7 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
             .filter(|row| row.holder == Some(node))
             .filter_map(|row| {
                 let trouble = row.trouble.as_ref()?;
-                Some(format!("{}: {trouble}; {}", row.address, trouble.next()))
+                Some(format!("{}: {}; {}", row.address, strowger_api::reword(&trouble.to_string()), trouble.next()))
             }),
     );
     if rows().any(|row| row.holder == Some(node)) {
@@ -128,8 +128,9 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
     let barred = rows().filter_map(|row| {
         let bar = row.barred.get(&node)?;
         Some(format!(
-            "cannot hold {}: {bar}; {}",
+            "cannot hold {}: {}; {}",
             row.address,
+            strowger_api::reword(&bar.to_string()),
             bar.next()
         ))
     });

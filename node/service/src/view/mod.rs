@@ -247,7 +247,7 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
             let call = state.call_at(row);
             let reason = match shown {
                 AgentState::Paused => row.paused.clone(),
-                AgentState::NoPhone => Some(state.no_phone_reason(row)),
+                AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
                 _ => row.next_pause().map(|next| format!("then pause: {next}")),
             };
             api::Agent {

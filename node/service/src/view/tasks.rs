@@ -142,7 +142,7 @@ pub fn task(row: &Task) -> api::Task {
         agent: row.agent.as_ref().map(ToString::to_string),
         case: row.case.map(|case| case.to_string()),
         why: row.why.clone(),
-        note: row.note.clone(),
+        note: strowger_api::reword(&row.note),
         consent: row.consent.clone(),
         made_at: row.made_at.rfc3339(),
         made_by: row.made_by.words(),
