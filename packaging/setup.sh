@@ -30,7 +30,7 @@ export PATH=$PATH:$cache/tools/cargo-nextest/bin:$cache/tools/cargo-deny/bin
 build_packages=(g++ make cmake libclang-dev ccache)
 package_packages=(dpkg-dev)
 test_packages=(
-    sip-tester baresip-core espeak-ng iproute2 nftables procps python3 "${package_packages[@]}"
+    sip-tester baresip-core curl espeak-ng iproute2 nftables procps python3 "${package_packages[@]}"
 )
 bench_packages=(tshark)
 tuning_packages=(sip-tester iproute2)

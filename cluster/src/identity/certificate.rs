@@ -162,6 +162,8 @@ pub fn sign(
         ExtendedKeyUsagePurpose::ServerAuth,
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
+    // RFC 5280 §4.2.1.1 requires it, and Python 3.13 enforces that.
+    params.use_authority_key_identifier_extension = true;
     request.params = params;
     let key =
         KeyPair::try_from(&PrivatePkcs8KeyDer::from(authority_key.to_vec())).map_err(failed)?;

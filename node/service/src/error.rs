@@ -173,6 +173,19 @@ pub async fn timed(request: Request, next: Next) -> Response {
     }
 }
 
+/// Gives axum's plain-text rejections of a query, path or upgrade the API's error format.
+pub async fn as_json(response: Response) -> Response {
+    let status = response.status();
+    let media_type = response.headers().get(header::CONTENT_TYPE);
+    let is_text = media_type.is_some_and(|value| value.as_bytes().starts_with(b"text/plain"));
+    if !status.is_client_error() || !is_text {
+        return response;
+    }
+    let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
+    let error = Refused::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
+    (status, error).into_response()
+}
+
 /// The path does not exist.
 pub async fn no_such_path(uri: Uri) -> Refused {
     Refused::not_found(format!("path {}", uri.path()))

@@ -3,6 +3,7 @@
 //! All tests are in one program, so that their clusters run in parallel: each has a network of
 //! its own, if the machine allows that (see `strowger_tests::network`).
 
+mod openapi;
 mod access;
 mod actors;
 mod agent_page;

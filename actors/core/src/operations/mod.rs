@@ -1,5 +1,6 @@
 //! Operations: alarms, events, background jobs and retention.
 
+pub mod event_types;
 pub mod alarm;
 pub mod condition;
 pub mod dead_letter;

@@ -355,6 +355,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/events", get(events::connect))
         .route("/v1/backup", get(backup::take))
         .route("/v1/person/data", get(rights::data))
+        .layer(middleware::map_response(error::as_json))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),
             auth::admit,

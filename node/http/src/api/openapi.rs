@@ -1,4 +1,6 @@
-//! The description of the interface (OpenAPI 3.1), made from the handlers.
+//! The OpenAPI 3.1 document, derived from the handlers.
+
+mod complete;
 
 use axum::Json;
 use strowger_service::{open_alarms as alarms, page_phone};
@@ -15,7 +17,7 @@ use super::{
 #[openapi(
     info(
         title = "Strowger",
-        description = "The interface of a Strowger node, version 1."
+        description = "The REST API of a Strowger node, version 1."
     ),
     paths(
         reads::cluster,
@@ -166,13 +168,13 @@ use super::{
         health::files,
         health::metrics,
     ),
-    components(schemas(strowger_api::Event))
+    components(schemas(strowger_api::Event, strowger_statistics::Of, strowger_statistics::By, recordings::Format))
 )]
 struct Description;
 
-/// The description as JSON.
-pub async fn document() -> Json<utoipa::openapi::OpenApi> {
-    Json(Description::openapi())
+/// Serves the document.
+pub async fn document() -> Json<serde_json::Value> {
+    Json(complete::complete(serde_json::json!(Description::openapi())))
 }
 
 #[cfg(test)]

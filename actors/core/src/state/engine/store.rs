@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::operations::event_types;
 use crate::acd::abandoned::UnreachedRow;
 use crate::acd::agent::AgentRow;
 use crate::acd::callback::CallbackRow;
@@ -352,7 +353,7 @@ impl State {
     ) {
         let author = self.batch.author.as_deref().map(Value::from);
         let author = author.map(|author| ("author", author));
-        self.batch.events.push(EventRow {
+        let event = EventRow {
             at: self.meta.now,
             kind: kind.to_owned(),
             entity: entity.to_string(),
@@ -361,7 +362,9 @@ impl State {
                 .chain(author)
                 .map(|(name, value)| (name.to_owned(), value))
                 .collect(),
-        });
+        };
+        debug_assert!(event_types::describes(&event), "update EVENT_TYPES: {event:?}");
+        self.batch.events.push(event);
     }
 
     /// Writes rows at once, not at the end of the entry.

@@ -1,0 +1,109 @@
+//! Adds what validators and client generators need to the derived document: operation IDs, the security scheme,
+//! and commands and events as discriminated unions.
+
+use axum::http::StatusCode;
+use serde_json::{Map, Value, json};
+use strowger_core::operations::event_types::{self, EVENT_TYPES};
+
+pub fn complete(mut document: Value) -> Value {
+    document["paths"]["/v1/events"] = event_stream();
+    for (path, methods) in entries(&mut document["paths"]) {
+        for (method, operation) in entries(methods) {
+            complete_operation(method, path, operation);
+        }
+    }
+    document["security"] = json!([{"token": []}]);
+    let components = &mut document["components"];
+    components["securitySchemes"] = json!({"token": {"type": "http", "scheme": "bearer"}});
+    let schemas = &mut components["schemas"];
+    let actions = schemas.as_object_mut().and_then(|schemas| schemas.remove("Action"));
+    let actions = actions.as_ref().and_then(|schema| schema["oneOf"].as_array());
+    let common = schemas["Command"]["allOf"][1].take();
+    add_union(schemas, "Command", &common, actions.into_iter().flatten().cloned());
+    let mut common = schemas["Event"].take();
+    common["properties"]["author"] =
+        json!({"type": "string", "description": "Name of the token whose request caused the event."});
+    add_union(schemas, "Event", &common, EVENT_TYPES.iter().map(event));
+    document
+}
+
+/// IDs and tags derive from the route, so they are as stable as the route is.
+fn complete_operation(method: &str, path: &str, operation: &mut Value) {
+    let resource = path.strip_prefix("/v1").unwrap_or(path);
+    let id = resource.replace('{', "by_").replace('}', "").replace(['/', '-'], "_");
+    operation["operationId"] = json!(format!("{method}{id}"));
+    operation["tags"] = json!([resource.split('/').nth(1)]);
+    if path.starts_with("/health/") {
+        operation["security"] = json!([]);
+    } else {
+        operation["responses"]["default"] = json!({"content": content("ErrorBody")});
+    }
+    for (status, response) in entries(&mut operation["responses"]) {
+        if response["description"].as_str().is_none_or(str::is_empty) {
+            let status = status.parse::<StatusCode>().ok();
+            let reason = status.and_then(|status| status.canonical_reason());
+            response["description"] = json!(reason.unwrap_or("Error"));
+        }
+        for (media_type, body) in response.get_mut("content").into_iter().flat_map(entries) {
+            match media_type.as_str() {
+                "application/json" => {}
+                "text/plain" => body["schema"] = json!({"type": "string"}),
+                _ => body["schema"] = json!({"type": "string", "format": "binary"}),
+            }
+        }
+    }
+}
+
+/// Gives each variant a named schema that includes the `common` fields. Generators cannot take `allOf` over `oneOf`.
+fn add_union(schemas: &mut Value, name: &str, common: &Value, variants: impl Iterator<Item = Value>) {
+    let mut mapping = Map::new();
+    let mut shared = common["properties"].clone();
+    for mut variant in variants {
+        for (field, schema) in entries(&mut shared).filter(|(field, _)| *field != "type") {
+            variant["properties"][field] = schema.clone();
+        }
+        let required = [common, &variant].map(|schema| schema["required"].as_array());
+        variant["required"] = required.into_iter().flatten().flatten().cloned().collect();
+        let tag = variant["properties"]["type"]["enum"][0].as_str().unwrap_or_default();
+        let words = tag.split(['.', '_']).filter_map(|word| word.split_at_checked(1));
+        let title = words.map(|(first, rest)| first.to_uppercase() + rest).collect::<String>() + name;
+        mapping.insert(tag.to_owned(), json!(reference(&title)));
+        schemas[title] = variant;
+    }
+    schemas[name] = json!({
+        "properties": shared,
+        "oneOf": mapping.values().map(|target| json!({"$ref": target})).collect::<Value>(),
+        "discriminator": {"propertyName": "type", "mapping": mapping},
+    });
+}
+
+fn event((kind, description, fields): &(&str, &str, &str)) -> Value {
+    let mut properties = json!({"type": {"type": "string", "enum": [kind]}});
+    for (name, is_integer) in event_types::fields(fields) {
+        properties[name] = json!({"type": [if is_integer { "integer" } else { "string" }, "null"]});
+    }
+    json!({"type": "object", "description": description, "properties": properties})
+}
+
+fn event_stream() -> Value {
+    json!({"get": {
+        "summary": "Streams events over a WebSocket.",
+        "parameters": [{
+            "name": "from", "in": "query", "schema": {"type": "string", "default": "now"},
+            "description": "`now`, `0` for the oldest retained event, or the cursor of the last event received.",
+        }],
+        "responses": {"101": {"description": "Each text message is one event.", "content": content("Event")}},
+    }})
+}
+
+fn content(schema: &str) -> Value {
+    json!({"application/json": {"schema": {"$ref": reference(schema)}}})
+}
+
+fn reference(schema: &str) -> String {
+    format!("#/components/schemas/{schema}")
+}
+
+fn entries(object: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
+    object.as_object_mut().into_iter().flatten()
+}
