@@ -49,8 +49,9 @@ packaging/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man
 
 put 644 usr/share/doc/strowger packaging/deb/copyright docs/*.md docs/*.toml packaging/monitoring/* \
     packaging/sql/old-host.py
-put 644 usr/share/doc/strowger/images docs/images/*.png
-put 644 usr/share/doc/strowger/errors docs/errors/*.md
+for folder in docs/*/; do
+    put 644 "usr/share/doc/strowger/$(basename "$folder")" "$folder"*
+done
 packaging/setup.sh run packaging/licenses.sh "$tree/usr/share/doc/strowger"
 
 # The libraries that the programs really use, with the versions they need.

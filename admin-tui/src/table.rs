@@ -67,8 +67,9 @@ impl Table {
             return Err("save it as .xlsx or as CSV".to_owned());
         }
         let encoding = match encoding {
-            Some(label) => Encoding::for_label(label.as_bytes())
-                .ok_or_else(|| format!("unknown encoding \"{label}\": use a name such as gb18030"))?,
+            Some(label) => Encoding::for_label(label.as_bytes()).ok_or_else(|| {
+                format!("unknown encoding \"{label}\": use a name such as gb18030")
+            })?,
             None => guess(path).map_err(|why| error::unread(&why))?,
         };
         let open = || text(path, encoding).map_err(|why| error::unread(&why));
@@ -120,7 +121,10 @@ impl Table {
             places.any(|place| place == UNREAD.as_bytes())
         };
         if self.encoding.is_some() && self.record.iter().any(is_unread) {
-            return Ok(Some((line, Err("invalid characters for the file's encoding"))));
+            return Ok(Some((
+                line,
+                Err("invalid characters for the file's encoding"),
+            )));
         }
         if self.record.iter().any(|field| field.starts_with(b"'")) {
             let fields = self.record.iter().map(bare);
@@ -406,7 +410,10 @@ mod tests {
     #[test]
     fn file_that_is_no_table_is_told() {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        for (name, words) in [("a.xlsx", "invalid workbook"), ("a.xls", "save it as .xlsx")] {
+        for (name, words) in [
+            ("a.xlsx", "invalid workbook"),
+            ("a.xls", "save it as .xlsx"),
+        ] {
             let path = folder.path().join(name);
             std::fs::write(&path, "id\n1\n").expect("written");
             let why = Table::open(&path, None).map(drop).expect_err(name);

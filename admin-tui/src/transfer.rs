@@ -56,14 +56,14 @@ impl Transfer {
 }
 
 /// The reason for a transfer whose call has ended before it did.
-pub const CALL_OVER: &str = "the call is over";
+pub const CALL_OVER: &str = "the call has ended";
 
 /// The reason why a transfer has failed with this SIP status.
 pub fn reason(status: u64) -> &'static str {
     match status {
         486 | 600 | 603 => "busy or declined",
-        408 | 480 => "nobody has answered",
-        487 => "given up before an answer",
+        408 | 480 => "not answered",
+        487 => "cancelled before answer",
         404 | 484 | 604 => "no such number",
         403 => "not allowed",
         _ => "the number cannot be reached",

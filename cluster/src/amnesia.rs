@@ -155,7 +155,12 @@ impl Core {
             && known.missing(&now, report.last)
         {
             if self.peers_with_lost_data.lock().insert(from) {
-                tracing::error!(node = from, ?known, ?report, "SW0407: a node has lost acknowledged data");
+                tracing::error!(
+                    node = from,
+                    ?known,
+                    ?report,
+                    "SW0407: a node has lost acknowledged data"
+                );
             }
             return Ok(known.forgot());
         }

@@ -47,11 +47,7 @@ impl SteadyClock {
             return wall_ms;
         }
         let leapt = *before.leapt.get_or_insert_with(|| {
-            tracing::warn!(
-                from_ms = expected,
-                to_ms = wall_ms,
-                "system clock jumped"
-            );
+            tracing::warn!(from_ms = expected, to_ms = wall_ms, "system clock jumped");
             now
         });
         if now.since(leapt) >= limits::CLOCK_LEAP_BELIEVED {

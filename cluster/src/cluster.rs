@@ -128,8 +128,8 @@ impl Cluster {
             let starting = start(config, identity, machine, stop.clone(), &threads);
             scope.spawn(|| handle.block_on(starting)).join()
         });
-        let started = started
-            .unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
+        let started =
+            started.unwrap_or_else(|_| Err(OpenError::Agreement("startup task failed".to_owned())));
         let core = match started {
             Ok(core) => core,
             Err(error) => {
@@ -376,9 +376,9 @@ impl Cluster {
             };
             match core.own(command, Duration::from_secs(5)).await {
                 Some(OwnReply::Done) => Ok(token),
-                Some(OwnReply::NodeTaken(node)) => {
-                    Err(MemberError::Refused(format!("node ID {node} is already in use")))
-                }
+                Some(OwnReply::NodeTaken(node)) => Err(MemberError::Refused(format!(
+                    "node ID {node} is already in use"
+                ))),
                 Some(other) => Err(MemberError::Refused(format!("{other:?}"))),
                 None => Err(MemberError::NoQuorum),
             }

@@ -521,7 +521,11 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
                     core.clock_is_right(node, offset_ms);
                 }
             } else if alarmed.insert(node) {
-                tracing::error!(node, offset_ms, "SW0405: clock skew relative to the majority of nodes");
+                tracing::error!(
+                    node,
+                    offset_ms,
+                    "SW0405: clock skew relative to the majority of nodes"
+                );
                 let _ = core
                     .events
                     .send(ClusterEvent::ClockOffset { node, offset_ms });

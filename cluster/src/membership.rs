@@ -107,7 +107,10 @@ impl Core {
             return Ok(HelloAnswer::Known);
         }
         if known.is_none() && self.members().len() >= limits::MEMBERS_MAX {
-            return Err(format!("the cluster is at its limit of {} members", limits::MEMBERS_MAX));
+            return Err(format!(
+                "the cluster is at its limit of {} members",
+                limits::MEMBERS_MAX
+            ));
         }
         let peer = Peer {
             address: hello.address,

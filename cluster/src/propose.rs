@@ -464,7 +464,11 @@ async fn append(core: &Core, proposals: Vec<Proposal>) -> Result<Vec<Answer>, An
             let index = written.log_id.index;
             let Replies { replies, .. } = written.data;
             if replies.len() != count {
-                tracing::error!(index, count, "state machine did not reply to every proposal");
+                tracing::error!(
+                    index,
+                    count,
+                    "state machine did not reply to every proposal"
+                );
                 return Err(Answer::Uncertain);
             }
             Ok(replies

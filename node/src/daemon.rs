@@ -706,9 +706,8 @@ struct Signals {
 
 impl Signals {
     fn listen() -> Result<Self, Fault> {
-        let listen = |kind| {
-            signal(kind).map_err(|error| Fault::of(code::START, &error, "check the log"))
-        };
+        let listen =
+            |kind| signal(kind).map_err(|error| Fault::of(code::START, &error, "check the log"));
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
             interrupt: listen(SignalKind::interrupt())?,

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They expect the scrape job of docs/monitoring.md, named strowger.
+# Alert rules for Prometheus. They expect the scrape job of docs/operators/monitoring.md, named strowger.
 # `severity` is page where somebody cannot call or soon will not, and ticket where it can wait for
 # the next morning.
 groups:

@@ -20,8 +20,11 @@ pub fn documented(program: &str) -> Vec<Documented> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
     let root = root.expect("each crate lies in the repository");
     let mut pages = vec![root.join("README.md"), root.join("ARCHITECTURE.md")];
-    for folder in ["docs", "docs/errors"] {
-        let files = fs::read_dir(root.join(folder)).expect("a folder of pages");
+    let folders = fs::read_dir(root.join("docs"))
+        .expect("the manual")
+        .flatten();
+    for folder in folders.filter(|entry| entry.path().is_dir()) {
+        let files = fs::read_dir(folder.path()).expect("a folder of pages");
         let files = files.map(|file| file.expect("it can be listed").path());
         pages.extend(files.filter(|file| file.extension().is_some_and(|end| end == "md")));
     }

@@ -304,6 +304,11 @@ pub enum Verb {
     Audit(AuditArgs),
     /// Run cluster health checks; exits with 1 if any fails
     Doctor,
+    /// Explain an error or alarm code
+    Explain {
+        /// Code, such as SW0605
+        code: String,
+    },
     /// Open the real-time supervisor console
     Console(ConsoleArgs),
 }

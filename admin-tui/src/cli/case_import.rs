@@ -142,9 +142,7 @@ fn column(heading: &str, kinds: &[CaseKind]) -> Result<String, String> {
     let field = fields.find(|field| field.name == heading || field.title.to_lowercase() == lower);
     field.map(|field| field.name.clone()).ok_or_else(|| {
         let own = OWN.join(", ");
-        format!(
-            "unknown column \"{heading}\"; expected {own} or a case type field"
-        )
+        format!("unknown column \"{heading}\"; expected {own} or a case type field")
     })
 }
 

@@ -439,7 +439,9 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let zone = pages.zone.iana_name().unwrap_or("UTC");
     if session.output == Output::Table {
         let file = text::clean(&file);
-        return session.print(&format!("exported {count} calls to {file} (time zone {zone})\n"));
+        return session.print(&format!(
+            "exported {count} calls to {file} (time zone {zone})\n"
+        ));
     }
     let done = json!({ "file": file, "records": count, "timezone": zone });
     session.one(&shape::EXPORTED, &done)

@@ -1,5 +1,5 @@
 //! `strowger site explain KEY`: the meaning of a key of the site file. It is read from
-//! `docs/site.md`, which is made from the tables that read site files and is part of this program,
+//! `docs/reference/site-file.md`, which is made from the tables that read site files and is part of this program,
 //! so no cluster is needed.
 
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use super::print;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
-const PAGE: &str = include_str!("../../../docs/site.md");
+const PAGE: &str = include_str!("../../../docs/reference/site-file.md");
 
 /// A key of the site file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -126,9 +126,9 @@ fn keys() -> Vec<Key<'static>> {
             keys.push(Key {
                 section,
                 name,
-                value: cell("Value").unwrap_or_default(),
-                default: cell("Unless written").unwrap_or_default(),
-                meaning: cell("Meaning").unwrap_or_default(),
+                value: cell("Type").unwrap_or_default(),
+                default: cell("Default").unwrap_or_default(),
+                meaning: cell("Description").unwrap_or_default(),
                 example: beside.or(above).unwrap_or_default(),
             });
         } else if let Some((key, _)) = line.split_once(" = ") {
@@ -141,8 +141,7 @@ fn keys() -> Vec<Key<'static>> {
 
 /// The rest of a line that begins a table of the parts of a value: its key, and what follows.
 fn part(line: &str) -> Option<&str> {
-    let beginnings = ["A step of `", "A price of `"];
-    beginnings.iter().find_map(|begin| line.strip_prefix(begin))
+    line.strip_prefix("Each entry in `")
 }
 
 fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
@@ -201,7 +200,7 @@ mod tests {
         assert_eq!(ring["range"], "1 to 600");
         assert_eq!(ring["default"], "15");
         assert_eq!(ring["example"], "ring_s = 15");
-        let meaning = "how long an agent's phone rings before the next agent is asked";
+        let meaning = "ring timeout before the call is offered to the next agent";
         assert_eq!(ring["meaning"], meaning);
         assert_eq!(item("queue", "name")["range"], Value::Null);
         assert_eq!(item("extension", "file")["example"], "file = \"users.csv\"");

@@ -57,7 +57,10 @@ pub fn told(
 ) -> Result<Exit, Failure> {
     let file = asked.file.display().to_string();
     if session.output == Output::Table {
-        return session.print(&format!("exported {count} rows to {}\n", text::clean(&file)));
+        return session.print(&format!(
+            "exported {count} rows to {}\n",
+            text::clean(&file)
+        ));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
     let done = json!({ "file": file, "records": count, "timezone": zone });

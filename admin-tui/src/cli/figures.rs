@@ -345,10 +345,7 @@ fn calls(
         "tenant" => {}
         _ => {
             return Err(Failure::Usage {
-                what: format!(
-                    "cannot list calls for {} statistics",
-                    subject.of
-                ),
+                what: format!("cannot list calls for {} statistics", subject.of),
                 next: "use --agent ID or --queue NAME".to_owned(),
             });
         }

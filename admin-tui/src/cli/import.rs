@@ -448,7 +448,11 @@ mod tests {
         assert!(first.fields.is_empty(), "{first:?}");
         let twice = rows[2].as_ref().expect_err("the id is known");
         assert_eq!(twice.line, 4);
-        assert!(twice.reason.contains("duplicate id 1, first seen on line 2"));
+        assert!(
+            twice
+                .reason
+                .contains("duplicate id 1, first seen on line 2")
+        );
     }
 
     #[test]

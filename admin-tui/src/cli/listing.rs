@@ -387,7 +387,10 @@ impl Order {
         };
         let heads: Vec<&str> = shape.table.iter().map(|(head, _)| *head).collect();
         Err(Failure::Usage {
-            what: format!("unknown sort column \"{}\"", self.sort.as_deref().unwrap_or_default()),
+            what: format!(
+                "unknown sort column \"{}\"",
+                self.sort.as_deref().unwrap_or_default()
+            ),
             next: format!("use one of {}", heads.join(", ")),
         })
     }

@@ -47,7 +47,10 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
     let folder = folder.display();
     let answer = match output {
         Output::Table => {
-            let line = format!("logged in to {}; credentials saved in {folder}", urls.join(", "));
+            let line = format!(
+                "logged in to {}; credentials saved in {folder}",
+                urls.join(", ")
+            );
             format!("{}\n", text::clean(&line))
         }
         Output::Json | Output::Csv => {
@@ -70,8 +73,11 @@ fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'s
         None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
         None => {
             return Err(Failure::Usage {
-                what: format!("cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"),
-                next: "pass the expected value with --fingerprint, or ca.pem with --ca-file".to_owned(),
+                what: format!(
+                    "cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"
+                ),
+                next: "pass the expected value with --fingerprint, or ca.pem with --ca-file"
+                    .to_owned(),
             });
         }
     };

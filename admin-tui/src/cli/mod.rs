@@ -14,12 +14,14 @@ mod dead_letter;
 mod doctor;
 #[cfg(test)]
 mod documents;
+mod error_page;
 mod events;
 mod explain;
 mod export;
 mod extension;
 mod faq;
 mod figures;
+mod help;
 mod hours;
 mod import;
 mod ladder;
@@ -54,7 +56,7 @@ use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::time::Duration;
 
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use jiff::tz::TimeZone;
 use serde_json::Value;
 use strowger_api::{Action, Command};
@@ -82,7 +84,8 @@ struct Session {
 /// Runs the command line; prints its answer or its failure.
 pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
     let line: Vec<OsString> = line.collect();
-    let mut args = match Args::try_parse_from(&line) {
+    let matches = help::command().try_get_matches_from(&line);
+    let mut args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
         Ok(args) => args,
         Err(error) if !error.use_stderr() => {
             return printed(render::print(&error.to_string()));
@@ -140,6 +143,7 @@ fn carry_out(
         Verb::Site { verb } => site::run(output, verb, session),
         Verb::Console(wanted) => console::run(session()?.client, &wanted).map(|()| Exit::Done),
         Verb::Events { from, limit } => events::run(&session()?, &from, limit),
+        Verb::Explain { code } => error_page::run(output, &code),
         Verb::Doctor => doctor::run(&session()?),
         Verb::Node { verb } => node::run(&session()?, verb),
         Verb::Agent { verb: None } => crate::agent::run(session()?.client).map(|()| Exit::Done),
@@ -408,6 +412,8 @@ fn wants_json(line: &[OsString]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
 
     #[test]

@@ -35,7 +35,8 @@ pub fn erase(
     if !sure {
         if !is_somebody_there() {
             return Err(Failure::Usage {
-                what: "erasure is irreversible and cannot be confirmed without a terminal".to_owned(),
+                what: "erasure is irreversible and cannot be confirmed without a terminal"
+                    .to_owned(),
                 next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
             });
         }
@@ -93,7 +94,10 @@ fn clean_lines(text: &str) -> String {
 
 /// An erasure in words, one line for each thing that somebody may have to answer or to do.
 fn words(one: &Erasure) -> String {
-    let mut lines = vec![format!("{}, requested {} by {}", one.id, one.asked_at, one.by)];
+    let mut lines = vec![format!(
+        "{}, requested {} by {}",
+        one.id, one.asked_at, one.by
+    )];
     let gone = one.gone_at.as_deref().unwrap_or_default();
     lines.push(match one.state.as_str() {
         "waits" => "  database: pending until the person's call ends".to_owned(),
@@ -109,9 +113,7 @@ fn words(one: &Erasure) -> String {
     }
     if !one.held.is_empty() {
         let held = one.held.join(", ");
-        lines.push(format!(
-            "  retained under legal hold: {held}"
-        ));
+        lines.push(format!("  retained under legal hold: {held}"));
     }
     for backup in &one.backups {
         let end = match &backup.gone_at {

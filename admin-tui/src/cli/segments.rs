@@ -92,8 +92,7 @@ fn progress(sorting: &Sorting, customers: u64) -> String {
     match sorting.state.as_str() {
         "running" => format!("segmented {looked} of {}", grouped(customers)),
         "waiting" => {
-            "segmentation with these rules starts in a few seconds; check again shortly"
-                .to_owned()
+            "segmentation with these rules starts in a few seconds; check again shortly".to_owned()
         }
         _ => format!("segmented all {looked} customers, {changed} changed"),
     }
@@ -193,11 +192,7 @@ pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure>
     );
     let lines = [
         ("all customers", steps.customers, String::new()),
-        (
-            "1 key fields complete",
-            steps.effective,
-            missing.join(", "),
-        ),
+        ("1 key fields complete", steps.effective, missing.join(", ")),
         ("2 in a segment", steps.in_segments, String::new()),
         ("3 with a value", steps.valued, String::new()),
         ("4 with an offer", steps.with_offer, answers),
@@ -250,10 +245,7 @@ mod tests {
     fn progress_is_told_in_numbers_that_people_read() {
         for (state, wanted) in [
             ("running", "segmented 3,400,000 of 10,000,000"),
-            (
-                "ended",
-                "segmented all 3,400,000 customers, 12 changed",
-            ),
+            ("ended", "segmented all 3,400,000 customers, 12 changed"),
         ] {
             let sorting = Sorting {
                 state: state.to_owned(),

@@ -152,7 +152,9 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     for (name, carrier) in carrier::named(&plan.trunks) {
         if let Some(account) = &carrier.account {
             let (account, secret) = (clean(account), carrier::secret(&name));
-            eprintln!("save the password for {account} as the only content of {secret}, next to the site file");
+            eprintln!(
+                "save the password for {account} as the only content of {secret}, next to the site file"
+            );
         }
     }
     print(&format!(

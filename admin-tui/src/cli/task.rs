@@ -487,7 +487,10 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
     sheet.finish()?;
     let name = file.display().to_string();
     if session.output == Output::Table {
-        return session.print(&format!("exported {count} rows to {}\n", text::clean(&name)));
+        return session.print(&format!(
+            "exported {count} rows to {}\n",
+            text::clean(&name)
+        ));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
     let done = json!({ "file": name, "records": count, "timezone": zone });

@@ -83,7 +83,9 @@ fn of_ended(record: &Value) -> String {
             Some("key") => "by pressing the exit key",
             _ => "under an overflow rule",
         };
-        format!("no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}")
+        format!(
+            "no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}"
+        )
     } else if record["callback"].is_string() {
         format!("this was a callback with no agent assigned yet: {end}")
     } else {
@@ -180,10 +182,7 @@ mod tests {
                 "030123450 answered it",
             ),
             // A feature code.
-            (
-                record("answered", 200, json!([])),
-                "the PBX answered it",
-            ),
+            (record("answered", 200, json!([])), "the PBX answered it"),
             (
                 record("abandoned", 487, json!([ring("1002"), ring("1003")])),
                 "it rang 1002, 1003, and the caller hung up before it was answered",

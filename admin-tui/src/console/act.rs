@@ -400,10 +400,7 @@ impl App {
     }
 
     fn phone_question(&self, wanted: Option<AtPhone>) -> Question {
-        let text = self
-            .words()
-            .say("what is your extension?")
-            .to_owned();
+        let text = self.words().say("what is your extension?").to_owned();
         Question::new(text, Then::Phone(wanted), Vec::new(), Freedom::Text)
     }
 
@@ -680,7 +677,11 @@ impl App {
                 Plan::Now(deed(what, action, None))
             }
             Then::Hours { hours, open } => match text::duration_s(&answer) {
-                Err(_) => Plan::No(words.say("invalid duration: use e.g. 30m, 2h or 1d").to_owned()),
+                Err(_) => Plan::No(
+                    words
+                        .say("invalid duration: use e.g. 30m, 2h or 1d")
+                        .to_owned(),
+                ),
                 Ok(seconds) => {
                     let text = if open {
                         english("open {hours} for {time}")

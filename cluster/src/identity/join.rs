@@ -170,9 +170,7 @@ fn outcome(reply: BootstrapReply, token: &Token) -> Result<Welcome, JoinError> {
             if hash_of(&welcome.authority) != token.authority_hash
                 || named != Some((welcome.node, token.cluster))
             {
-                return Err(JoinError::Refused(
-                    "inconsistent response".to_owned(),
-                ));
+                return Err(JoinError::Refused("inconsistent response".to_owned()));
             }
             Ok(*welcome)
         }

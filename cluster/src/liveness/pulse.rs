@@ -99,7 +99,8 @@ fn hear(unread: &mut Vec<u8>, waited: Duration, ends: &Ends, pulses: &Pulses) ->
     let mut is_urgent = false;
     for frame in frames {
         let pulse = decode(frame, &ends.their_key);
-        let pulse = pulse.ok_or_else(|| io::Error::other("heartbeat is not from a cluster member"))?;
+        let pulse =
+            pulse.ok_or_else(|| io::Error::other("heartbeat is not from a cluster member"))?;
         pulses.hear(node, incarnation, pulse, waited, BootTime::now());
         is_urgent |= pulse.is_urgent;
     }

@@ -99,7 +99,10 @@ pub async fn follow(core: Arc<Core>, node: NodeNumber) {
                 && core.term_led() == term
                 && core.peers.reported(node, asked)
             {
-                return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
+                return tracing::warn!(
+                    node,
+                    "a majority of voters report missed heartbeats from a node"
+                );
             }
         } else if core.leader() == Some(node) && is_reported(&core, node).await {
             election::after_death(core.clone(), node).await;

@@ -262,9 +262,7 @@ impl StoppedNode {
         let nodes = membership.nodes().map(|(node, _)| *node);
         let lost: Vec<NodeNumber> = nodes.filter(|node| *node != own).collect();
         if lost.is_empty() {
-            return Err(refused(
-                "this node is the only member: nothing to recover",
-            ));
+            return Err(refused("this node is the only member: nothing to recover"));
         }
         let term = vote.map_or(0, |vote| vote.leader_id.term);
         Ok(Self {

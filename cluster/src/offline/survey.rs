@@ -276,8 +276,10 @@ impl Surveyor<'_> {
                 Ok(entry) => {
                     let id = entry.log_id();
                     if id.index != index {
-                        own.survey
-                            .note(place.clone(), format!("index mismatch: contains entry {}", id.index));
+                        own.survey.note(
+                            place.clone(),
+                            format!("index mismatch: contains entry {}", id.index),
+                        );
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
                         own.survey
@@ -323,7 +325,9 @@ impl Surveyor<'_> {
             }
             let name = match Table::from_number(number) {
                 Some(table) if keys::family_of(table) != family => {
-                    return own.survey.note(place(), "key is in the wrong column family");
+                    return own
+                        .survey
+                        .note(place(), "key is in the wrong column family");
                 }
                 Some(table) => {
                     if !is_readable(table, row, &value) {
@@ -367,7 +371,8 @@ impl Surveyor<'_> {
         if let Some(committed) = self.survey.committed
             && committed > last
         {
-            let what = format!("entries up to {committed} are committed, but the log ends at {last}");
+            let what =
+                format!("entries up to {committed} are committed, but the log ends at {last}");
             self.survey.note("committed position", what);
         }
     }

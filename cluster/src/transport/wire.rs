@@ -191,7 +191,9 @@ pub async fn read_frame(stream: &mut RecvStream, max: usize) -> Result<Vec<u8>, 
         .map_err(WireError::stream)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > max {
-        return Err(WireError::Stream(format!("invalid frame length: {length} bytes")));
+        return Err(WireError::Stream(format!(
+            "invalid frame length: {length} bytes"
+        )));
     }
     let mut body = vec![0; length];
     stream

@@ -100,7 +100,9 @@ impl CustomerColumns {
     ) -> Result<CustomerLine, String> {
         if fields.len() != self.0.len() {
             let (fields, wanted) = (fields.len(), self.0.len());
-            return Err(format!("found {fields} fields, but the header has {wanted}"));
+            return Err(format!(
+                "found {fields} fields, but the header has {wanted}"
+            ));
         }
         let mut row = CustomerLine {
             line,
@@ -307,7 +309,9 @@ impl RecordColumns {
     ) -> Result<RecordLine, String> {
         if fields.len() != self.0.len() {
             let (fields, wanted) = (fields.len(), self.0.len());
-            return Err(format!("found {fields} fields, but the header has {wanted}"));
+            return Err(format!(
+                "found {fields} fields, but the header has {wanted}"
+            ));
         }
         let mut row = RecordLine {
             line,

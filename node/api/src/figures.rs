@@ -283,11 +283,7 @@ pub const MEANINGS: &[Meaning] = &[
         "transfers",
         "calls that agents transferred to a queue or to a party who answered",
     ),
-    means(
-        "staffed_ms",
-        "signed in",
-        "total agent signed-in time",
-    ),
+    means("staffed_ms", "signed in", "total agent signed-in time"),
     means(
         "paused_ms",
         "breaks",

@@ -120,9 +120,7 @@ pub fn record_doubt(
         return None;
     }
     if customer.is_none() {
-        return Some(format!(
-            "this {kind} is not linked to a customer"
-        ));
+        return Some(format!("this {kind} is not linked to a customer"));
     }
     let date = fields.get("date").filter(|_| kind == "purchase")?;
     let is_ahead = date.len() == today.len() && date.as_str() > today;

@@ -160,7 +160,10 @@ impl Manifest {
         let form = serde_json::from_str::<AnyForm>(&text);
         let form = form.map_err(|error| damaged(&path, error.to_string()))?;
         if form.manifest.format > FORMAT {
-            let what = format!("backup format {} is newer than {FORMAT}", form.manifest.format);
+            let what = format!(
+                "backup format {} is newer than {FORMAT}",
+                form.manifest.format
+            );
             return Err(newer(&path, what));
         }
         let sealed: Sealed =

@@ -57,7 +57,8 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
     for file in manifest.messages() {
         let name = Path::new(&file.path).file_name();
         let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
-        let id = id.ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
+        let id = id
+            .ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
         for passage in std::fs::read(from.join(&file.path))?.chunks(chunk::BYTES) {
             store.add(id, passage)?;
         }

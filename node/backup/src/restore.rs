@@ -196,7 +196,8 @@ fn read_key(options: &RestoreOptions) -> Result<Option<SealKey>, Fault> {
     match &options.key {
         Some(file) => {
             let wrong = |what: String| {
-                let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
+                let next =
+                    "specify the file that `strowgerd backup --key-to` wrote for this backup";
                 Fault::new(code::BACKUP_KEY, what, next).at(file.display().to_string())
             };
             let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;

@@ -380,7 +380,9 @@ impl<'f> Files<'f> {
         match &mut self.next {
             Next::File(file) => file.add(bytes).map_err(|error| error.to_string()),
             Next::Roomless => Ok(()),
-            Next::Nothing | Next::Message(_) => Err("unexpected file data in the backup stream".to_owned()),
+            Next::Nothing | Next::Message(_) => {
+                Err("unexpected file data in the backup stream".to_owned())
+            }
         }
     }
 }

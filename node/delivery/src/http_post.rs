@@ -93,9 +93,7 @@ impl Post {
         match status {
             200..=299 => Ok(Answer::Taken),
             400 | 413 | 422 => Ok(Answer::Rejected(format!("HTTP {status}"))),
-            300..=399 => Err(format!(
-                "redirect not followed (HTTP {status})"
-            )),
+            300..=399 => Err(format!("redirect not followed (HTTP {status})")),
             _ => Err(format!("the server returned HTTP {status}")),
         }
     }

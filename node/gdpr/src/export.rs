@@ -39,7 +39,11 @@ use crate::limits;
 
 /// The parts of the file: the name for programs, the title, and an explanation.
 const PARTS: [(&str, &str, &str); 14] = [
-    ("customer", "Customer record", "The details we hold about you."),
+    (
+        "customer",
+        "Customer record",
+        "The details we hold about you.",
+    ),
     (
         "versions",
         "Change history",
@@ -365,7 +369,9 @@ impl<'a> Dossier<'a> {
             let sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;
-            let missing = name.is_none().then_some("the audio is currently unavailable");
+            let missing = name
+                .is_none()
+                .then_some("the audio is currently unavailable");
             told.push(json!({
                 "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
                 "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,

@@ -359,12 +359,7 @@ fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
         }
     }
     let name = "strowger_look_up_seconds_total";
-    head(
-        out,
-        name,
-        "counter",
-        "Total response time of lookup hosts.",
-    );
+    head(out, name, "counter", "Total response time of lookup hosts.");
     for one in look_ups {
         line(out, name, &[("look_up", &one.name)], seconds(one.took_ms));
     }
@@ -395,12 +390,7 @@ fn health(out: &mut String, readings: &Readings<'_>) {
         line(out, name, &[("state", *state)], number);
     }
     let name = "strowger_leader";
-    head(
-        out,
-        name,
-        "gauge",
-        "1 on the leader, 0 on other nodes.",
-    );
+    head(out, name, "gauge", "1 on the leader, 0 on other nodes.");
     line(out, name, &[], u8::from(readings.leads));
     let name = "strowger_trunk_up";
     let help = "1 if the trunk is reachable, 0 if not; absent until first checked.";
@@ -562,14 +552,10 @@ fn queue_labels(figures: &api::Figures) -> [(&'static str, &str); 2] {
 fn cases(out: &mut String, sums: &[CaseSumRow]) {
     type Count = (&'static str, &'static str, fn(&CaseSumRow) -> u64);
     let counts: [Count; 2] = [
-        ("strowger_cases_open", "Open cases by type.", |sum| {
-            sum.open
+        ("strowger_cases_open", "Open cases by type.", |sum| sum.open),
+        ("strowger_cases_overdue", "Overdue cases by type.", |sum| {
+            sum.overdue
         }),
-        (
-            "strowger_cases_overdue",
-            "Overdue cases by type.",
-            |sum| sum.overdue,
-        ),
     ];
     for (name, help, value) in counts {
         head(out, name, "gauge", help);

@@ -183,8 +183,8 @@ fn ask(
         Err(why @ ureq::Error::BodyExceedsLimit(_)) => return Ok(Answer::Refused(words(&why))),
         body => body.map_err(|why| words(&why))?,
     };
-    let answer: Value = serde_json::from_slice(&body)
-        .map_err(|why| format!("invalid JSON response: {why}"))?;
+    let answer: Value =
+        serde_json::from_slice(&body).map_err(|why| format!("invalid JSON response: {why}"))?;
     Ok(Answer::of_json(spec, &answer))
 }
 

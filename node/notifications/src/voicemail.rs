@@ -199,12 +199,8 @@ impl Post {
     fn tell(&self, due: &Due, why: &str) {
         // The mail server may have written anything into it.
         let why = why.replace(char::is_control, " ");
-        let what = format!(
-            "cannot e-mail a voicemail for {}: {why}",
-            due.row.mailbox
-        );
-        let next =
-            "check [mail] in the node file and the voicemail box's `email`; the message remains in the box";
+        let what = format!("cannot e-mail a voicemail for {}: {why}", due.row.mailbox);
+        let next = "check [mail] in the node file and the voicemail box's `email`; the message remains in the box";
         let (conditions, code) = (&self.context.conditions, code::MAIL_REFUSED);
         conditions.raise(code, ALARM, Severity::Warning, what, next);
     }

@@ -94,7 +94,8 @@ fn tell(context: &NodeContext, idle: &Idle) {
     let what = format!(
         "campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}"
     );
-    let next = "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
+    let next =
+        "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
     let conditions = &context.conditions;
     conditions.raise(code::CAMPAIGN_IDLE, name, Severity::Warning, what, next);
 }

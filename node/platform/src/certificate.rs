@@ -302,10 +302,7 @@ fn read(files: &Tls) -> Result<CertifiedKey, String> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&chain).collect();
     let chain = chain.map_err(|error| named(&files.certificate, error.to_string()))?;
     if chain.is_empty() {
-        return Err(named(
-            &files.certificate,
-            "no certificate found".to_owned(),
-        ));
+        return Err(named(&files.certificate, "no certificate found".to_owned()));
     }
     let key = PrivateKeyDer::from_pem_slice(&key);
     let key = key.map_err(|error| named(&files.key, error.to_string()))?;
@@ -539,6 +536,9 @@ mod tests {
         assert!(conditions.list().is_empty());
         certificate.look(wall().plus(80 * DAY_MS), &conditions);
         let told = conditions.list();
-        assert!(told[0].what.ends_with("has not been renewed yet"), "{told:?}");
+        assert!(
+            told[0].what.ends_with("has not been renewed yet"),
+            "{told:?}"
+        );
     }
 }

@@ -100,12 +100,7 @@ pub fn raise() -> Result<Shares, Fault> {
     make_room(limit.min(AMPLE));
     let shares = *SHARES.get_or_init(|| Shares::of(limit));
     let Shares { sip, rtp_pairs, .. } = shares;
-    tracing::info!(
-        limit,
-        sip,
-        rtp_pairs,
-        "file descriptor budget"
-    );
+    tracing::info!(limit, sip, rtp_pairs, "file descriptor budget");
     Ok(shares)
 }
 

@@ -224,7 +224,12 @@ pub async fn wait_for_room(folder: &Path) {
         };
         if looked % SAY_AGAIN == 0 {
             let next = "free up disk space; the node then starts automatically";
-            tracing::error!(code = code::DISK_WAIT, why, next, "waiting for a writable disk");
+            tracing::error!(
+                code = code::DISK_WAIT,
+                why,
+                next,
+                "waiting for a writable disk"
+            );
             let said = format!("{} {why}; {next}", code::DISK_WAIT);
             crate::systemd::status(&said);
             eprintln!("{said}");

@@ -87,7 +87,10 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
         if let Some(applied) = survey.applied
             && state.meta.index > applied
         {
-            let what = format!("the state is at entry {}, ahead of applied index {applied}", state.meta.index);
+            let what = format!(
+                "the state is at entry {}, ahead of applied index {applied}",
+                state.meta.index
+            );
             survey.note("state", what);
         }
     }

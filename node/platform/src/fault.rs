@@ -382,7 +382,9 @@ fn remedy(code: &str) -> Option<&'static str> {
             "run `strowger node remove` on another node, reset this host with `rm -r \
              /var/lib/strowger/data /etc/strowger/node.toml`, and rejoin",
         ),
-        "SW0427" => Some("install the version the other nodes run, and restart with the same data directory"),
+        "SW0427" => Some(
+            "install the version the other nodes run, and restart with the same data directory",
+        ),
         "SW0410" => Some("run `strowgerd init` or `strowgerd join` first"),
         "SW0411" => Some("start the existing node, or specify another data directory"),
         "SW0413" => Some("convert it with `strowgerd migrate --from DIR --to NEW_DIR`"),
@@ -477,7 +479,10 @@ mod tests {
         assert_eq!(fault.what, "nobody answers: x");
         assert_eq!(Fault::of(code::START, &"odd: x", "look").code, code::START);
         let running = Fault::of(code::START, &"SW0420: another daemon", "look");
-        assert!(running.next.starts_with("stop the other daemon"), "{running}");
+        assert!(
+            running.next.starts_with("stop the other daemon"),
+            "{running}"
+        );
         let elsewhere = Fault::of(code::START, &"SW0423: the port cannot be bound", "look");
         assert!(elsewhere.next.contains("strowgerd move"), "{elsewhere}");
     }

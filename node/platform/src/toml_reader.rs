@@ -318,7 +318,11 @@ impl<'d, 't> Section<'d, 't> {
             Some(number) if range.contains(&number) => Ok(Some(self.at(found, number))),
             _ => Err(self.wrong(
                 found,
-                format!("`{key}` in {} is out of range: {}", self.name, digits.as_str()),
+                format!(
+                    "`{key}` in {} is out of range: {}",
+                    self.name,
+                    digits.as_str()
+                ),
                 format!("use {} to {}", range.start(), range.end()),
             )),
         }
@@ -355,7 +359,11 @@ impl<'d, 't> Section<'d, 't> {
             };
             let level = u64::from_str_radix(digits.as_str(), digits.radix()).ok();
             let level = level.filter(|level| range.contains(level)).ok_or_else(|| {
-                let what = format!("`{}` in {key} has the invalid value {}", name.value, digits.as_str());
+                let what = format!(
+                    "`{}` in {key} has the invalid value {}",
+                    name.value,
+                    digits.as_str()
+                );
                 let next = format!("use {} to {}", range.start(), range.end());
                 self.wrong(found, what, next)
             })?;

@@ -88,9 +88,7 @@ impl Catalog {
         };
         let content = match &self.archive {
             Some(archive) => archive.get(object).await,
-            None => Err(io::Error::other(
-                "the node file has no [archive] section",
-            )),
+            None => Err(io::Error::other("the node file has no [archive] section")),
         };
         match content {
             Ok(content) => {

@@ -72,11 +72,7 @@ pub async fn stored<T: Send + 'static>(
 /// The error if a command has another reply than it can have.
 pub fn unexpected(reply: &Reply) -> Refused {
     let what = format!("unexpected reply {reply:?}");
-    Refused(Fault::new(
-        code::START,
-        what,
-        "check this node's log",
-    ))
+    Refused(Fault::new(code::START, what, "check this node's log"))
 }
 
 /// Notes in the audit trail what the present request does, when no command does it. A tick changes
@@ -97,9 +93,5 @@ fn unknown() -> Refused {
 
 /// The fault when a part of this node has failed.
 pub fn defect(error: &dyn std::fmt::Display) -> Fault {
-    Fault::new(
-        code::START,
-        error.to_string(),
-        "check this node's log",
-    )
+    Fault::new(code::START, error.to_string(), "check this node's log")
 }

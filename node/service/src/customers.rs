@@ -32,7 +32,8 @@ pub fn page_limit(limit: Option<usize>) -> usize {
 pub fn desk(context: &NodeContext) -> Result<(TenantId, Arc<Site>), Refused> {
     let state = context.state.read();
     let row = state.sites.values().next();
-    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     Ok((row.site.tenant.clone(), Arc::clone(&row.site)))
 }
 

@@ -78,11 +78,13 @@ impl Refused {
             }
             Refusal::Unauthorized => unauthorized("the token has expired or was revoked"),
             Refusal::NobodyDue(_) => {
-                let next = "`strowger campaign list` shows the remaining tasks and when they are due";
+                let next =
+                    "`strowger campaign list` shows the remaining tasks and when they are due";
                 Self(Fault::new(code::NOBODY_DUE, refusal.to_string(), next))
             }
             Refusal::CallersWait(_) => {
-                let next = "end wrap-up to take the next inbound call; the task stays on the call list";
+                let next =
+                    "end wrap-up to take the next inbound call; the task stays on the call list";
                 Self(Fault::new(code::CALLERS_WAIT, refusal.to_string(), next))
             }
             other => {
@@ -181,7 +183,9 @@ pub async fn as_json(response: Response) -> Response {
     if !status.is_client_error() || !is_text {
         return response;
     }
-    let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
+    let body = axum::body::to_bytes(response.into_body(), usize::MAX)
+        .await
+        .unwrap_or_default();
     let error = Refused::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
     (status, error).into_response()
 }

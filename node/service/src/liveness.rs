@@ -28,7 +28,12 @@ impl SignOfLife {
     pub fn missing(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
-        (age >= OLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
+        (age >= OLD).then(|| {
+            format!(
+                "signalling and call processing have been stalled for {} s",
+                age.as_secs()
+            )
+        })
     }
 }
 

@@ -210,9 +210,8 @@ impl NodeContext {
         for node in state.nodes.values() {
             if let Some(index) = node.diverged {
                 let id = node.id;
-                let what = format!(
-                    "the state of {id} diverged from the majority at log index {index}"
-                );
+                let what =
+                    format!("the state of {id} diverged from the majority at log index {index}");
                 let next = "save a copy of its data directory for analysis, remove the node, delete its data \
                  directory and node file, then rejoin it";
                 found.push(Finding::new("SW0403", id, what, next));
@@ -250,17 +249,16 @@ impl NodeContext {
         }
         for node in self.cluster.forgetful() {
             let node = NodeId(node);
-            let what = format!("{node} restarted with stale data, missing writes it had acknowledged");
-            let next =
-                "remove the node, delete its data directory and node file, then rejoin it";
+            let what =
+                format!("{node} restarted with stale data, missing writes it had acknowledged");
+            let next = "remove the node, delete its data directory and node file, then rejoin it";
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();
         let reach = self.reach(&members);
         if reach.cut_off {
             let silent: Vec<String> = reach.silent().iter().map(ToString::to_string).collect();
-            let mut what =
-                format!("{own} has no quorum: new calls are rejected");
+            let mut what = format!("{own} has no quorum: new calls are rejected");
             if !silent.is_empty() {
                 what.push_str(&format!("; no response from {}", silent.join(", ")));
             }

@@ -345,7 +345,10 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/permissions.md");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/reference/permissions.md"
+        );
         let page = std::fs::read_to_string(path).expect("the page");
         let (before, shown) = page.split_once("| Operation |").expect("it has the table");
         let end = shown.find("\n\n").map_or(shown.len(), |end| end + 1);

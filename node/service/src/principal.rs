@@ -342,7 +342,8 @@ impl NodeContext {
             bearer.name,
             bearer.role.as_str()
         );
-        let next = "use a token with the required role and scope; see docs/reference/permissions.md";
+        let next =
+            "use a token with the required role and scope; see docs/reference/permissions.md";
         Refused(Fault::new(code::FORBIDDEN, what, next))
     }
 }

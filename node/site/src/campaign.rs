@@ -308,7 +308,8 @@ fn retry(text: &At<String>) -> Result<Retry, Fault> {
         "done" => Ok(Retry::Done),
         "never" => Ok(Retry::Never),
         _ => again().ok_or_else(|| {
-            let next = "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
+            let next =
+                "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
             wrong(text, "a valid outcome action", next)
         }),
     }
@@ -373,7 +374,13 @@ impl Reading<'_> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
         let day = strowger_statistics::moment(&text.value, &zone).filter(|_| is_day);
-        day.ok_or_else(|| wrong(text, "a valid date", "use YYYY-MM-DD, such as \"2026-09-01\""))
+        day.ok_or_else(|| {
+            wrong(
+                text,
+                "a valid date",
+                "use YYYY-MM-DD, such as \"2026-09-01\"",
+            )
+        })
     }
 }
 
@@ -391,7 +398,10 @@ pub(super) fn described(site: &Site) -> Vec<String> {
             Some(rule) => format!("customers matching {rule}"),
             None => "its call list".to_owned(),
         };
-        format!("{name}: {who} dial {whom} during business hours {}", spec.hours)
+        format!(
+            "{name}: {who} dial {whom} during business hours {}",
+            spec.hours
+        )
     });
     lines.collect()
 }
@@ -401,9 +411,7 @@ pub(super) fn missing(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
     let lines = without.map(|(name, _)| {
-        format!(
-            "campaign {name} has no `consent`: its tasks carry no proof of consent"
-        )
+        format!("campaign {name} has no `consent`: its tasks carry no proof of consent")
     });
     lines.collect()
 }

@@ -127,15 +127,10 @@ pub(super) const CASE: &[CaseKey] = &[
 
 /// The keys of a step.
 const STEP: &[StepKey] = &[
-    StepKey::text(
-        "title",
-        "\"Answer\"",
-        "display title",
-        |_, step, text| {
-            step.title = title(text)?;
-            Ok(())
-        },
-    )
+    StepKey::text("title", "\"Answer\"", "display title", |_, step, text| {
+        step.title = title(text)?;
+        Ok(())
+    })
     .needed(),
     StepKey::text(
         "due",
@@ -173,7 +168,11 @@ impl Reading<'_> {
         fill(&[CASE], self, &mut part, &mut spec)?;
         let name = identifier(&mut part)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
-            return Err(wrong(&name, "within the length limit", "use a shorter name"));
+            return Err(wrong(
+                &name,
+                "within the length limit",
+                "use a shorter name",
+            ));
         }
         few(&spec.fields, &name)?;
         if spec.title.is_empty() {

@@ -274,7 +274,12 @@ pub(super) const STEP: &[StepKey] = &[
 
 pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::apart("id", "\"a1\"", "agent ID, without spaces"),
-    AgentKey::apart("range", "\"a1-a9\"", "range of agent IDs with the same settings").instead_of("id"),
+    AgentKey::apart(
+        "range",
+        "\"a1-a9\"",
+        "range of agent IDs with the same settings",
+    )
+    .instead_of("id"),
     AgentKey::text(
         "extension",
         "\"1001\"",

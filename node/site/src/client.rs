@@ -14,7 +14,12 @@ use crate::limits;
 type ClientKey = SiteKey<ClientSpec>;
 
 pub(super) const CLIENT: &[ClientKey] = &[
-    ClientKey::apart("name", "\"acme\"", "client name, referenced by `client` in queues and numbers").needed(),
+    ClientKey::apart(
+        "name",
+        "\"acme\"",
+        "client name, referenced by `client` in queues and numbers",
+    )
+    .needed(),
     ClientKey::text(
         "title",
         "\"Acme\"",
@@ -86,7 +91,11 @@ impl Reading<'_> {
                 "use at most {} characters on one line",
                 limits::NAME_LETTERS_MAX
             );
-            let fault = Fault::new(code::SITE_VALUE, "the title cannot be displayed on phones", next);
+            let fault = Fault::new(
+                code::SITE_VALUE,
+                "the title cannot be displayed on phones",
+                next,
+            );
             return Err(fault.at(name.place));
         }
         let clients = &mut self.read.site.clients;

@@ -207,10 +207,7 @@ mod tests {
                 "path = \"c.csv\"\nsecret_file = \"own.secret\"",
                 "do not apply to a local file",
             ),
-            (
-                "url = \"ftp://erp.example/c.csv\"",
-                "not a valid URL",
-            ),
+            ("url = \"ftp://erp.example/c.csv\"", "not a valid URL"),
             (
                 "url = \"https://me:pw@erp.example/c.csv\"",
                 "not a valid URL",

@@ -56,7 +56,11 @@ pub(super) const AREA: WholeKey = WholeKey::text(
         site.numbering.area = digits(&text, "area = \"30\"")?;
         if site.numbering.country.is_empty() && !text.value.is_empty() {
             let next = "add your country, such as country = \"86\"";
-            return Err(wrong(&text, "allowed as an area code without `country`", next));
+            return Err(wrong(
+                &text,
+                "allowed as an area code without `country`",
+                next,
+            ));
         }
         Ok(())
     },

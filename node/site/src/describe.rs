@@ -42,10 +42,7 @@ pub fn report(site: &Site) -> SiteReport {
         ("Phones", phones(site)),
         ("Business hours", site.hours.iter().map(open).collect()),
         ("External calls", outside(site)),
-        (
-            "Clients",
-            site.clients.iter().map(client).collect(),
-        ),
+        ("Clients", site.clients.iter().map(client).collect()),
         ("Customers and records", kinds::described(site)),
         ("Customer segments", standing::described(site)),
         ("Campaigns", campaign::described(site)),
@@ -89,7 +86,10 @@ fn sent_report((name, spec): (&ReportName, &ReportSpec)) -> String {
     let folder = folder.map(|folder| format!("directory {folder}"));
     let readers: Vec<String> = spec.email.iter().cloned().chain(folder).collect();
     let (of, every) = (spec.of.as_str(), spec.every.as_str());
-    format!("{name} ({of}): delivered to {} every {every}", readers.join(", "))
+    format!(
+        "{name} ({of}): delivered to {} every {every}",
+        readers.join(", ")
+    )
 }
 
 fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
@@ -163,9 +163,7 @@ fn mailboxes(site: &Site) -> Vec<String> {
     let extensions = range::folded(extensions).join(", ");
     let mut lines = Vec::new();
     if !extensions.is_empty() {
-        lines.push(format!(
-            "extensions {extensions}: voicemail on no answer"
-        ));
+        lines.push(format!("extensions {extensions}: voicemail on no answer"));
     }
     lines.extend(owners().filter_map(|owner| match owner {
         MailboxOwner::Queue(queue) => Some(format!("queue {queue}: shared voicemail box")),
@@ -232,9 +230,7 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
         RingOrder::InTurn => format!("ring sequentially for {seconds} s each"),
     };
     let then = spec.otherwise.as_ref().map(place);
-    let then = then.map_or("hangs up".to_owned(), |place| {
-        format!("routes to {place}")
-    });
+    let then = then.map_or("hangs up".to_owned(), |place| format!("routes to {place}"));
     format!("group {name} ({dialled}): {members} {how}; on no answer {then}")
 }
 
@@ -365,9 +361,7 @@ fn outside(site: &Site) -> Vec<String> {
             count => format!(" (strip {count} digits)"),
         };
         let prefix = &route.prefix;
-        lines.push(format!(
-            "prefix \"{prefix}\" routes via {trunks}{stripped}"
-        ));
+        lines.push(format!("prefix \"{prefix}\" routes via {trunks}{stripped}"));
     }
     if !site.routes.is_empty() {
         lines.push(limit::described(site));
@@ -503,10 +497,14 @@ fn unfinished(site: &Site) -> Vec<String> {
     };
     for (name, trunk) in &site.trunks {
         if trunk.sources.is_empty() && trunk.registrar().is_none() {
-            found.push(format!("trunk {name} has no sources: it accepts no inbound calls"));
+            found.push(format!(
+                "trunk {name} has no sources: it accepts no inbound calls"
+            ));
         }
         if trunk.destinations.is_empty() {
-            found.push(format!("trunk {name} has no destinations: it cannot place outbound calls"));
+            found.push(format!(
+                "trunk {name} has no destinations: it cannot place outbound calls"
+            ));
         } else if trunk.caller_id == CallerId::default() && goes_out(name) {
             found.push(format!(
                 "trunk {name} has no caller_id: called parties, including emergency services, see \

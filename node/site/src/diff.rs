@@ -84,13 +84,9 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "number", &before.numbers, &new.numbers, |spec| {
         fields(&[read::NUMBER], spec)
     });
-    map(
-        all,
-        "parking slot",
-        &before.parking,
-        &new.parking,
-        |spec| fields(&[parking::PARK], spec),
-    );
+    map(all, "parking slot", &before.parking, &new.parking, |spec| {
+        fields(&[parking::PARK], spec)
+    });
     map(all, "conference room", &before.rooms, &new.rooms, |spec| {
         fields(&[room::ROOM], spec)
     });
@@ -222,9 +218,13 @@ fn numbers_of(rate: &RateSpec) -> String {
 fn of_workplaces(all: &mut Vec<String>, before: &Site, new: &Site) {
     let (own, others) = (&before.workplace, &new.workplace);
     set(all, "outcome", &own.outcomes, &others.outcomes);
-    map(all, "case type for outcome", &own.cases, &others.cases, |kind| {
-        vec![("kind", kind.to_string())]
-    });
+    map(
+        all,
+        "case type for outcome",
+        &own.cases,
+        &others.cases,
+        |kind| vec![("kind", kind.to_string())],
+    );
     map(all, "script", &own.guides, &others.guides, |spec| {
         fields(&[workplace::GUIDE], spec)
     });

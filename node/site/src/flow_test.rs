@@ -162,9 +162,7 @@ impl Reading<'_> {
         });
         let way: Vec<String> = steps.chain([walked.ends.clone()]).collect();
         let way = way.join(" → ");
-        Some(format!(
-            "IVR test did not reach {ends}: {way}"
-        ))
+        Some(format!("IVR test did not reach {ends}: {way}"))
     }
 }
 

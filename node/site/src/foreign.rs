@@ -214,16 +214,8 @@ const ROWS: &[Row] = &[
         "announce-holdtime announce_holdtime holdtime",
         "use `announce_wait`",
     ),
-    (
-        "[[queue]]",
-        "servicelevel service_level sla",
-        "use `sl_s`",
-    ),
-    (
-        "[[queue]]",
-        "ringstrategy ring_strategy",
-        "use `strategy`",
-    ),
+    ("[[queue]]", "servicelevel service_level sla", "use `sl_s`"),
+    ("[[queue]]", "ringstrategy ring_strategy", "use `strategy`"),
     (
         "[[queue]]",
         "number extension exten",

@@ -54,7 +54,12 @@ const fn day_of_week<const DAY: usize>(
 }
 
 pub(super) const HOLIDAY: &[NameKey] = &[
-    NameKey::apart("hours", "\"office\"", "the `[[hours]]` schedule it applies to").needed(),
+    NameKey::apart(
+        "hours",
+        "\"office\"",
+        "the `[[hours]]` schedule it applies to",
+    )
+    .needed(),
     NameKey::apart("date", "\"2027-01-01\"", "date (YYYY-MM-DD)").needed(),
     NameKey::apart(
         "open",
@@ -187,8 +192,13 @@ fn date_of(text: &At<String>) -> Result<Day, Fault> {
         // Accept only the plain form, which people can compare with a calendar.
         date.to_string() == text.value
     });
-    date.map(day)
-        .ok_or_else(|| wrong(text, "a valid date", "use YYYY-MM-DD, such as \"2027-01-01\""))
+    date.map(day).ok_or_else(|| {
+        wrong(
+            text,
+            "a valid date",
+            "use YYYY-MM-DD, such as \"2027-01-01\"",
+        )
+    })
 }
 
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.

@@ -104,7 +104,8 @@ impl Import {
             .collect();
         for extension in &rest {
             if let Some(user) = user_of(&self.site, extension) {
-                let what = format!("extension {extension} is missing from the file, but {user} uses it");
+                let what =
+                    format!("extension {extension} is missing from the file, but {user} uses it");
                 let next = "keep it in the file, or first remove the reference from the site configuration";
                 return Err(Fault::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
             }
@@ -153,7 +154,8 @@ pub fn carry_over(site: &mut Site, imported: &BTreeSet<Extension>) -> Result<(),
 
 fn number_taken(number: &str) -> Fault {
     let what = format!("number {number} is an imported extension");
-    let next = "use another number, or remove the extension with `strowger extension import --replace`";
+    let next =
+        "use another number, or remove the extension with `strowger extension import --replace`";
     Fault::new(code::SITE_DUPLICATE, what, next)
 }
 

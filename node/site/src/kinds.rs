@@ -475,7 +475,11 @@ mod tests {
                 9,
                 "field a already exists",
             ),
-            ("[[kind]]\nname = \"customer\"", 7, "not allowed as a record type"),
+            (
+                "[[kind]]\nname = \"customer\"",
+                7,
+                "not allowed as a record type",
+            ),
             (
                 "[[kind]]\nname = \"b\"\nfields = [\n{name = \"x\"},\n{nam = \"y\"}]",
                 10,

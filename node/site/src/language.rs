@@ -132,7 +132,11 @@ impl Reading<'_> {
         };
         let bytes = self.attachment(&path)?;
         if bytes.len() > limits::WORD_FILE_BYTES_MAX {
-            let what = format!("file \"{}\" is too large ({} bytes)", path.value, bytes.len());
+            let what = format!(
+                "file \"{}\" is too large ({} bytes)",
+                path.value,
+                bytes.len()
+            );
             let next = format!("use at most {}", limits::WORD_FILE_BYTES_MAX);
             return Err(fault(what, &next));
         }

@@ -52,19 +52,20 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         |_, mailbox, text| {
             let fits = PIN_LENGTH.contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(&text, "a valid PIN", "use 4 to 12 digits, such as \"4711\""));
+                return Err(wrong(
+                    &text,
+                    "a valid PIN",
+                    "use 4 to 12 digits, such as \"4711\"",
+                ));
             }
             mailbox.pin = Some(text.value);
             Ok(())
         },
     )
     .shown(|mailbox| words::optional(mailbox.pin.as_ref())),
-    MailboxKey::word(
-        "language",
-        "\"en\"",
-        "system prompt language",
-        |mailbox| &mut mailbox.language,
-    ),
+    MailboxKey::word("language", "\"en\"", "system prompt language", |mailbox| {
+        &mut mailbox.language
+    }),
     MailboxKey::text(
         "email",
         "\"a@example.com\"",

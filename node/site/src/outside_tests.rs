@@ -153,7 +153,10 @@ fn targets_that_lead_nowhere_are_refused_with_their_line() {
             "number = \"9\"\ntarget = \"outside:me\"",
             "unknown route `me`",
         ),
-        ("number = \"9\"\ntarget = \"mobile:0171\"", "not a valid target"),
+        (
+            "number = \"9\"\ntarget = \"mobile:0171\"",
+            "not a valid target",
+        ),
         (
             "number = \"9\"\ntarget = \"sales\"",
             "use queue:sales; a target",

@@ -41,7 +41,9 @@ pub(super) const CRM: &[CrmKey] = &[
         "field mapping; the example reads the customer's tier from the CRM field `state`",
         |_, crm, part| {
             let fields = part.named_texts("fields")?.into_iter();
-            crm.fields = fields.map(|(here, there)| (here.value, there.value)).collect();
+            crm.fields = fields
+                .map(|(here, there)| (here.value, there.value))
+                .collect();
             Ok(())
         },
     )
@@ -240,8 +242,7 @@ impl Reading<'_> {
             .map(drop)
             .map_err(|why| {
                 let what = format!("the lookup fields do not map to a customer: {why}");
-                let next =
-                    "map them to customer fields, such as fields = {id = \"number\"}";
+                let next = "map them to customer fields, such as fields = {id = \"number\"}";
                 fault(what, next, place)
             })
     }

@@ -11,12 +11,7 @@ use super::read::{Part, Reading, checked, duplicate, names};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
-    ParkKey::apart(
-        "range",
-        "\"701-720\"",
-        "parking slot number or range",
-    )
-    .needed(),
+    ParkKey::apart("range", "\"701-720\"", "parking slot number or range").needed(),
     ParkKey::seconds(
         "return_s",
         "120",

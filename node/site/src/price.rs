@@ -142,7 +142,10 @@ impl Reading<'_> {
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {
-                return fault("a per-outcome price requires `name`", "add name = \"order\"");
+                return fault(
+                    "a per-outcome price requires `name`",
+                    "add name = \"order\"",
+                );
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.

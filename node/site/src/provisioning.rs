@@ -54,7 +54,12 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
 
 /// Keys of a model of phones with a template of the site's own.
 pub(super) const PHONE_MODEL: &[NameKey] = &[
-    NameKey::apart("name", "\"reception\"", "model name for `strowger phone add`").needed(),
+    NameKey::apart(
+        "name",
+        "\"reception\"",
+        "model name for `strowger phone add`",
+    )
+    .needed(),
     NameKey::apart(
         "like",
         "\"yealink-t4x\"",
@@ -118,7 +123,11 @@ impl Reading<'_> {
         };
         let most = limits::PHONE_FILE_BYTES;
         if bytes.len() > most {
-            let what = format!("template \"{}\" is too large ({} bytes)", path.value, bytes.len());
+            let what = format!(
+                "template \"{}\" is too large ({} bytes)",
+                path.value,
+                bytes.len()
+            );
             return fault(what, &format!("use at most {most}"), path.place.clone());
         }
         let Ok(text) = std::str::from_utf8(bytes) else {
@@ -131,7 +140,10 @@ impl Reading<'_> {
             ..first.clone()
         };
         for (settings, next) in [
-            (first, "see docs/operators/provisioning.md for the template variables"),
+            (
+                first,
+                "see docs/operators/provisioning.md for the template variables",
+            ),
             (
                 later,
                 "wrap the password in {% if password %}: it is served only once",

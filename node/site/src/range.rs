@@ -36,7 +36,10 @@ pub fn names(range: &str) -> Result<Vec<String>, String> {
         return Err("the last value is lower than the first".to_owned());
     }
     if high - low >= limits::RANGE_MAX {
-        return Err(format!("a range is limited to {} entries", limits::RANGE_MAX));
+        return Err(format!(
+            "a range is limited to {} entries",
+            limits::RANGE_MAX
+        ));
     }
     let width = from.len();
     Ok((low..=high)

@@ -188,7 +188,11 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
 ];
 
 pub(super) const NUMBER: &[NumberKey] = &[
-    NumberKey::apart("number", "\"4008\"", "internal number, or DID as sent by the carrier"),
+    NumberKey::apart(
+        "number",
+        "\"4008\"",
+        "internal number, or DID as sent by the carrier",
+    ),
     NumberKey::apart(
         "range",
         "\"4100-4199\"",
@@ -217,7 +221,11 @@ pub(super) const NUMBER: &[NumberKey] = &[
         |reading, number, text| {
             if !matches!(number.target, Target::Queue(_)) {
                 let next = "remove it, or route the number to a queue";
-                return Err(wrong(&text, "allowed: a greeting requires a queue target", next));
+                return Err(wrong(
+                    &text,
+                    "allowed: a greeting requires a queue target",
+                    next,
+                ));
             }
             number.greeting = Some(reading.sound(&text)?);
             Ok(())
@@ -684,7 +692,11 @@ impl<'a> Reading<'a> {
             fault(format!("file \"{}\" not found", path.value), next)
         })?;
         if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
-            let what = format!("file \"{}\" is too large ({} bytes)", path.value, bytes.len());
+            let what = format!(
+                "file \"{}\" is too large ({} bytes)",
+                path.value,
+                bytes.len()
+            );
             return Err(fault(what, "use at most 64 MiB"));
         }
         Ok(bytes)

@@ -420,9 +420,7 @@ fn section<S: Clone>(
 
 /// The keys of a part of a value, such as a step, each with its example.
 fn table<S: Clone>(text: &mut String, keys: &[&[SiteKey<S>]], usual: &S) {
-    text.push_str(
-        "\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n",
-    );
+    text.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
     for key in keys.iter().copied().flatten() {
         let example = format!("`{} = {}`", key.name, key.example);
         let (form, without) = (key.form(usual), unless_written(keys, key, usual));
@@ -495,7 +493,10 @@ pub(super) mod tests {
 
     #[test]
     fn the_page_is_made_from_the_tables() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/site-file.md");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/reference/site-file.md"
+        );
         if std::env::var_os("STROWGER_RECORD").is_some() {
             std::fs::write(path, reference()).expect("the repository is writable");
         }

@@ -13,7 +13,12 @@ use crate::limits;
 type ReportKey = SiteKey<ReportSpec>;
 
 pub(super) const REPORT: &[ReportKey] = &[
-    ReportKey::apart("name", "\"daily\"", "report name, used as the file name prefix").needed(),
+    ReportKey::apart(
+        "name",
+        "\"daily\"",
+        "report name, used as the file name prefix",
+    )
+    .needed(),
     ReportKey::word(
         "of",
         "\"queue\"",
@@ -142,7 +147,10 @@ impl Reading<'_> {
             .any(|key| part.written(key).is_some())
         {
             let next = "remove `by` and `format`";
-            return fault("statements have a fixed format: a printable page and an Excel workbook", next);
+            return fault(
+                "statements have a fixed format: a printable page and an Excel workbook",
+                next,
+            );
         }
         if self.read.site.records_days < limits::STATEMENT_RECORDS_DAYS {
             let next = format!(

@@ -13,7 +13,12 @@ use super::words;
 type GroupKey = SiteKey<RingGroupSpec>;
 
 pub(super) const RING_GROUP: &[GroupKey] = &[
-    GroupKey::apart("name", "\"office\"", "group name, referenced as `ring_group:NAME`").needed(),
+    GroupKey::apart(
+        "name",
+        "\"office\"",
+        "group name, referenced as `ring_group:NAME`",
+    )
+    .needed(),
     GroupKey::apart(
         "numbers",
         "[\"600\"]",
@@ -109,10 +114,7 @@ impl Reading<'_> {
             return Ok(());
         };
         let names: Vec<&str> = way.iter().map(GroupName::as_str).collect();
-        let what = format!(
-            "routing loop between ring groups: {}",
-            names.join(" → ")
-        );
+        let what = format!("routing loop between ring groups: {}", names.join(" → "));
         let next = "change or remove `otherwise` in one of them";
         let mut groups = self.groups.iter();
         let place = groups.find(|group| Some(&*group.value) == names.first().copied());

@@ -42,7 +42,11 @@ pub(super) const ROOM: &[RoomKey] = &[
         |_, room, text| {
             let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(&text, "a valid PIN", "use 1 to 12 digits, such as \"1234\""));
+                return Err(wrong(
+                    &text,
+                    "a valid PIN",
+                    "use 1 to 12 digits, such as \"1234\"",
+                ));
             }
             room.pin = Some(text.value);
             Ok(())
@@ -56,12 +60,9 @@ pub(super) const ROOM: &[RoomKey] = &[
         |room| &mut room.greeting,
     )
     .needs("pin"),
-    RoomKey::word(
-        "language",
-        "\"en\"",
-        "system prompt language",
-        |room| &mut room.language,
-    ),
+    RoomKey::word("language", "\"en\"", "system prompt language", |room| {
+        &mut room.language
+    }),
     RoomKey::flag(
         "tones",
         "true",

@@ -79,7 +79,10 @@ fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
     let (name, word) = written.split_once(':').unwrap_or((written, "text"));
     let (name, word) = (name.trim(), word.trim());
     if let Err(why) = check_name(name) {
-        return Err((why, "use a variable such as {order} or {total:money}".to_owned()));
+        return Err((
+            why,
+            "use a variable such as {order} or {total:money}".to_owned(),
+        ));
     }
     let all = ValueKind::WORDS.map(|(word, _)| word);
     let kind = ValueKind::parse(word).ok_or_else(|| {
@@ -152,7 +155,10 @@ impl Reading<'_> {
         let language = whole.language();
         let written = parts(&text.value).ok_or_else(|| {
             let what = "unmatched brace in TTS text".to_owned();
-            fault((what, "enclose variables in braces, such as {order}".to_owned()))
+            fault((
+                what,
+                "enclose variables in braces, such as {order}".to_owned(),
+            ))
         })?;
         let (mut parts, mut has_own) = (Vec::with_capacity(written.len()), false);
         for part in written {

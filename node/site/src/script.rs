@@ -246,13 +246,9 @@ pub(super) const STEP: &[DraftKey] = &[
         "first-digit timeout, or the silence timeout for `record`",
         |step| &mut step.wait_ms,
     ),
-    DraftKey::number(
-        "tries",
-        "3",
-        1..=10,
-        "maximum input attempts",
-        |step| &mut step.tries,
-    ),
+    DraftKey::number("tries", "3", 1..=10, "maximum input attempts", |step| {
+        &mut step.tries
+    }),
     DraftKey::text(
         "otherwise",
         OTHERWISE,
@@ -319,19 +315,19 @@ pub(super) const STEP: &[DraftKey] = &[
          trusted and not withheld, `{digits}` to the secure input",
         |_, step, text| {
             if text.value.is_empty() || names_in(&text.value).any(|name| name.is_none()) {
-                return Err(wrong(&text, "a valid lookup key", "use a value such as \"{order}\""));
+                return Err(wrong(
+                    &text,
+                    "a valid lookup key",
+                    "use a value such as \"{order}\"",
+                ));
             }
             step.key = Some(text.value);
             Ok(())
         },
     ),
-    DraftKey::number(
-        "timeout_ms",
-        "800",
-        100..=5_000,
-        "lookup timeout",
-        |step| &mut step.timeout_ms,
-    ),
+    DraftKey::number("timeout_ms", "800", 100..=5_000, "lookup timeout", |step| {
+        &mut step.timeout_ms
+    }),
     DraftKey::text(
         "unknown",
         "\"menu:main\"",
@@ -719,10 +715,7 @@ impl Reading<'_> {
         let site = &self.read.site;
         if let Some(way) = endless_way(site) {
             let names: Vec<String> = way.iter().map(ToString::to_string).collect();
-            let what = format!(
-                "routing loop on no input: {}",
-                names.join(" → ")
-            );
+            let what = format!("routing loop on no input: {}", names.join(" → "));
             let next = "make one of them hang up or route to an extension";
             let first = way.iter().find_map(|target| match target {
                 Target::Script(script) => Some(place(script)),

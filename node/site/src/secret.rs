@@ -120,20 +120,12 @@ pub(super) const SECRET: &[SecretKey] = &[
     )
     .needs("look_up")
     .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))),
-    SecretKey::seconds(
-        "wait_s",
-        "15",
-        1..=60,
-        "first-digit timeout",
-        |spec| &mut spec.wait_ms,
-    ),
-    SecretKey::number(
-        "tries",
-        "3",
-        1..=10,
-        "maximum input attempts",
-        |spec| &mut spec.tries,
-    ),
+    SecretKey::seconds("wait_s", "15", 1..=60, "first-digit timeout", |spec| {
+        &mut spec.wait_ms
+    }),
+    SecretKey::number("tries", "3", 1..=10, "maximum input attempts", |spec| {
+        &mut spec.tries
+    }),
     SecretKey::text(
         "code",
         "\"*5\"",
@@ -161,7 +153,11 @@ fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
         has_digits |= name == Some(DIGITS);
         if !name.is_some_and(|name| name == DIGITS || values.contains(&name)) {
             let next = "use a value such as \"{caller}/{digits}\"";
-            return Err(wrong(text, "a valid lookup key for secure DTMF capture", next));
+            return Err(wrong(
+                text,
+                "a valid lookup key for secure DTMF capture",
+                next,
+            ));
         }
     }
     if has_digits {
@@ -181,8 +177,7 @@ pub(super) fn secret_code(
     part: &Part<'_, '_>,
 ) -> Result<AskedDigits, Fault> {
     let Some(code) = code.filter(|_| is_alone) else {
-        let what =
-            "secure input is never stored: it can only be compared with `is` or looked up";
+        let what = "secure input is never stored: it can only be compared with `is` or looked up";
         let next = "set is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
         return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
     };

@@ -93,7 +93,12 @@ fn is_host(text: &str) -> bool {
 }
 
 fn secure(text: &At<String>) -> Result<Secure, Fault> {
-    one_of(text, "a valid encryption mode", &Secure::ALL, Secure::as_str)
+    one_of(
+        text,
+        "a valid encryption mode",
+        &Secure::ALL,
+        Secure::as_str,
+    )
 }
 
 /// Refuses a trunk whose calls have to be encrypted and would be sent in the clear, and one whose far end could show

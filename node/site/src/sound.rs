@@ -30,7 +30,11 @@ impl Reading<'_> {
             return Ok(id);
         }
         let seconds = |ms: u64| format!("{}.{:03} s", ms / 1_000, ms % 1_000);
-        let what = format!("audio file \"{}\" is too long ({})", path.value, seconds(ms));
+        let what = format!(
+            "audio file \"{}\" is too long ({})",
+            path.value,
+            seconds(ms)
+        );
         let next = format!("shorten it to at most {}", seconds(most_ms));
         Err(Fault::new(code::SITE_SOUND, what, next).at(path.place.clone()))
     }
@@ -62,7 +66,8 @@ impl Reading<'_> {
             // A small file can hold much sound.
             let stored = clip.to_wav();
             let others = self.read.blobs.values().map(Vec::len).sum();
-            check_room(others, stored.len()).map_err(|why| fault(why, "use shorter audio files"))?;
+            check_room(others, stored.len())
+                .map_err(|why| fault(why, "use shorter audio files"))?;
             stored
         };
         let id = BlobId(*blake3::hash(&stored).as_bytes());

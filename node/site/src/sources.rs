@@ -46,7 +46,9 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Fa
     if !trunk.may_dial_out || is_meant {
         return Ok(());
     }
-    let what = format!("toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)");
+    let what = format!(
+        "toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)"
+    );
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
     let place = part.written("sources").unwrap_or_else(|| part.place());

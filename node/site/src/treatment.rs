@@ -282,7 +282,12 @@ pub(super) fn ineffective(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String>
 
 /// The language that a text names.
 pub(super) fn language(text: &At<String>) -> Result<Language, Fault> {
-    one_of(text, "a supported language", &Language::ALL, Language::as_str)
+    one_of(
+        text,
+        "a supported language",
+        &Language::ALL,
+        Language::as_str,
+    )
 }
 
 impl Reading<'_> {

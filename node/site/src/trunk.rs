@@ -223,8 +223,7 @@ impl Reading<'_> {
             if spec.is_some_and(|spec| spec.destinations.is_empty()) {
                 let what =
                     format!("trunk {name} cannot place outbound calls: it has no `destinations`");
-                let next =
-                    "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
+                let next = "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
                 return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
             }
             Ok(name)

@@ -70,7 +70,8 @@ pub fn read(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
     let Some(user) = users.iter().find(|user| user.password.is_empty()) else {
         return Ok(users);
     };
-    let next = "add a password, or remove the line and use `range` in the site file to generate one";
+    let next =
+        "add a password, or remove the line and use `range` in the site file to generate one";
     Err(Fault::new(code::SITE_CSV, "the password is missing", next).at(user.place.clone()))
 }
 
@@ -150,7 +151,10 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
         }
         if record.len() != columns {
             let (what, next) = match columns {
-                4 => ("expected four fields", "use extension,password,name,caller_id"),
+                4 => (
+                    "expected four fields",
+                    "use extension,password,name,caller_id",
+                ),
                 3 => ("expected three fields", "use extension,password,name"),
                 _ => ("expected two fields", "use extension,password"),
             };
@@ -164,7 +168,11 @@ pub(super) fn table(file: &str, bytes: &[u8]) -> Result<Vec<User>, Fault> {
             }
         }
         if users.len() >= limits::EXTENSIONS_MAX {
-            return Err(wrong(line, "too many extensions", "split the site configuration"));
+            return Err(wrong(
+                line,
+                "too many extensions",
+                "split the site configuration",
+            ));
         }
         let written = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
         users.push(User {
@@ -206,7 +214,13 @@ impl Reading<'_> {
     pub(super) fn shown_outside(&mut self, text: At<String>) -> Result<String, Fault> {
         let digits = numbering::plain(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));
-        let digits = digits.ok_or_else(|| wrong(&text, "a valid phone number", "use a number such as +4930123450"))?;
+        let digits = digits.ok_or_else(|| {
+            wrong(
+                &text,
+                "a valid phone number",
+                "use a number such as +4930123450",
+            )
+        })?;
         self.shown.push(At {
             value: digits.clone(),
             place: text.place,

@@ -69,9 +69,7 @@ fn unled(site: &Site) -> Vec<String> {
     let groups = site.ring_groups.keys();
     let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
     let told = unled.map(|name| {
-        format!(
-            "nothing routes to ring group {name}: set its `numbers`, or use it as a target"
-        )
+        format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target")
     });
     told.collect()
 }
@@ -97,7 +95,8 @@ fn not_called_back(site: &Site) -> Vec<String> {
     let told = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
         let why = if prefix.is_empty() {
-            (!leads_out).then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
+            (!leads_out)
+                .then(|| "no outbound route matches their numbers. Add a [[route]]".to_owned())
         } else {
             let is_taken = site.routes.iter().any(|route| may_take(route, prefix));
             (!is_taken).then(|| {
@@ -107,7 +106,10 @@ fn not_called_back(site: &Site) -> Vec<String> {
                 )
             })
         };
-        Some(format!("queue {name} cannot call back external callers: {}", why?))
+        Some(format!(
+            "queue {name} cannot call back external callers: {}",
+            why?
+        ))
     });
     told.collect()
 }
@@ -148,7 +150,9 @@ fn incomplete(site: &Site) -> Vec<String> {
             ..trunk.clone()
         };
         let whole = |number: &str| numbering::shown_over(site, &complete, number);
-        let open = shown.into_iter().filter(|number| !whole(number).starts_with('+'));
+        let open = shown
+            .into_iter()
+            .filter(|number| !whole(number).starts_with('+'));
         let open: Vec<&str> = open.map(String::as_str).collect();
         (!open.is_empty()).then(|| {
             format!(
@@ -252,10 +256,7 @@ mod tests {
     fn extensions_that_are_emergency_numbers_are_told() {
         assert_eq!(told("1001-1020", ""), "");
         let hotel = told("100-119", "");
-        assert!(
-            hotel.starts_with("calls to 110, 112 reach"),
-            "{hotel}"
-        );
+        assert!(hotel.starts_with("calls to 110, 112 reach"), "{hotel}");
         assert!(hotel.contains("once a trunk is configured"), "{hotel}");
         let one = told("112", "");
         assert!(one.starts_with("calls to 112 reach"), "{one}");

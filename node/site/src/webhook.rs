@@ -105,11 +105,7 @@ pub(super) fn check_url(text: &At<String>) -> Result<(), Fault> {
         return Ok(());
     }
     let next = "use a URL such as https://shop.example/calls";
-    Err(wrong(
-        text,
-        "a valid destination URL",
-        next,
-    ))
+    Err(wrong(text, "a valid destination URL", next))
 }
 
 /// Why nothing is sent to an address, and what to do about that. `inside` as in [`WebhookSpec`].
@@ -228,7 +224,10 @@ mod tests {
                 "url = \"https://s.example/\"\nevents = [\"*\"]".to_owned(),
                 "valid event type",
             ),
-            ("url = \"https://s.example/\"".to_owned(), "is missing `events`"),
+            (
+                "url = \"https://s.example/\"".to_owned(),
+                "is missing `events`",
+            ),
         ] {
             let told = site(&lines).map_or_else(|fault| fault.to_string(), |()| String::new());
             let is_told = if words.is_empty() {

@@ -93,7 +93,12 @@ pub(super) fn digest(texts: &[At<String>]) -> Result<Vec<DigestAlgorithm>, Fault
             place: text.place.clone(),
         };
         let all = &DigestAlgorithm::ALL;
-        let algorithm = one_of(&capital, "a supported digest algorithm", all, DigestAlgorithm::as_str)?;
+        let algorithm = one_of(
+            &capital,
+            "a supported digest algorithm",
+            all,
+            DigestAlgorithm::as_str,
+        )?;
         if digest.contains(&algorithm) {
             return Err(duplicate("digest algorithm", text));
         }

@@ -76,7 +76,11 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
             let most = limits::GUIDE_TEXT_BYTES_MAX;
             if text.value.trim().is_empty() || text.value.len() > most {
                 let wanted = format!("1 to {most} bytes of text");
-                return Err(wrong(&text, &wanted, "enter the text for the agent to read"));
+                return Err(wrong(
+                    &text,
+                    &wanted,
+                    "enter the text for the agent to read",
+                ));
             }
             step.say = text.value;
             Ok(())
@@ -97,15 +101,10 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
 /// The keys of an answer of such a step.
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
     GuideChoiceKey::apart("label", "\"no\"", "choice label").needed(),
-    GuideChoiceKey::text(
-        "go",
-        "\"hello\"",
-        "next step",
-        |_, choice, text| {
-            choice.go = text.value;
-            Ok(())
-        },
-    )
+    GuideChoiceKey::text("go", "\"hello\"", "next step", |_, choice, text| {
+        choice.go = text.value;
+        Ok(())
+    })
     .needed(),
 ];
 
@@ -133,7 +132,12 @@ pub(super) const RULE: QueueKey = QueueKey::text(
     "whether an `[[outcome]]` is optional (`asked`) or required (`forced`); `forced` extends \
      wrap-up until one is chosen, for up to five minutes",
     |reading, queue, text| {
-        queue.outcome = one_of(&text, "a valid outcome policy", &OutcomeRule::ALL, OutcomeRule::as_str)?;
+        queue.outcome = one_of(
+            &text,
+            "a valid outcome policy",
+            &OutcomeRule::ALL,
+            OutcomeRule::as_str,
+        )?;
         let has_some = !reading.read.site.workplace.outcomes.is_empty();
         if queue.outcome == OutcomeRule::Forced && !has_some {
             let next = "add an [[outcome]] with a name";
@@ -230,7 +234,11 @@ impl Reading<'_> {
         let mut others = outcomes.iter().map(String::as_str);
         if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
             let next = "remove the parent outcome";
-            return Err(wrong(&name, "allowed: one outcome cannot be the parent of another", next));
+            return Err(wrong(
+                &name,
+                "allowed: one outcome cannot be the parent of another",
+                next,
+            ));
         }
         if let Some(kind) = case {
             let kind = KindName::from(kind.value);
@@ -330,11 +338,7 @@ impl Reading<'_> {
             digits.filter(|digits| (2..=strowger_core::number::DIGITS_MAX).contains(&digits.len()));
         let digits = digits.ok_or_else(|| {
             let next = "use a value such as \"+493361\"";
-            wrong(
-                &prefix,
-                "a number prefix with a country code",
-                next,
-            )
+            wrong(&prefix, "a number prefix with a country code", next)
         })?;
         let known = self.read.site.workplace.cities.insert(digits, city.value);
         known.map_or(Ok(()), |_| Err(duplicate("city", &prefix)))
@@ -392,7 +396,11 @@ fn questions(file: &str, bytes: &[u8]) -> Result<Vec<FaqEntry>, Fault> {
     for (place, record) in reader.records().enumerate() {
         let record = record.map_err(|error| {
             let line = error.position().map_or(1, csv::Position::line);
-            wrong(line, "the file is not valid UTF-8", "save the file as CSV UTF-8")
+            wrong(
+                line,
+                "the file is not valid UTF-8",
+                "save the file as CSV UTF-8",
+            )
         })?;
         let line = record.position().map_or(1, csv::Position::line);
         let field = |place: usize| bare(record.get(place).unwrap_or("").trim());

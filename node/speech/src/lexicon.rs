@@ -306,7 +306,10 @@ mod tests {
         let told = lexicon.needed(ValueKind::Date).expect_err("no rules");
         assert_eq!(told.to_string(), "rules:1: unknown rule set `%date`");
         let told = lexicon.needed(ValueKind::Digits).expect_err("no 3");
-        assert_eq!(told.to_string(), "rules:1: `%number` renders 3 the same as 2");
+        assert_eq!(
+            told.to_string(),
+            "rules:1: `%number` renders 3 the same as 2"
+        );
         let short = Folder {
             rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
             words: "0 zéro",

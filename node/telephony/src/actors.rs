@@ -113,7 +113,10 @@ impl Effects for NodeEffects {
             Alarm::TrunkRejects(response) => (
                 code::TRUNK_REFUSES,
                 Severity::Critical,
-                format!("trunk {name} is rejecting outbound calls: {}", printable(response)),
+                format!(
+                    "trunk {name} is rejecting outbound calls: {}",
+                    printable(response)
+                ),
                 format!(
                     "contact the carrier; check the trunk's account, caller_id, numbers and \
                      codecs. Meanwhile, `strowger trunk off {name}` takes it out of service"
@@ -132,7 +135,8 @@ impl Effects for NodeEffects {
                     "calls to queue {name} cannot be answered: no agent is signed in, and \
                      overflow extension {extension} is not registered"
                 ),
-                "sign in with *11, register a phone on that extension, or overflow to voicemail".to_owned(),
+                "sign in with *11, register a phone on that extension, or overflow to voicemail"
+                    .to_owned(),
             ),
         };
         match is_active {

@@ -3,7 +3,6 @@
 //! All tests are in one program, so that their clusters run in parallel: each has a network of
 //! its own, if the machine allows that (see `strowger_tests::network`).
 
-mod openapi;
 mod access;
 mod actors;
 mod agent_page;
@@ -58,6 +57,7 @@ mod moving;
 mod names;
 mod node_kill;
 mod old_exchange;
+mod openapi;
 mod operations;
 mod over_tcp;
 mod overload;

@@ -1,5 +1,5 @@
 //! Phones that do not follow their call to another address at once, or not at all: each row of
-//! the table for `takeover = "reinvite"` in docs/operating.md.
+//! the table for `takeover = "reinvite"` in docs/operators/high-availability.md.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -36,10 +36,7 @@ impl SkillRule {
     /// Says in words what cannot be understood.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > limits::SKILL_RULE_BYTES {
-            return Err(format!(
-                "longer than {} bytes",
-                limits::SKILL_RULE_BYTES
-            ));
+            return Err(format!("longer than {} bytes", limits::SKILL_RULE_BYTES));
         }
         let words = words(text)?;
         if words.is_empty() {

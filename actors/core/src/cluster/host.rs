@@ -134,9 +134,7 @@ impl Bar {
                 "run the daemon as root, or with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW in its unit"
             }
             Self::PortTaken => "stop the other process, or move it to another port",
-            Self::Answers(_) => {
-                "choose an unused address, or remove it from the other host"
-            }
+            Self::Answers(_) => "choose an unused address, or remove it from the other host",
             Self::Refused => "see SW0107 in that node's log",
         }
     }

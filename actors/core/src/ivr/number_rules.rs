@@ -1,7 +1,7 @@
 //! Rules by which whole numbers are said, as data. Each language has them in its folder of words, in the file `rules`.
 //!
 //! They are written like the rules for numbers of ICU (RBNF), of which whole numbers need only a part:
-//! `docs/languages.md` describes it. The text of a rule names words, which the folder has as recordings or as texts.
+//! `docs/operators/prompt-languages.md` describes it. The text of a rule names words, which the folder has as recordings or as texts.
 //!
 //! Invariant: a number is said or refused in bounded time, whatever the rules are.
 

@@ -1,10 +1,10 @@
 //! Operations: alarms, events, background jobs and retention.
 
-pub mod event_types;
 pub mod alarm;
 pub mod condition;
 pub mod dead_letter;
 pub mod event;
+pub mod event_types;
 pub mod progress;
 pub mod removed;
 pub mod rules;

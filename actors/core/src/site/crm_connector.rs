@@ -44,7 +44,7 @@ pub struct CrmSpec {
 pub enum CallsTo {
     /// An HTTP address.
     Url(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/enquiries.md`.
+    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
     Line(String),
 }
 

@@ -27,7 +27,7 @@ pub enum CopyFrom {
     Url(String),
     /// A CSV file of this name in a folder that every machine has for them.
     File(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/enquiries.md`.
+    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
     Line(String),
 }
 

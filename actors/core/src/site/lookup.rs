@@ -32,7 +32,7 @@ pub enum AnswersFrom {
     Customers,
     /// An HTTP address, in which `{key}` stands for what is looked up.
     Url(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/enquiries.md`.
+    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
     Line(String),
 }
 

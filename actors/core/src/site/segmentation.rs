@@ -148,10 +148,7 @@ fn built_in() -> &'static [ValueSpec] {
                 "money",
                 "Money spent",
                 ValueForm::Number,
-                (
-                    "sum(purchase.price)",
-                    "519 after purchases of 499 and 20",
-                ),
+                ("sum(purchase.price)", "519 after purchases of 499 and 20"),
             ),
         ]
     });

@@ -94,7 +94,12 @@ fn text_keeps_its_place_when_the_call_is_over() {
     station.read("127.0.0.1", at_rest("ready"));
     station.now += 5_000;
     assert!(station.keys("aks, so").is_empty(), "however slowly");
-    assert!(station.screen(80, 24).join("\n").contains("Enter to continue"));
+    assert!(
+        station
+            .screen(80, 24)
+            .join("\n")
+            .contains("Enter to continue")
+    );
     station.keys("\n");
     assert_eq!(station.app.mode, Mode::Keys);
 }

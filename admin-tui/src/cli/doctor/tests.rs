@@ -80,7 +80,10 @@ fn certificate_that_ends_soon_is_found() {
     assert_eq!(fine.detail, "earliest expiry 2027-03-01 08:00:00+08");
     let late = at("2027-02-01T00:00:00Z", "UTC");
     assert_eq!(late.outcome, Outcome::Wrong);
-    assert_eq!(late.detail, "the certificate of node_1 expires 2027-03-01 00:00:00Z");
+    assert_eq!(
+        late.detail,
+        "the certificate of node_1 expires 2027-03-01 00:00:00Z"
+    );
 }
 
 #[test]

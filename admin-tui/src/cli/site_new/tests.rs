@@ -120,7 +120,11 @@ fn a_wrong_table_is_refused_with_its_line() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let table = folder.path().join("bulk.csv");
     for (rows, place, words) in [
-        ("number,name\n1,a\n", "bulk.csv:1", "missing column: extension"),
+        (
+            "number,name\n1,a\n",
+            "bulk.csv:1",
+            "missing column: extension",
+        ),
         (
             "extension,secret\n201,a\n201,b\n",
             "bulk.csv:3",
@@ -158,10 +162,7 @@ fn facts_that_do_not_fit_are_refused() {
     };
     type Change = fn(&mut NewSite);
     let changes: [(Change, &str); 6] = [
-        (
-            |site| site.name = Some("\" &".to_owned()),
-            "invalid name",
-        ),
+        (|site| site.name = Some("\" &".to_owned()), "invalid name"),
         (
             |site| site.country = Some("Atlantis".to_owned()),
             "unknown country",
@@ -174,7 +175,10 @@ fn facts_that_do_not_fit_are_refused() {
             |site| site.number = Some("1005".to_owned()),
             "already an extension",
         ),
-        (|site| site.number = Some("call me".to_owned()), "invalid number"),
+        (
+            |site| site.number = Some("call me".to_owned()),
+            "invalid number",
+        ),
         (
             |site| site.address = vec!["host".to_owned()],
             "invalid IPv4 address",

@@ -105,7 +105,9 @@ fn extensions(plan: &Plan) -> String {
         ));
     }
     if !ranges.is_empty() {
-        text.push_str("# Extensions. Passwords are generated and shown when this file is applied.\n");
+        text.push_str(
+            "# Extensions. Passwords are generated and shown when this file is applied.\n",
+        );
     }
     for range in ranges {
         text.push_str(&format!("[[extension]]\nrange = \"{range}\"\n"));

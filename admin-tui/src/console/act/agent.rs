@@ -71,7 +71,10 @@ impl App {
                 Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
             }
             Verb::HelpSeen => {
-                let what = words.fill("acknowledge help request from {who}", &[("who", who.as_str())]);
+                let what = words.fill(
+                    "acknowledge help request from {who}",
+                    &[("who", who.as_str())],
+                );
                 Plan::Now(deed(what, Action::HelpSeen { agent }, None))
             }
             _ => {
@@ -79,7 +82,9 @@ impl App {
                 let call = known.and_then(|one| one.call.clone());
                 match call.or_else(|| noticed.and_then(|one| one.call.clone())) {
                     Some(call) => self.plan_for_call(verb, &Target::new(Kind::Call, &call)),
-                    None => Plan::No(words.fill("{who} is not on a call", &[("who", who.as_str())])),
+                    None => {
+                        Plan::No(words.fill("{who} is not on a call", &[("who", who.as_str())]))
+                    }
                 }
             }
         }

@@ -10,7 +10,9 @@ impl App {
     pub(super) fn no_callback(&self, caller: &str, who: &str) -> Option<Plan> {
         let known = self.model.unreached.iter().find(|one| one.id == caller)?;
         let text = match (known.no_callback.as_deref()?, &known.dial) {
-            ("queue", Some(_)) => english("callbacks are disabled for queue {queue}; press c to call {who} now"),
+            ("queue", Some(_)) => {
+                english("callbacks are disabled for queue {queue}; press c to call {who} now")
+            }
             ("queue", None) => english("callbacks are disabled for queue {queue}"),
             _ => english("no outbound route for a callback to {who}"),
         };

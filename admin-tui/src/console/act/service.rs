@@ -165,10 +165,7 @@ impl App {
             return Plan::No(words.say("no active campaign").to_owned());
         }
         let who = thing_name(&self.model, target);
-        let text = words.fill(
-            "add {who} to which campaign?",
-            &[("who", who.as_str())],
-        );
+        let text = words.fill("add {who} to which campaign?", &[("who", who.as_str())]);
         let then = Then::Serve(Service::List(target.clone()));
         Plan::Ask(Question::new(text, then, items, Freedom::None))
     }

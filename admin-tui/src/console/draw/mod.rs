@@ -392,7 +392,10 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let enter = ("Enter", KeyCode::Enter);
     let esc = ("Esc", KeyCode::Esc);
     let keys = match app.mode {
-        Mode::Filter => vec![(enter, words.say("apply")), (esc, words.say("clear filter"))],
+        Mode::Filter => vec![
+            (enter, words.say("apply")),
+            (esc, words.say("clear filter")),
+        ],
         Mode::Ask(_) => vec![(enter, words.say("confirm")), (esc, words.say("cancel"))],
         Mode::Confirm(_) => vec![
             (("y", KeyCode::Char('y')), words.say("yes")),

@@ -15,10 +15,13 @@ fn transfer_is_done_only_when_somebody_has_taken_the_call() {
     for (end, told) in [
         (ended("call_1", 200), "done: transfer"),
         (ended("call_1", 486), "1005: busy or declined"),
-        (ended("call_1", 480), "1005: nobody has answered"),
+        (ended("call_1", 480), "1005: not answered"),
         (ended("call_2", 486), "awaiting answer: transfer"),
-        (event("call.consulted", "call_1"), "awaiting answer: transfer"),
-        (event("call.ended", "call_1"), "1005: the call is over"),
+        (
+            event("call.consulted", "call_1"),
+            "awaiting answer: transfer",
+        ),
+        (event("call.ended", "call_1"), "1005: the call has ended"),
         (Msg::Lost(String::new()), "result unknown"),
     ] {
         let mut desk = Desk::new();

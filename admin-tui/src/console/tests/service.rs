@@ -202,7 +202,13 @@ fn lists_for_customers_show_the_worst_first() {
         (
             "cases",
             "C",
-            &["王伟", "3 h late", "call in 1 h", "team service", "unassigned"][..],
+            &[
+                "王伟",
+                "3 h late",
+                "call in 1 h",
+                "team service",
+                "unassigned",
+            ][..],
         ),
         (
             "causes",

@@ -154,12 +154,7 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
     let values = [("n", count.as_str()), ("names", names.as_str())];
     let messages = (messages > 0).then(|| {
         let what = look.words.fill("new voicemail: {n} ({names})", &values);
-        (
-            View::Mailboxes,
-            what,
-            look.say("press 0 to view"),
-            messages,
-        )
+        (View::Mailboxes, what, look.say("press 0 to view"), messages)
     });
     let number_of = unreached.to_string();
     let callers = (unreached > 0).then(|| {
@@ -188,10 +183,7 @@ static HERE: [(&str, &str); 7] = [
     ("SW0612", "check with agent; r sets Ready"),
     ("SW0613", "check with agent; r sets Ready"),
     ("SW0615", "after maintenance, press r to undrain it"),
-    (
-        "SW0617",
-        "after maintenance, press 8, then r to enable it",
-    ),
+    ("SW0617", "after maintenance, press 8, then r to enable it"),
     ("SW0620", "check with agent; Enter shows the call"),
     ("SW0690", "press Enter to view"),
     ("SW0702", "sign agents in, or pause the campaign with p"),
@@ -290,9 +282,7 @@ fn over(look: &Look<'_>, wanted: &str) -> Line {
     };
     let about_name = thing_name(look.model, &Target::new(kind, about));
     let values = [("about", about_name.as_str())];
-    let text = look
-        .words
-        .fill("alarm cleared: {about}", &values);
+    let text = look.words.fill("alarm cleared: {about}", &values);
     plain(&text).of(kind, about)
 }
 

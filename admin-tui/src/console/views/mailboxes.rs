@@ -92,7 +92,10 @@ pub fn message(look: &Look<'_>, id: &str) -> Vec<Line> {
             look.say("received"),
             words(&look.model.moment(&message.left_at)),
         ),
-        field(look.say("length"), words(&text::duration(message.length_ms))),
+        field(
+            look.say("length"),
+            words(&text::duration(message.length_ms)),
+        ),
         field(look.say("played"), maybe(heard.as_deref())),
     ];
     if let Some(customer) = &message.customer {

@@ -304,9 +304,7 @@ pub fn detail(target: &Target, look: &Look<'_>) -> Vec<Line> {
         return vec![plain(look.say("loading…"))];
     }
     let values = [("thing", target.id.as_str())];
-    vec![plain(
-        &look.words.fill("{thing} no longer exists", &values),
-    )]
+    vec![plain(&look.words.fill("{thing} no longer exists", &values))]
 }
 
 /// The lines of a thing about which the exchange tells nothing, or nothing more, for this reason.

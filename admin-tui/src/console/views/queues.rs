@@ -205,7 +205,9 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
     let unsent = self::callers(look).unsent;
     if is_shown && unsent > 0 {
         let unsent = unsent.to_string();
-        let more = look.words.fill("{n} more waiting", &[("n", unsent.as_str())]);
+        let more = look
+            .words
+            .fill("{n} more waiting", &[("n", unsent.as_str())]);
         lines.push(plain(&more));
     }
     lines.push(heading(look.say("Agents")));

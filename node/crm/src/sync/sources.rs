@@ -224,9 +224,9 @@ fn line_of(
     number: u64,
     row: &Map<String, Value>,
 ) -> Result<CustomerLine, String> {
-    let texts = row.iter().map(|(name, value)| {
-        text(value).ok_or_else(|| format!("{name} contains nested values"))
-    });
+    let texts = row
+        .iter()
+        .map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
     columns.line(number, texts.iter().map(String::as_bytes))
 }

@@ -39,8 +39,7 @@ pub async fn test(
     let (name, spec) = meant(&site, wanted.crm.as_deref())?;
     let Some(number) = numbering::e164(&site.numbering, &wanted.number) else {
         let example = numbering::example(&site.numbering);
-        let next =
-            format!("use national or international format, such as {example}");
+        let next = format!("use national or international format, such as {example}");
         return Err(Refused::bad_request("invalid phone number", &next));
     };
     let Some(look_up) = &spec.card else {

@@ -408,7 +408,9 @@ impl Desk {
                     [] => "none".to_owned(),
                     known => known.join(", "),
                 };
-                return Err(format!("case type {kind} has no field {name}; available: {known}"));
+                return Err(format!(
+                    "case type {kind} has no field {name}; available: {known}"
+                ));
             }
             let text = text.unwrap_or_default();
             let old = old.map_or("", String::as_str);
@@ -431,12 +433,12 @@ impl Desk {
             let known = site.case_kinds().into_keys();
             let known: Vec<&str> = known.map(KindName::as_str).collect();
             let known = known.join(", ");
-            return Err(format!(
-                "unknown case type {kind}; available: {known}"
-            ));
+            return Err(format!("unknown case type {kind}; available: {known}"));
         }
         if wish.state.is_some() || wish.step.is_some() {
-            return Err("cannot set the state or step of a new case: it opens at its first step".to_owned());
+            return Err(
+                "cannot set the state or step of a new case: it opens at its first step".to_owned(),
+            );
         }
         let none = BTreeMap::new();
         let mut fields = self.fields(&kind, &none, wish.fields)?;

@@ -49,7 +49,12 @@ pub(super) async fn list(
         let what = "this token can only list contacts per customer";
         return Err(Refused::bad_request(what, "use /v1/customers/ID"));
     }
-    let unknown = || Refused::bad_request("`after` is not a contact id", "use an id from the previous page");
+    let unknown = || {
+        Refused::bad_request(
+            "`after` is not a contact id",
+            "use an id from the previous page",
+        )
+    };
     let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
     let after = after.transpose()?;
     let page = reading(context, move |rows| {

@@ -171,7 +171,9 @@ fn content(
     written: Written,
     before: Option<&Content>,
 ) -> Result<Content, String> {
-    let spec = site.kind(kind).ok_or("the record type is no longer configured")?;
+    let spec = site
+        .kind(kind)
+        .ok_or("the record type is no longer configured")?;
     let none = BTreeMap::new();
     let old = before.map_or(&none, |before| &before.fields);
     for (name, text) in &written.fields {
@@ -200,7 +202,10 @@ fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
         .map(|field| field.name.as_str())
         .collect();
     let name: String = name.chars().take(40).collect();
-    format!("record type {kind} has no field {name}; available: {}", known.join(", "))
+    format!(
+        "record type {kind} has no field {name}; available: {}",
+        known.join(", ")
+    )
 }
 
 /// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.

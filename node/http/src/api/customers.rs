@@ -497,7 +497,10 @@ pub async fn rejects(
         let page = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), limit);
         let lines = page.iter().filter_map(|(_, row)| decode_row(row));
         lines
-            .map(|Reject { line, reason }| api::CustomerReject { line, reason: strowger_api::reword(&reason) })
+            .map(|Reject { line, reason }| api::CustomerReject {
+                line,
+                reason: strowger_api::reword(&reason),
+            })
             .collect()
     });
     Ok(Json(found.await?))

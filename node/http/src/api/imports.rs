@@ -45,7 +45,8 @@ pub async fn import(
     })?;
     let wanted = wanted(&headers, wish, &body)?;
     let row = context.state.read().sites.values().next().cloned();
-    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let (site, replace, dry_run) = (Arc::clone(&row.site), wanted.replace, wanted.dry_run);
     let reading = tokio::task::spawn_blocking(move || {
         merged(&site, &wanted.file, wanted.text.as_bytes(), replace)

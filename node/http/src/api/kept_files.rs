@@ -55,8 +55,7 @@ impl Lacking {
         let other = files.find(|file| !file.of.has_same_place(&self.present, new));
         let Some(file) = other else { return Ok(()) };
         let what = format!("file \"{}\" is missing", file.path);
-        let next =
-            "provide the file: the stored secret belongs to a different address or account";
+        let next = "provide the file: the stored secret belongs to a different address or account";
         Err(Fault::new(code::SITE_ATTACHMENT, what, next))
     }
 }
@@ -87,7 +86,8 @@ pub(super) async fn content(
     path: &str,
 ) -> Result<String, Refused> {
     let id = site.files.get(path).copied();
-    let id = id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" in the site configuration")))?;
+    let id =
+        id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" in the site configuration")))?;
     // Another node may have it.
     context.blobs.repair_one(&context.cluster, id).await;
     let bytes = context.blobs.store().get(id).await;

@@ -206,7 +206,8 @@ pub(super) async fn call(
         let row = state.agents.get(&(tenant.clone(), agent.clone()));
         row.and_then(|row| row.extension.clone())
     };
-    let station = station.ok_or_else(|| bad("the agent is not signed in at an extension".to_owned()))?;
+    let station =
+        station.ok_or_else(|| bad("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
     // An agent's token begins no calls at the phone of somebody else.
     let place = [("extension", station.as_str())].into_iter();

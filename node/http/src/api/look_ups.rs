@@ -35,7 +35,10 @@ pub async fn test(
 ) -> Result<Json<api::LookUpTest>, Refused> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
         let next = "for example, name=orders&key=471100";
-        return Err(Refused::bad_request("the lookup key is missing or too long", next));
+        return Err(Refused::bad_request(
+            "the lookup key is missing or too long",
+            next,
+        ));
     }
     let tenant = tenant(&context.state.read());
     let tested = match (tenant, context.gauges.look_ups()) {

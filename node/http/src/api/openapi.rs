@@ -168,13 +168,20 @@ use super::{
         health::files,
         health::metrics,
     ),
-    components(schemas(strowger_api::Event, strowger_statistics::Of, strowger_statistics::By, recordings::Format))
+    components(schemas(
+        strowger_api::Event,
+        strowger_statistics::Of,
+        strowger_statistics::By,
+        recordings::Format
+    ))
 )]
 struct Description;
 
 /// Serves the document.
 pub async fn document() -> Json<serde_json::Value> {
-    Json(complete::complete(serde_json::json!(Description::openapi())))
+    Json(complete::complete(
+        serde_json::json!(Description::openapi()),
+    ))
 }
 
 #[cfg(test)]

@@ -81,8 +81,9 @@ pub async fn import(
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<api::PhonesImported>, Refused> {
-    let body = body
-        .map_err(|error| Refused::bad_request(error.body_text(), "import fewer phones per request"))?;
+    let body = body.map_err(|error| {
+        Refused::bad_request(error.body_text(), "import fewer phones per request")
+    })?;
     let wanted = match as_csv(&headers, &body)? {
         Some(text) => api::PhoneImport {
             file: wish.file.unwrap_or_default(),
@@ -167,7 +168,8 @@ fn mac_of(text: &str) -> Result<Mac, Refused> {
 fn site(context: &NodeContext) -> Result<Arc<Site>, Refused> {
     let state = context.state.read();
     let row = state.sites.values().next();
-    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     Ok(Arc::clone(&row.site))
 }
 

@@ -107,7 +107,11 @@ pub async fn data(State(context): Shared, Query(whom): Query<Whom>) -> Result<Re
     let place = Arc::clone(&context.person_files).try_acquire_owned();
     let place = place.map_err(|_| {
         let what = "too many personal data exports are running on this node";
-        Fault::new(code::BUSY, what, "wait for them to finish, or try another node")
+        Fault::new(
+            code::BUSY,
+            what,
+            "wait for them to finish, or try another node",
+        )
     })?;
     note(&context).await?;
     let pieces = strowger_gdpr::export::begin(context, subject, place);
@@ -174,8 +178,9 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
         return found;
     }
     for name in site.copies.keys() {
-        let what =
-            format!("CRM sync {name} will re-import the customer unless you first delete them at the source");
+        let what = format!(
+            "CRM sync {name} will re-import the customer unless you first delete them at the source"
+        );
         found.push(what);
     }
     for name in site.crms.keys() {
@@ -206,10 +211,7 @@ pub async fn erase(
     let cases = reading(&context, move |rows| open_cases(rows, &tenant, &person));
     open.extend(cases.await?);
     if !wish.sure && !open.is_empty() {
-        let what = format!(
-            "this person has open items: {}",
-            open.join("; ")
-        );
+        let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
         return Err(Refused(Fault::new(code::ERASURE_OPEN, what, next)));
     }

@@ -94,7 +94,8 @@ pub async fn play(
     Body(wish): Body<api::SayWish>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let tenant = tenant(&context.state.read());
-    let tenant = tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let tenant =
+        tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let utterance = utterance(&context, &wish.text, wish.voice)?;
     // The node that calls the phone may be another one, and gets the sound as well.
     let voices = context.gauges.voices();

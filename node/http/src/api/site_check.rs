@@ -68,7 +68,10 @@ pub async fn check(
 fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     let public = site.public.as_ref()?;
     Some(api::SiteTopic {
-        title: format!("Port forwarding required on the router at {}", public.address),
+        title: format!(
+            "Port forwarding required on the router at {}",
+            public.address
+        ),
         lines: context.gauges.forwards(site),
     })
 }

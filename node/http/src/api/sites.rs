@@ -390,7 +390,8 @@ pub struct Part {
         (status = 503, body = api::ErrorBody)))]
 pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer<api::SiteVersion> {
     let row = context.state.read().sites.values().next().cloned();
-    let row = row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let mut shown = version(&row, row.version, part.file.is_none());
     if let Some(path) = part.file {
         shown.content = Some(kept_files::content(&context, &row.site, &path).await?);
@@ -460,7 +461,8 @@ pub async fn rollback(
     Body(wish): Body<Rollback>,
 ) -> Answer<api::SiteChange> {
     let tenant = tenant(&context.state.read());
-    let tenant = tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let tenant =
+        tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
     let (base, imported) = in_force(&context);
     let version = wish.version.unwrap_or(base.saturating_sub(1));
     let row = context

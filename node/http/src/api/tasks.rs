@@ -235,7 +235,10 @@ pub async fn edit(
     let (_, site) = desk(&context)?;
     if !task.state.is_open() {
         let next = "add the customer to the call list again";
-        return Err(Refused::bad_request(format!("{id} is already closed"), next));
+        return Err(Refused::bad_request(
+            format!("{id} is already closed"),
+            next,
+        ));
     }
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = match wish.due.trim() {

@@ -79,10 +79,7 @@ pub(super) async fn take(
     if portion.columns.len() > core_limits::IMPORT_COLUMNS {
         let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
         let what = format!("the file has {count} columns; the maximum is {most}");
-        return Err(Refused::bad_request(
-            what,
-            "remove unused columns",
-        ));
+        return Err(Refused::bad_request(what, "remove unused columns"));
     }
     let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
     let today = strowger_statistics::written(context.now(), &zone, "%Y-%m-%d");

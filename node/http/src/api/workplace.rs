@@ -264,7 +264,10 @@ async fn end_talk(
     if draft == Some(true) {
         if outcome.is_some() || note.is_some() || offer.is_some() || done.is_some() {
             let what = "a draft can only contain a case and a follow-up call";
-            return Err(Refused::bad_request(what, "omit the other fields, or omit `draft`"));
+            return Err(Refused::bad_request(
+                what,
+                "omit the other fields, or omit `draft`",
+            ));
         }
         let draft = TalkDraft { call, case, next };
         return keep(context, (id, tenant), draft).await;

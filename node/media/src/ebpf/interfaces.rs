@@ -51,8 +51,8 @@ impl Interfaces {
             Some((handle, UnixDatagram::bind_addr(&name.ok()?).ok()?))
         };
         let claimed = (1..=limits::KERNEL_RELAYS_MAX).find_map(claim);
-        let (handle, _claim) =
-            claimed.ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
+        let (handle, _claim) = claimed
+            .ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
         Ok(Self {
             socket: Socket::new(NETLINK_ROUTE)?,
             program,

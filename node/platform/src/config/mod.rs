@@ -264,7 +264,12 @@ fn read(
     let mut node = root.section("node")?.unwrap_or_else(|| empty("[node]"));
     let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
-        Fault::new(code::NODE_FILE_VALUE, "[node] is missing `id`", "add id = 1").at(node.place())
+        Fault::new(
+            code::NODE_FILE_VALUE,
+            "[node] is missing `id`",
+            "add id = 1",
+        )
+        .at(node.place())
     })?;
     let data = folder.join(
         node.text("data")?
@@ -473,14 +478,17 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
     }
     let Some(from) = from.filter(|from| mail_server::is_address(&from.value)) else {
         let next = "set an address such as from = \"pbx@example.com\"";
-        return wrong("[mail] requires a valid sender address".to_owned(), next, server.place);
+        return wrong(
+            "[mail] requires a valid sender address".to_owned(),
+            next,
+            server.place,
+        );
     };
     let login = match (user, file) {
         (None, None) => None,
         (Some(user), Some(_)) if !mail_server::may_have_password(&server.value) => {
             let what = "the SMTP password would be sent unencrypted".to_owned();
-            let next =
-                "use a URL such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
+            let next = "use a URL such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
             return wrong(what, next, user.place);
         }
         (Some(user), Some(file)) => match std::fs::read_to_string(folder.join(&file.value)) {

@@ -243,7 +243,10 @@ fn a_missing_file_is_named() {
 fn incomplete_archive_sections_are_refused() {
     let s3 = "access_key = 'a'\nsecret_key_file = '/dev/null'\n";
     for (keys, error) in [
-        ("after_days = 7".to_owned(), "exactly one archive destination"),
+        (
+            "after_days = 7".to_owned(),
+            "exactly one archive destination",
+        ),
         (
             "directory = 'a'\nbucket = 'b'".to_owned(),
             "exactly one archive destination",

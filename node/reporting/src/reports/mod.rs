@@ -420,11 +420,7 @@ impl Clerk<'_> {
     fn tell(&self, due: &Due, why: &str) {
         // The mail server may have written anything into it.
         let why = why.replace(char::is_control, " ");
-        let what = format!(
-            "report {} for {} failed: {why}",
-            due.name,
-            due.period()
-        );
+        let what = format!("report {} for {} failed: {why}", due.name, due.period());
         let next = "it is retried automatically; for causes, see docs/errors/SW0674.md";
         let (conditions, key) = (self.house.conditions(), due.name.as_str());
         conditions.raise(code::REPORT_UNWRITTEN, key, Severity::Warning, what, next);

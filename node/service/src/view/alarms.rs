@@ -224,14 +224,18 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
         what.push_str("; one more node failure will lose quorum");
     }
     if !left.is_empty() {
-        what.push_str(&format!("; no other node can take over {}", left.join(", ")));
+        what.push_str(&format!(
+            "; no other node can take over {}",
+            left.join(", ")
+        ));
     } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
         what.push_str("; other nodes hold all service addresses");
     }
     if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
         what = format!("{what}; last alarm: {}", last.what);
     }
-    let next = "restart its daemon and check its log for the cause. If it is running, check its network";
+    let next =
+        "restart its daemon and check its log for the cause. If it is running, check its network";
     let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
     if spare == 0 {
         finding
@@ -250,7 +254,8 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
                     "trunk {name} is full: {in_use} of {} channels",
                     spec.channels
                 );
-                let next = "further calls are rejected; raise `channels` if the carrier allows more";
+                let next =
+                    "further calls are rejected; raise `channels` if the carrier allows more";
                 found.push(Finding::new(code::TRUNK_FULL, name, what, next));
             }
             if state.trunks.get(&key).is_some_and(|row| row.is_off) {
@@ -278,7 +283,8 @@ fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
         }
         let name = &row.name;
         let what = format!("trunk {name} cannot register: {}", known.answer);
-        let next = "check the user, password and registrar in the site file, then contact the carrier";
+        let next =
+            "check the user, password and registrar in the site file, then contact the carrier";
         let finding = Finding::new(code::TRUNK_UNREGISTERED, name, what, next).since(since);
         let key = (row.tenant.clone(), name.clone());
         found.push(match state.trunk_state(&key) {
@@ -297,7 +303,9 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
         .filter(|(_, one)| one.reach == Reach::Down)
         .collect();
     let since = down.iter().map(|(_, one)| one.since).min()?;
-    let each = down.iter().map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.why())));
+    let each = down
+        .iter()
+        .map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.why())));
     let each = each.collect::<Vec<_>>().join(", ");
     let (name, next) = (
         &key.1,
@@ -387,7 +395,8 @@ const PAUSED: &str = "not ready";
 
 fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
     let longest = clock(longest);
-    let mut what = format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
+    let mut what =
+        format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
     for (count, words) in [
         (staff.ready, "ready but not eligible"),
         (staff.paused, PAUSED),

@@ -103,7 +103,10 @@ fn ways_out(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
         ));
     }
     if let Some(callback) = &treatment.callback {
-        ways.push(format!("DTMF {} requests a callback", callback.key.as_char()));
+        ways.push(format!(
+            "DTMF {} requests a callback",
+            callback.key.as_char()
+        ));
     }
     ways
 }

@@ -238,7 +238,9 @@ fn notice(
         why: why.to_owned(),
         reason: match (help, shown) {
             (Some(help), _) => Some(help.text.clone()).filter(|text| !text.is_empty()),
-            (None, AgentState::NoPhone) => Some(strowger_api::reword(&state.no_phone_reason(agent))),
+            (None, AgentState::NoPhone) => {
+                Some(strowger_api::reword(&state.no_phone_reason(agent)))
+            }
             (None, _) => reason.map(str::to_owned),
         },
         limit_ms,

@@ -193,7 +193,9 @@ impl Names<'_> {
         let caller = agent.map_or_else(|| "The PBX".to_owned(), |agent| (self.agent)(agent));
         if row.disposition == Disposition::NoAnswer && row.cause == Cause::CANCELLED {
             // The agent has hung up, the customer has called meanwhile, or somebody has cancelled it.
-            return format!("{caller} called {customer} back; the call was cancelled before it was answered.");
+            return format!(
+                "{caller} called {customer} back; the call was cancelled before it was answered."
+            );
         }
         let end = match (row.disposition, &row.queue) {
             (Disposition::Answered, _) => {
@@ -298,10 +300,7 @@ impl Names<'_> {
         let begins = left.unwrap_or_else(|| format!("{caller} called {to}; "));
         let end = match row.disposition {
             Disposition::Answered if row.talk_ms > 0 => {
-                format!(
-                    "the call was answered, talk time {}",
-                    clock(row.talk_ms)
-                )
+                format!("the call was answered, talk time {}", clock(row.talk_ms))
             }
             Disposition::SelfService => "the call ended in IVR self-service".to_owned(),
             Disposition::Answered => "the PBX answered".to_owned(),

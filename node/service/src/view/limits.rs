@@ -182,7 +182,11 @@ pub(super) fn refuses(
         ));
     }
     let told = |payer: &Payer, limit: Limit| {
-        let (name, words, key) = (name_of(payer), strowger_api::reword(limit.words()), limit.as_str());
+        let (name, words, key) = (
+            name_of(payer),
+            strowger_api::reword(limit.words()),
+            limit.as_str(),
+        );
         if limit == Limit::Numbers {
             let why = closed_because(site, number);
             return format!("{name} may not call this number: {why} (`{key}`)");

@@ -42,7 +42,8 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         let addresses = addresses.join(", ");
         let mut what = format!("{node} cannot hold {addresses}: {why}");
         if let Some(holder) = alone {
-            let then = format!("; if {holder} fails, failover is impossible and phones lose service");
+            let then =
+                format!("; if {holder} fails, failover is impossible and phones lose service");
             what.push_str(&then);
         }
         let finding = Finding::new(code::ADDRESS_BARRED, node, what, next);
@@ -53,7 +54,8 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         }
     }));
     if !state.has_room() {
-        let what = "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
+        let what =
+            "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
         let next = "free disk space; service resumes automatically";
         found.push(Finding::new(code::DISK_FULL, "the exchange", what, next));
     }
@@ -74,7 +76,10 @@ fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
 fn unserved(row: &AddressRow) -> Option<Finding> {
     let address = row.address;
     if let (Some(holder), Some(why)) = (row.holder, &row.trouble) {
-        let what = format!("{holder} is not serving {address}, and no other node can take over: {}", strowger_api::reword(&why.to_string()));
+        let what = format!(
+            "{holder} is not serving {address}, and no other node can take over: {}",
+            strowger_api::reword(&why.to_string())
+        );
         return Some(Finding::new(
             code::ADDRESS_UNHELD,
             address,
@@ -88,7 +93,9 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     let mut what = format!("no node holds service address {address}: its phones have no service");
     let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, why) in &row.barred {
-        let nodes = reasons.entry(strowger_api::reword(&why.to_string())).or_default();
+        let nodes = reasons
+            .entry(strowger_api::reword(&why.to_string()))
+            .or_default();
         nodes.push(node.to_string());
     }
     for (why, nodes) in reasons {
@@ -119,7 +126,12 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
             .filter(|row| row.holder == Some(node))
             .filter_map(|row| {
                 let trouble = row.trouble.as_ref()?;
-                Some(format!("{}: {}; {}", row.address, strowger_api::reword(&trouble.to_string()), trouble.next()))
+                Some(format!(
+                    "{}: {}; {}",
+                    row.address,
+                    strowger_api::reword(&trouble.to_string()),
+                    trouble.next()
+                ))
             }),
     );
     if rows().any(|row| row.holder == Some(node)) {

@@ -226,8 +226,9 @@ fn service_addresses(state: &State, reach: &Reach<'_>) -> Vec<api::ServiceAddres
         let calls = state.calls.values();
         let calls = calls.filter(|call| call.address == row.address);
         let barred = row.barred.iter();
-        let mut refused_by: Vec<String> =
-            barred.map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string()))).collect();
+        let mut refused_by: Vec<String> = barred
+            .map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string())))
+            .collect();
         let mut holder = row.holder.map(|node| node.to_string());
         if let Some(why) = reach.unserved(state, row) {
             refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));

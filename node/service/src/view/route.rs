@@ -540,7 +540,10 @@ trunks = ["telco", "reserve"]
             ),
             ("4002", "after 60 s the call is routed to queue:main"),
             ("4002", "on DTMF 0 the call is routed to extension:1002"),
-            ("600", "no member is reachable: the call is routed to queue:main"),
+            (
+                "600",
+                "no member is reachable: the call is routed to queue:main",
+            ),
         ] {
             let found = test("1001", to, MONDAY);
             assert_eq!(found.refused, None, "{to}");
@@ -570,10 +573,7 @@ trunks = ["telco", "reserve"]
         }
         let found = test("+491701234567@nosuch", "4008", MONDAY);
         let why = found.refused.expect("refused");
-        assert_eq!(
-            why,
-            "unknown trunk nosuch; available: reserve, telco"
-        );
+        assert_eq!(why, "unknown trunk nosuch; available: reserve, telco");
         for from in ["+4930555001", "030555001", "1021@telco", "anonymous"] {
             let found = test(from, "4008", MONDAY);
             assert_eq!(found.leads_to, "queue:main", "{from}");

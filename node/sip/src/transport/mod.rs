@@ -368,10 +368,7 @@ impl Transport {
         let is_asked = |peer: SocketAddr| self.guard.is_peer(peer.ip()) && has_to_prove(peer);
         let closed = self.tcp.ask_anew(is_asked);
         if closed > 0 {
-            tracing::debug!(
-                closed,
-                "closed connections so that peers re-authenticate"
-            );
+            tracing::debug!(closed, "closed connections so that peers re-authenticate");
         }
     }
 

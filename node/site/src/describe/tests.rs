@@ -157,7 +157,9 @@ steps = [
     let report = report(&site.expect("valid").site);
     assert_eq!(
         topic(&report, "IVR menus"),
-        ["main: plays hello.wav; 1 routes to queue main, 9 repeats the prompt; on no input hangs up"]
+        [
+            "main: plays hello.wav; 1 routes to queue main, 9 repeats the prompt; on no input hangs up"
+        ]
     );
     assert_eq!(
         topic(&report, "IVR flows"),
@@ -167,7 +169,10 @@ steps = [
         ]
     );
     let missing = report.missing.join("\n");
-    assert!(missing.contains("nothing routes to flow order"), "{missing}");
+    assert!(
+        missing.contains("nothing routes to flow order"),
+        "{missing}"
+    );
     assert!(!missing.contains("routes to menu main"), "{missing}");
 }
 

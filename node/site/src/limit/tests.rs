@@ -312,14 +312,14 @@ fn a_changed_price_is_told_with_its_numbers() {
 fn mistakes_about_limits_are_told() {
     for (tenant, extension, more, words) in [
         ("currency = \"euro\"", "", "", "not a currency"),
-        ("", "cost_per_day = \"1,50\"", "", "use a value such as \"20.00\""),
-        ("", "cost_per_day = \"1.0000001\"", "", "a valid amount"),
         (
             "",
-            "countries = [\"Austria\"]",
+            "cost_per_day = \"1,50\"",
             "",
-            "a known country",
+            "use a value such as \"20.00\"",
         ),
+        ("", "cost_per_day = \"1.0000001\"", "", "a valid amount"),
+        ("", "countries = [\"Austria\"]", "", "a known country"),
         ("", "hours_out = \"office\"", "", "unknown hours `office`"),
         ("", "client = \"acme\"", "", "unknown client `acme`"),
         (

@@ -68,7 +68,8 @@ pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
         there.is_some_and(|there| there.contact.is_some())
     };
     if let Some(fixed) = spec.extensions.iter().find(is_fixed) {
-        let what = format!("extension {fixed} is a static device and does not accept registrations");
+        let what =
+            format!("extension {fixed} is a static device and does not accept registrations");
         let next = "use another extension, or remove its `contact` from the site file";
         return Err((what, next.to_owned()));
     }
@@ -252,7 +253,11 @@ mod tests {
         let good = "001565abcdef,1001,yealink-t4x";
         for (rows, line, why) in [
             ("", 1, "missing column mac"),
-            ("mac,extension,model,colour\n", 1, "unknown column \"colour\""),
+            (
+                "mac,extension,model,colour\n",
+                1,
+                "unknown column \"colour\"",
+            ),
             ("mac,extension\n", 1, "missing column model"),
             (
                 "001565abcde,1001,yealink-t4x\n",

@@ -162,25 +162,20 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
         11,
         "not a voicemail box or queue",
     ),
-    (
-        "2 = \"extension",
-        "20 = \"extension",
-        4,
-        "not a DTMF digit",
-    ),
-    (
-        "= \"hang_up\"\n",
-        "= \"repeat\"\n",
-        7,
-        "would loop forever",
-    ),
+    ("2 = \"extension", "20 = \"extension", 4, "not a DTMF digit"),
+    ("= \"hang_up\"\n", "= \"repeat\"\n", 7, "would loop forever"),
     (
         "= \"hang_up\"\n",
         "= \"menu:main\"\n",
         1,
         "menu:main → menu:main",
     ),
-    ("= \"hang_up\"\n", "= \"queue:main\"\n", 1, "routing loop on no input"),
+    (
+        "= \"hang_up\"\n",
+        "= \"queue:main\"\n",
+        1,
+        "routing loop on no input",
+    ),
     (
         "  {go = \"menu:main\"},\n",
         "",
@@ -194,7 +189,12 @@ const MISTAKES: &[(&str, &str, u32, &str)] = &[
         "unreachable step",
     ),
     ("{play = \"hello.wav\"}", "{}", 11, "has no action"),
-    ("digits = \"6-10\", ", "", 12, "requires `digits` and `into`"),
+    (
+        "digits = \"6-10\", ",
+        "",
+        12,
+        "requires `digits` and `into`",
+    ),
     ("\"6-10\"", "\"10-6\"", 12, "not a valid digit count"),
     ("\"6-10\"", "\"1-99\"", 12, "not a valid digit count"),
     ("is = \"4711\", ", "", 14, "only be compared with `is`"),
@@ -302,11 +302,7 @@ fn mistakes_in_texts_are_told() {
         ("Order order}.", "", "unmatched brace"),
         ("Order {}.", "", "is not a valid name"),
         ("...", "", "contains no words"),
-        (
-            "Tilaus {order:date}.",
-            "voice = \"fi\"",
-            "has no prompts",
-        ),
+        ("Tilaus {order:date}.", "voice = \"fi\"", "has no prompts"),
         ("Hello.", "voice = \"-x\"", "is not a valid TTS voice"),
     ] {
         let told = saying(text, voice).map(|_| ()).expect_err(text).to_string();
@@ -337,7 +333,10 @@ fn a_text_can_stand_where_a_sound_file_can() {
     assert!(read.blobs.contains_key(&greeting));
     let refused = site(&number.replace("Welcome", "{order}")).map(|_| ());
     let told = refused.expect_err("nobody has typed it").to_string();
-    assert!(told.contains("only allowed in IVR menu and flow prompts"), "{told}");
+    assert!(
+        told.contains("only allowed in IVR menu and flow prompts"),
+        "{told}"
+    );
 }
 
 #[test]

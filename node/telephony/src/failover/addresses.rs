@@ -387,7 +387,8 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
     for port in taken {
         let since = *known.entry(port).or_insert_with(Instant::now);
         if since.elapsed() >= PATIENCE {
-            let what = format!("{port} is already in use: phones and browsers cannot connect to it");
+            let what =
+                format!("{port} is already in use: phones and browsers cannot connect to it");
             let next = "stop the process using it, or set another port in node.toml";
             let severity = Severity::Warning;
             let conditions = &shared.conditions;

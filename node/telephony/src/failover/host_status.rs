@@ -45,7 +45,9 @@ fn tell(shared: &Shared, disk: Disk) {
     let free = shared.disk.free().unwrap_or_default();
     let free_mb = free >> 20;
     if disk == Disk::Full {
-        let what = format!("the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes");
+        let what = format!(
+            "the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes"
+        );
         let next = "free up disk space; the node resumes automatically";
         conditions.raise(code::DISK_FULL, "disk", Severity::Critical, what, next);
     } else {

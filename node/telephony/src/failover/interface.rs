@@ -363,7 +363,9 @@ impl Interfaces {
         match removed {
             Ok(()) => info!(%address, "service address removed from interface"),
             // The address disappears by itself when its lifetime ends.
-            Err(error) => debug!(%address, %error, "cannot remove service address; it expires shortly"),
+            Err(error) => {
+                debug!(%address, %error, "cannot remove service address; it expires shortly")
+            }
         }
     }
 
@@ -500,8 +502,7 @@ pub fn unreachable(address: IpAddr) -> Option<LiftError> {
 
 /// The interface that reaches the network of `address`.
 fn nic_of(address: IpAddr) -> Result<Nic, LiftError> {
-    let all = getifaddrs()
-        .map_err(|error| LiftError::of("listing interfaces", &error.into()))?;
+    let all = getifaddrs().map_err(|error| LiftError::of("listing interfaces", &error.into()))?;
     let all: Vec<_> = all.collect();
     let reaches = |interface: &&InterfaceAddress| {
         let network = network_of(interface);

@@ -263,7 +263,10 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
     let (calls, talks) = (count, legs.len() / 2);
     let took_ms = began.elapsed().as_secs_f64() * 1_000.0;
-    info!(calls, talks, foreseen, took_ms, "calls failed over to this node");
+    info!(
+        calls,
+        talks, foreseen, took_ms, "calls failed over to this node"
+    );
     tokio::spawn(async move {
         let node = NodeLegs::new(shared);
         while !legs.is_empty() {

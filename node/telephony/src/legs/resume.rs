@@ -373,9 +373,7 @@ impl NodeLegs {
         (ours, theirs): &Descriptions,
         patient: bool,
     ) -> Result<Session, Unresumed> {
-        let ours = ours
-            .as_deref()
-            .ok_or_else(|| unusable("no local SDP"))?;
+        let ours = ours.as_deref().ok_or_else(|| unusable("no local SDP"))?;
         let role = match signalling {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,

@@ -140,9 +140,8 @@ fn tell(conditions: &Conditions, extension: &Extension, ended: &mut Ended) {
     let what = format!(
         "the registration of {extension} at {phone} was removed by {by}, but the phone is still reachable"
     );
-    let next = format!(
-        "if {extension} has no phone at {by}, its password is compromised: change it"
-    );
+    let next =
+        format!("if {extension} has no phone at {by}, its password is compromised: change it");
     let severity = Severity::Warning;
     conditions.raise(
         code::PHONE_PUSHED_OUT,

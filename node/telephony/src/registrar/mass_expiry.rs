@@ -88,7 +88,8 @@ impl PhonesGone {
             return conditions.clear(code::PHONES_GONE, KEY);
         }
         let (severity, what) = if here == 0 {
-            let what = format!("all {gone} extensions lost their registrations: none can make calls");
+            let what =
+                format!("all {gone} extensions lost their registrations: none can make calls");
             (Severity::Critical, what)
         } else {
             let all = gone + here;
@@ -125,7 +126,8 @@ fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize)
     } else {
         Severity::Warning
     };
-    let next = "point the phones at a current service address, or restore theirs in `service_addresses`";
+    let next =
+        "point the phones at a current service address, or restore theirs in `service_addresses`";
     conditions.raise(code::PHONES_STRANDED, KEY, severity, what, next);
 }
 

@@ -291,7 +291,10 @@ mod tests {
             unknown.tried(&conditions, at("10.0.0.9:5060"), Some(&name));
         }
         let what = told(&conditions).expect("it is nearby");
-        assert!(what.starts_with("4 phones are trying to register"), "{what}");
+        assert!(
+            what.starts_with("4 phones are trying to register"),
+            "{what}"
+        );
         assert!(what.ends_with(", …") && what.len() < 256, "{what}");
     }
 

@@ -205,12 +205,7 @@ impl DnsCache {
         if known.get(host) != Some(&servers) {
             let (addresses, protocol) = (servers.in_turn(0), servers.protocol);
             let name = &host.name;
-            info!(
-                name,
-                ?addresses,
-                ?protocol,
-                "trunk host resolved"
-            );
+            info!(name, ?addresses, ?protocol, "trunk host resolved");
             known.insert(host.clone(), servers);
             self.changed.send_replace(());
         }

@@ -102,7 +102,8 @@ impl Rejections {
             "calls from {source} are being rejected: an address that matches no trunk is limited \
              to {most} concurrent calls"
         );
-        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
+        let next =
+            "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         conditions.raise(code::CALLER_UNNAMED, "", Severity::Warning, what, next);
     }
 

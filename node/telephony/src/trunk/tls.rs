@@ -97,7 +97,9 @@ pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
         let (roots, known) = trusted(own.as_deref());
         let authorities = names_in(&known);
         TlsClient::new(name.clone(), &hosts, roots, known)
-            .inspect_err(|why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"))
+            .inspect_err(
+                |why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"),
+            )
             .ok()
             .map(|client| client.asked_for(authorities))
     });

@@ -92,7 +92,8 @@ impl NoAccount {
             "{calls} calls to your DIDs were rejected with 401, most recently to {number} from \
              {source}, which matches no trunk"
         );
-        let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
+        let next =
+            "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         let severity = Severity::Warning;
         conditions.raise(code::CALLER_NO_ACCOUNT, "", severity, what, next);
     }

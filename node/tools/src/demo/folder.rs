@@ -262,10 +262,7 @@ fn refuse_strangers(root: &Path) -> Result<(), Fault> {
     };
     let entry = entry.map_err(|error| trouble(root, &error))?;
     let name = entry.file_name();
-    let what = format!(
-        "not a demo directory: it contains {}",
-        name.display()
-    );
+    let what = format!("not a demo directory: it contains {}", name.display());
     let next = "specify an empty or new directory with --dir";
     Err(Fault::new(code::DEMO_FOLDER, what, next).at(root.display().to_string()))
 }

@@ -106,7 +106,11 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
     let state = state.or_else(|| Some(home?.join(".local/state")));
     let Some(state) = state else {
         let what = "this user has no home directory";
-        return Err(Fault::new(code::USAGE, what, "specify a directory with --dir"));
+        return Err(Fault::new(
+            code::USAGE,
+            what,
+            "specify a directory with --dir",
+        ));
     };
     Ok(state.join("strowger/demo"))
 }
@@ -222,7 +226,11 @@ impl Stop {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 let what = format!("cannot install signal handlers: {error}");
-                Fault::new(code::START, what, "fix the operating system error and retry")
+                Fault::new(
+                    code::START,
+                    what,
+                    "fix the operating system error and retry",
+                )
             })
         };
         let signals = [

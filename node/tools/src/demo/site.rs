@@ -176,11 +176,7 @@ impl DemoSite {
     fn refusal(&self, error: AskError) -> Fault {
         let fault = match error {
             AskError::Refused(_, problem) => refused(&problem),
-            error => Fault::new(
-                code::DEMO_SITE,
-                error.to_string(),
-                "check the nodes' logs",
-            ),
+            error => Fault::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs"),
         };
         at_unless_placed(fault, &self.file)
     }

@@ -130,7 +130,8 @@ fn clock() -> Check {
             Check::new(NAME, Outcome::Warning, detail)
         }
         None => {
-            let detail = "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
+            let detail =
+                "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
             Check::new(NAME, Outcome::Warning, detail)
         }
     }
@@ -199,7 +200,11 @@ fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Chec
 fn files(unit: Option<&str>) -> Check {
     const NAME: &str = "open files";
     if let Some(limit) = unit.and_then(|unit| setting(unit, "LimitNOFILE")) {
-        return Check::new(NAME, Outcome::Fine, format!("the service's limit is {limit}"));
+        return Check::new(
+            NAME,
+            Outcome::Fine,
+            format!("the service's limit is {limit}"),
+        );
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
     if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::FEW) {

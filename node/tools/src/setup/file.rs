@@ -40,7 +40,8 @@ impl NodeFile {
         let path = &options.config;
         if path.exists() {
             if options.address.is_some() || options.data.is_some() {
-                let what = "the node file already exists; --address and --data apply only to a new one";
+                let what =
+                    "the node file already exists; --address and --data apply only to a new one";
                 let next = "edit [listen] address and [node] data in the file";
                 return Err(Fault::new(code::USAGE, what, next).at(path.display().to_string()));
             }
@@ -137,7 +138,11 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, Fault> {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         if files.any(|file| file.file_name() != "lost+found") {
             let next = "specify an empty or new directory";
-            let fault = Fault::new(code::DATA_FOLDER, "the data directory contains unrelated files", next);
+            let fault = Fault::new(
+                code::DATA_FOLDER,
+                "the data directory contains unrelated files",
+                next,
+            );
             return Err(fault.at(folder.display().to_string()));
         }
     }
@@ -200,7 +205,8 @@ fn own_address() -> Result<IpAddr, Fault> {
         [only] => Ok(only),
         [] => {
             let what = "this host has no non-loopback IPv4 address";
-            let next = "assign one, or specify an address with --address; 127.0.0.1 works for testing";
+            let next =
+                "assign one, or specify an address with --address; 127.0.0.1 works for testing";
             Err(Fault::new(code::USAGE, what, next))
         }
         [first, ..] if io::stdin().is_terminal() => ask(&list, usual_address().unwrap_or(first)),

@@ -167,7 +167,9 @@ impl Interface {
             flags.filter(|flag| !["-h", "--help"].contains(flag)),
         );
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        let verbs = listed.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+        let verbs = listed
+            .take_while(|line| !line.is_empty())
+            .filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
         for verb in verbs.filter(|verb| !["", "help"].contains(verb)) {
             self.add_command(&format!("{command} {verb}"));
         }
@@ -175,8 +177,8 @@ impl Interface {
 
     /// The keys that `strowger site explain` knows, which are generated from the site parser's tables.
     fn add_site_keys(&mut self) {
-        for line in manual::page("site.md").lines() {
-            let heading = ["## `", "A step of `", "A price of `"]
+        for line in manual::page("reference/site-file.md").lines() {
+            let heading = ["## `", "Each entry in `"]
                 .iter()
                 .find_map(|start| line.strip_prefix(start));
             let Some((section, _)) = heading.and_then(|rest| rest.split_once('`')) else {

@@ -112,11 +112,7 @@ impl<'n> Check<'n> {
             Value::YesNo(_) => Some(Type::YesNo),
             Value::Number(_) => Some(Type::Number),
             Value::Text(text) if text.is_empty() => {
-                self.fault(
-                    at,
-                    "an empty string never matches",
-                    "use `is missing`",
-                );
+                self.fault(at, "an empty string never matches", "use `is missing`");
                 None
             }
             Value::Text(_) => Some(Type::Text),
@@ -239,7 +235,11 @@ impl<'n> Check<'n> {
                             short(part),
                             noun(&is)
                         );
-                        self.fault(part.at, what, "use a string, or compare with `==`, `<` or `>`");
+                        self.fault(
+                            part.at,
+                            what,
+                            "use a string, or compare with `==`, `<` or `>`",
+                        );
                     }
                 }
             }
@@ -318,11 +318,13 @@ impl<'n> Check<'n> {
                     (Type::Date, Type::Number) if matches!(part.expr, Expr::Known(_)) => {
                         format!("add a unit: `{} days`", short(part))
                     }
-                    _ => String::from(
-                        "use numbers, or a date and a duration such as `30 days`",
-                    ),
+                    _ => String::from("use numbers, or a date and a duration such as `30 days`"),
                 };
-                let what = format!("cannot apply `{sign}` to {} and {}", noun(&left), noun(&right));
+                let what = format!(
+                    "cannot apply `{sign}` to {} and {}",
+                    noun(&left),
+                    noun(&right)
+                );
                 self.fault(part.at, what, next);
             }
         }
@@ -372,7 +374,10 @@ impl<'n> Check<'n> {
             let known = kinds.iter().map(String::as_str);
             let next = match nearest(kind, known.clone()) {
                 Some(near) => format!("did you mean `{near}`?"),
-                None => format!("available record types: {}", known.collect::<Vec<_>>().join(", ")),
+                None => format!(
+                    "available record types: {}",
+                    known.collect::<Vec<_>>().join(", ")
+                ),
             };
             self.fault(at, format!("unknown record type `{kind}`"), next);
             return None;
@@ -394,11 +399,7 @@ impl<'n> Check<'n> {
                 "`{kind}.{field}` is {}, but `sum` requires a number",
                 noun(other)
             );
-            self.fault(
-                at,
-                what,
-                format!("use `count({kind})`, or a numeric field"),
-            );
+            self.fault(at, what, format!("use `count({kind})`, or a numeric field"));
             return None;
         }
         is

@@ -206,11 +206,7 @@ impl Letters<'_> {
         let inside = self.rest.get(1..).unwrap_or_default();
         let Some(length) = inside.iter().position(ends) else {
             let next = format!("add the closing {quote}");
-            return Err(Fault::new(
-                self.at,
-                "unterminated string",
-                next,
-            ));
+            return Err(Fault::new(self.at, "unterminated string", next));
         };
         let text: String = inside.iter().take(length).collect();
         self.pass(length + 2);
@@ -238,7 +234,11 @@ impl Letters<'_> {
             return Ok(None);
         };
         let next = "write dates as 2026-12-24, and put spaces around operators";
-        Err(Fault::new(self.at, format!("`{day}` looks like a date"), next))
+        Err(Fault::new(
+            self.at,
+            format!("`{day}` looks like a date"),
+            next,
+        ))
     }
 
     /// Something like `24.12.2026` or `12/24/26`, which would be read as numbers.
@@ -297,7 +297,11 @@ impl Letters<'_> {
 fn misread(at: usize, whole: &str, decimals: &str) -> Option<Fault> {
     if whole.len() > 1 && whole.starts_with('0') {
         let next = format!("quote postal codes and phone numbers: \"{whole}\"");
-        return Some(Fault::new(at, format!("`{whole}` has a leading zero"), next));
+        return Some(Fault::new(
+            at,
+            format!("`{whole}` has a leading zero"),
+            next,
+        ));
     }
     // Half of the world writes 1.000 for a thousand.
     let is_unclear = whole != "0" && decimals.len() == 3 && decimals.ends_with('0');

@@ -1,5 +1,5 @@
 //! Formulas: conditions and values that a company writes in its site, such as
-//! `tier == "gold" and days_since(last_purchase) > 365`. `docs/formulas.md` describes them.
+//! `tier == "gold" and days_since(last_purchase) > 365`. `docs/reference/formulas.md` describes them.
 //!
 //! | file | purpose |
 //! |---|---|

@@ -62,7 +62,11 @@ const SLIPS: [(&str, &str); 13] = [
 pub(super) fn parse(text: &str) -> Result<Parsed, Fault> {
     if text.len() > limits::FORMULA_BYTES {
         let what = format!("the formula is longer than {} bytes", limits::FORMULA_BYTES);
-        return Err(Fault::new(0, what, "shorten it, or split it into two formulas"));
+        return Err(Fault::new(
+            0,
+            what,
+            "shorten it, or split it into two formulas",
+        ));
     }
     let words = words(text)?;
     if words.is_empty() {
@@ -107,11 +111,7 @@ fn left_over(found: &Found) -> Fault {
             "add an operator before it, such as `==` or `>`"
         }
     };
-    Fault::new(
-        found.at,
-        format!("unexpected `{}`", cut(&found.text)),
-        next,
-    )
+    Fault::new(found.at, format!("unexpected `{}`", cut(&found.text)), next)
 }
 
 struct Parser<'w> {
@@ -426,11 +426,7 @@ impl Parser<'_> {
             "if" => return self.choice(at),
             "missing" => {
                 let next = "use `tier is missing` or `tier is not missing`";
-                return Err(Fault::new(
-                    at,
-                    "cannot compare with `missing`",
-                    next,
-                ));
+                return Err(Fault::new(at, "cannot compare with `missing`", next));
             }
             "not" => {
                 let next = "put it before the whole comparison: `not tier == \"gold\"`";
@@ -486,11 +482,7 @@ impl Parser<'_> {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("use one of {}", known.collect::<Vec<_>>().join(", ")),
             };
-            return Err(Fault::new(
-                at,
-                format!("unknown function `{name}`"),
-                next,
-            ));
+            return Err(Fault::new(at, format!("unknown function `{name}`"), next));
         };
         let given = self.list(")")?;
         if given.len() > function.most() {
@@ -521,7 +513,11 @@ impl Parser<'_> {
             (Fold::Count, _) => {
                 let next =
                     format!("use `count({kind})` or `count({kind}, {field} is not missing)`");
-                return Err(Fault::new(at, "`count` takes a record type, not a field", next));
+                return Err(Fault::new(
+                    at,
+                    "`count` takes a record type, not a field",
+                    next,
+                ));
             }
             (Fold::Sum | Fold::First | Fold::Last, "") => {
                 let what = format!("`{name}` requires a record field");
@@ -538,8 +534,7 @@ impl Parser<'_> {
         } else if self.ahead.is_empty() || self.next_is_sign(")") {
             None
         } else {
-            let next =
-                format!("use `{name}({named}, CONDITION)`");
+            let next = format!("use `{name}({named}, CONDITION)`");
             return Err(Fault::new(
                 self.at(),
                 "expected a comma before the record filter",

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::operations::event_types;
 use crate::acd::abandoned::UnreachedRow;
 use crate::acd::agent::AgentRow;
 use crate::acd::callback::CallbackRow;
@@ -39,6 +38,7 @@ use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
 use crate::operations::dead_letter::DeadLetterRow;
 use crate::operations::event::{EventRow, Value, event_position};
+use crate::operations::event_types;
 use crate::operations::progress::ProgressRow;
 use crate::operations::removed::RemovedRow;
 use crate::outbound::campaign::CampaignRow;
@@ -363,7 +363,10 @@ impl State {
                 .map(|(name, value)| (name.to_owned(), value))
                 .collect(),
         };
-        debug_assert!(event_types::describes(&event), "update EVENT_TYPES: {event:?}");
+        debug_assert!(
+            event_types::describes(&event),
+            "update EVENT_TYPES: {event:?}"
+        );
         self.batch.events.push(event);
     }
 

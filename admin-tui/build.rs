@@ -1,0 +1,15 @@
+//! Embeds the pages of `docs/errors` for `strowger explain`.
+
+use std::path::Path;
+use std::{env, fs, io};
+
+const PAGES: &str = "../docs/errors";
+
+fn main() -> io::Result<()> {
+    println!("cargo::rerun-if-changed={PAGES}");
+    let pages = fs::read_dir(PAGES)?.map(|entry| fs::read_to_string(entry?.path()));
+    let mut pages = pages.collect::<io::Result<Vec<String>>>()?;
+    pages.sort();
+    let directory = env::var_os("OUT_DIR").expect("cargo sets it");
+    fs::write(Path::new(&directory).join("errors.txt"), pages.join("\0"))
+}

@@ -1,0 +1,68 @@
+//! Groups the commands of `strowger --help` by task.
+
+use std::fmt::Write as _;
+
+use clap::CommandFactory;
+
+use super::args::Args;
+
+const GROUPS: [(&str, &str); 8] = [
+    ("Getting started", "login console site"),
+    (
+        "PBX",
+        "call extension phone registration trunk route voicemail",
+    ),
+    ("IVR", "ivr hours lookup say"),
+    ("Contact centre", "queue agent callback why recording faq"),
+    (
+        "CRM and outbound",
+        "customer record case segment campaign task dnc",
+    ),
+    ("Reporting", "stats cdr report statement"),
+    ("Security", "token audit ban limit"),
+    (
+        "Operations",
+        "cluster node doctor alarm explain actor events dead-letter",
+    ),
+];
+
+/// The argument parser. Shell completion and the man page read the block from `Commands:` to the next blank line.
+pub fn command() -> clap::Command {
+    let command = Args::command();
+    let mut list = String::new();
+    for (title, names) in GROUPS {
+        let _ = writeln!(list, " {title}:");
+        for verb in names
+            .split(' ')
+            .filter_map(|name| command.find_subcommand(name))
+        {
+            let _ = writeln!(
+                list,
+                "  {:<14}{}",
+                verb.get_name(),
+                verb.get_about().cloned().unwrap_or_default()
+            );
+        }
+    }
+    command.help_template(format!(
+        "{{about}}\n\nUsage: {{usage}}\n\nCommands:\n{list}\nOptions:\n{{options}}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_listed_once() {
+        let help = command().render_help().to_string();
+        for verb in command().get_subcommands() {
+            let name = verb.get_name();
+            assert_eq!(
+                help.matches(&format!("\n  {name} ")).count(),
+                1,
+                "add {name} to GROUPS"
+            );
+        }
+    }
+}
