@@ -302,7 +302,7 @@ async fn health_tells_that_signalling_hangs() {
         bench.context.sign_of_life.note(last);
         for path in ["/health/live", "/health/ready"] {
             let (found, _, text) = bench.ask_as(None, "GET", path, None).await;
-            let told = text.contains("signalling and calls have hung");
+            let told = text.contains("signalling and call processing have been stalled");
             assert_eq!((found, told), (status, age_s > 0), "{path}: {text}");
         }
         // `strowger doctor` looks there.
@@ -418,9 +418,9 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
     );
     for (path, next) in [
         ("/v1/queues/mian", "did you mean main?"),
-        ("/v1/agents/a2", "there are a1"),
-        ("/v1/extensions/1021", "there are 1001-1003"),
-        ("/v1/trunks/telco", "there are none"),
+        ("/v1/agents/a2", "available: a1"),
+        ("/v1/extensions/1021", "available: 1001-1003"),
+        ("/v1/trunks/telco", "none exist"),
     ] {
         let (status, answer, _) = bench.ask("GET", path, None).await;
         assert_eq!((status, text_at(&answer, "/error/next")), (404, next));

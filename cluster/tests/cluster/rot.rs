@@ -60,5 +60,5 @@ fn a_flipped_bit_in_the_log_is_named_at_start() {
     let config = common::config(node.dir.path(), node.address);
     let opened = strowger_cluster::Cluster::open(config, common::Counter::default());
     let error = opened.err().expect("refused").to_string();
-    assert!(error.contains("does not match its checksum"), "{error}");
+    assert!(error.contains("checksum mismatch for key"), "{error}");
 }

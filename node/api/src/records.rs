@@ -252,8 +252,18 @@ mod tests {
     #[test]
     fn purchase_of_nobody_or_of_tomorrow_is_doubted() {
         for (kind, customer, date, words) in [
-            ("purchase", None, "2026-11-22", Some("no customer")),
-            ("purchase", Some("C1"), "2026-11-23", Some("still to come")),
+            (
+                "purchase",
+                None,
+                "2026-11-22",
+                Some("not linked to a customer"),
+            ),
+            (
+                "purchase",
+                Some("C1"),
+                "2026-11-23",
+                Some("has a future date"),
+            ),
             ("purchase", Some("C1"), "2026-11-22", None),
             ("product", None, "2026-11-23", None),
         ] {

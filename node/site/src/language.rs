@@ -361,7 +361,7 @@ steps = [
             ),
             (
                 vec![("rules", "%number"), ("words", WORDS)],
-                "french/rules:1: a colon is missing",
+                "french/rules:1: expected a colon",
             ),
             (
                 vec![
@@ -369,11 +369,11 @@ steps = [
                     ("words", WORDS),
                     ("said", "number 2 = trois"),
                 ],
-                "french/said:1: 2 is \"deux\" by the rules",
+                "french/said:1: the rules render 2 as \"deux\"",
             ),
             (
                 vec![("rules", RULES), ("words", WORDS)],
-                "french/rules:1: there are no rules `%time`",
+                "french/rules:1: unknown rule set `%time`",
             ),
         ] {
             let told = saying("fr", text, &files).map(|_| ()).expect_err(words);

@@ -323,14 +323,14 @@ mod tests {
             ("", "neither a lookup nor write-back"),
             ("card = \"poeple\"", "did you mean `people`"),
             ("card = \"here\"", "the built-in CRM"),
-            ("card = \"people\"", "no column is named id"),
+            ("card = \"people\"", "missing id column"),
             (
                 "card = \"people\"\nfields = {id = \"numbr\"}",
                 "did you mean `number`",
             ),
             (
                 "card = \"people\"\nfields = {id = \"number\", ID = \"level\"}",
-                "there twice",
+                "duplicate column",
             ),
             (
                 "calls = \"https://crm.example/calls\"",

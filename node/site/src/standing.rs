@@ -417,13 +417,13 @@ mod tests {
             (
                 format!("{segment}when = 'teir == \"vip\"'"),
                 14,
-                "`when`, character 1: there is no field `teir`; did you mean `tier`?",
+                "`when`, character 1: unknown field `teir`; did you mean `tier`?",
             ),
             (format!("{segment}when = '(worth > 3'"), 14, "character 11"),
             (
                 format!("{segment}when = 'worth'"),
                 14,
-                "a condition is needed",
+                "expected a condition",
             ),
             (format!("{segment}top_percent = 20"), 14, "requires `by`"),
             (
@@ -455,7 +455,7 @@ mod tests {
             (
                 format!("{value}name = \"b\"\nformula = 'worth * 2'"),
                 15,
-                "no field `worth`",
+                "unknown field `worth`",
             ),
             (
                 format!("{value}name = \"b\"\nformula = 'today - last_purchase'"),

@@ -266,7 +266,7 @@ mod tests {
                     rules: "%number",
                     ..right
                 },
-                "rules:1: a colon is missing",
+                "rules:1: expected a colon",
             ),
             (
                 Folder {

@@ -411,7 +411,10 @@ async fn a_record_is_shown_to_those_concerned() {
     let call = bench.call().await;
     let path = format!("/v1/cdrs/{call}");
     let (status, _, text) = bench.ask("GET", &path, None).await;
-    assert!(status == 404 && text.contains("the call goes on"), "{text}");
+    assert!(
+        status == 404 && text.contains("the call is in progress"),
+        "{text}"
+    );
     bench.caller_leaves(call).await;
 
     let (status, record, text) = bench.ask_as(Some(&reader), "GET", &path, None).await;
@@ -444,9 +447,9 @@ async fn agents_take_back_only_callers_whom_they_hold() {
     let first = vec![answered(caller), dials(caller, "*2")];
     let second = vec![dials(caller, ""), dials(agent, "*2")];
     for (seen, why) in [
-        (first, "another party asks"),
+        (first, "another party started the consult"),
         // The number is still being dialled.
-        (second, "nobody is being asked"),
+        (second, "no consult is in progress"),
     ] {
         bench.observe(call, seen).await;
         let (status, _, text) = bench

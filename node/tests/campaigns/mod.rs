@@ -180,7 +180,10 @@ async fn a_customer_is_listed_called_and_says_no() {
     assert_eq!(tried["callable"], json!(0), "{tried}");
     let wish = json!({"campaign": "heat-pump-check", "customer": "C1"});
     let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&wish)).await;
-    assert!(status == 409 && text.contains("does not want"), "{text}");
+    assert!(
+        status == 409 && text.contains("is on the do-not-call list"),
+        "{text}"
+    );
     call_for_case(&bench, &own).await;
     make_tomorrow_now(&bench).await;
     bench.context.stop.cancel();

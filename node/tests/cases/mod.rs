@@ -101,15 +101,23 @@ async fn mistakes_about_a_case_are_told_and_change_nothing() {
     let (bench, _) = talking().await;
     let own = bench.token(json!({"role": "agent", "agent": "a1"})).await;
     for (wish, wanted, told) in [
-        (json!({}), 400, "kind is missing"),
+        (json!({}), 400, "missing case type"),
         (json!({"kind": "complant"}), 400, "complaint"),
-        (json!({"kind": "repair", "due": "soon"}), 400, "is no time"),
+        (
+            json!({"kind": "repair", "due": "soon"}),
+            400,
+            "invalid time",
+        ),
         (
             json!({"kind": "repair", "due": "2001-01-01"}),
             409,
-            "over already",
+            "is in the past",
         ),
-        (json!({"kind": "repair", "owner": "zoe"}), 400, "no owner"),
+        (
+            json!({"kind": "repair", "owner": "zoe"}),
+            400,
+            "invalid owner",
+        ),
         (
             json!({"kind": "repair", "fields": {"colour": "red"}}),
             400,

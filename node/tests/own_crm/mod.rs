@@ -176,7 +176,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
         all.find(|one| one.code == "SW0665").map(|one| one.what)
     };
     let told = alarm().expect("it is late");
-    assert!(told.starts_with("2 calls wait"), "{told}");
+    assert!(told.starts_with("2 calls are waiting"), "{told}");
     let waiting = bench.get("/v1/unwritten").await;
     let number = text_at(&waiting, "/0/number");
     assert!(number.ends_with("13800138000"), "{waiting}");

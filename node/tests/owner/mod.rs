@@ -98,10 +98,10 @@ async fn the_page_for_owners_leads_to_a_working_loop() {
 
     apply(&bench, 2).await;
     assert_eq!(members(&bench, "best").await, ["1002"]);
-    let asleep = members(&bench, "asleep").await;
-    assert!(asleep.contains(&"1001".to_owned()), "{asleep:?}");
+    let dormant = members(&bench, "dormant").await;
+    assert!(dormant.contains(&"1001".to_owned()), "{dormant:?}");
     assert!(
-        !asleep.contains(&"1005".to_owned()),
+        !dormant.contains(&"1005".to_owned()),
         "she has bought nothing yet"
     );
 
@@ -112,8 +112,8 @@ async fn the_page_for_owners_leads_to_a_working_loop() {
         "call_back": "1 day"});
     let (status, opened, text) = bench.ask("POST", "/v1/cases", Some(&case)).await;
     assert_eq!(status, 200, "{text}");
-    assert_eq!(members(&bench, "waits").await, ["1001"]);
-    let promised = bench.get("/v1/tasks?campaign=call-backs").await;
+    assert_eq!(members(&bench, "unresolved").await, ["1001"]);
+    let promised = bench.get("/v1/tasks?campaign=callbacks").await;
     assert_eq!(
         text_at(&promised, "/tasks/0/customer"),
         "1001",

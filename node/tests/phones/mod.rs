@@ -162,12 +162,9 @@ async fn mistakes_in_a_new_phone_are_explained() {
     let mut nowhere = wish("001565abcdef", "own");
     nowhere["extensions"] = json!(["9999"]);
     for (phone, why) in [
-        (
-            wish("001565abcde", "own"),
-            "is not the MAC address of a phone",
-        ),
+        (wish("001565abcde", "own"), "is not a MAC address"),
         (wish("001565abcdef", "acme"), "use one of yealink-t2x"),
-        (nowhere, "there is no extension 9999"),
+        (nowhere, "extension 9999 does not exist"),
     ] {
         let (status, _, text) = bench.ask("POST", "/v1/phones", Some(&phone)).await;
         assert!(status == 400 && text.contains(why), "{text}");
@@ -175,6 +172,6 @@ async fn mistakes_in_a_new_phone_are_explained() {
     let phone = wish("001565abcdef", "own");
     assert_eq!(bench.ask("POST", "/v1/phones", Some(&phone)).await.0, 200);
     let (status, _, text) = bench.ask("POST", "/v1/phones", Some(&phone)).await;
-    assert!(status == 409 && text.contains("is there already"), "{text}");
+    assert!(status == 409 && text.contains("already exists"), "{text}");
     bench.context.stop.cancel();
 }

@@ -37,7 +37,7 @@ async fn a_record_is_kept_in_one_form_with_its_history() {
     for (path, body, wanted, told) in [
         (path, json!({"fields": {"colour": "red"}}), 400, "colour"),
         (path, json!({"fields": {"price": "cheap"}}), 400, "Price"),
-        (path, json!({"customer": "C9"}), 400, "no customer C9"),
+        (path, json!({"customer": "C9"}), 400, "unknown customer C9"),
         (path, json!({"version": 7}), 409, "version 1"),
         ("/v1/records/purchas/P1", json!({}), 404, "purchas"),
     ] {
@@ -61,7 +61,10 @@ async fn a_record_is_kept_in_one_form_with_its_history() {
     assert_eq!(then, json!([all[0].clone()]));
     let early = format!("{history}?at=2001-01-01");
     let (status, _, text) = bench.ask("GET", &early, None).await;
-    assert!(status == 404 && text.contains("not there yet"), "{text}");
+    assert!(
+        status == 404 && text.contains("did not exist at that time"),
+        "{text}"
+    );
     bench.context.stop.cancel();
 }
 

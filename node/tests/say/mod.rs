@@ -57,7 +57,7 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     let line = site.lines().position(|line| line.starts_with("say = "));
     assert_eq!(place, format!("site.toml:{}", line.expect("written") + 1));
     assert!(
-        text_at(&refused, "/error/what").contains("cannot be spoken"),
+        text_at(&refused, "/error/what").contains("TTS failed for"),
         "{text}"
     );
 

@@ -170,7 +170,12 @@ mod tests {
             card.columns.contains("city"),
             "what is empty there goes here"
         );
-        for words in ["no city", "\"soon\"", "[[tier]] silver", "id amy"] {
+        for words in [
+            "no city",
+            "\"soon\"",
+            "[[tier]] silver",
+            "unknown agent amy",
+        ] {
             let is_told = doubts.iter().any(|doubt| doubt.contains(words));
             assert!(is_told, "{words}: {doubts:?}");
         }
@@ -227,13 +232,13 @@ mod tests {
     #[test]
     fn an_answer_without_id_is_no_customer() {
         let told = map(&site(CrmSpec::default()), &[("level", "gold")]);
-        assert_eq!(told, Err("the id is missing".to_owned()));
+        assert_eq!(told, Err("missing id".to_owned()));
         let limited = site(CrmSpec {
             queues: ["main".into()].into(),
             ..CrmSpec::default()
         });
         let told = map(&limited, &[("level", "gold")]);
-        assert_eq!(told, Err("the id is missing".to_owned()));
+        assert_eq!(told, Err("missing id".to_owned()));
         let found = map(&limited, &[("number", "7")]).expect("a customer");
         assert_eq!(found.card.profile.id.as_str(), "own:7");
     }

@@ -56,7 +56,7 @@ fn damaged_files_are_refused_and_do_no_harm() {
     for (name, bytes) in FILES {
         let cut = Clip::from_file(&bytes[..bytes.len() / 2]);
         let fault = cut.expect_err(name).to_string();
-        assert!(fault.starts_with("damaged after 0."), "{name}: {fault}");
+        assert!(fault.starts_with("corrupt after 0."), "{name}: {fault}");
         for place in (0..bytes.len()).step_by(97) {
             let mut changed = bytes.to_vec();
             changed[place] ^= 0xff;

@@ -286,12 +286,17 @@ trunk = "telco"
         let (state, site) = in_force();
         for (from, to, at, words) in [
             ("1001", "030123450", MONDAY, None),
-            ("1001", "0043123456", MONDAY, Some("number: it is abroad (")),
+            (
+                "1001",
+                "0043123456",
+                MONDAY,
+                Some("number: it is an international number ("),
+            ),
             (
                 "1001",
                 "09001234567",
                 MONDAY,
-                Some("number: it is at a premium ("),
+                Some("number: it is a premium-rate number ("),
             ),
             ("1002", "030123450", MONDAY, Some("[[rate]]")),
             ("1003", "030123450", MONDAY, None),

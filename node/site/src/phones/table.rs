@@ -259,11 +259,7 @@ mod tests {
                 "unknown column \"colour\"",
             ),
             ("mac,extension\n", 1, "missing column model"),
-            (
-                "001565abcde,1001,yealink-t4x\n",
-                2,
-                "the MAC address of a phone",
-            ),
+            ("001565abcde,1001,yealink-t4x\n", 2, "is not a MAC address"),
             (
                 "001565abcdef,9999,yealink-t4x\n",
                 2,

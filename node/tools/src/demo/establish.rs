@@ -272,7 +272,7 @@ mod tests {
         ];
         assert_eq!(
             unsettled(&rows),
-            "node_2 is up and learner, node_3 is down and voter"
+            "node_2 is up (learner), node_3 is down (voter)"
         );
         assert_eq!(unsettled(&rows[..1]), "a node has not been seen yet");
     }
