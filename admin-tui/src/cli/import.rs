@@ -435,7 +435,10 @@ mod tests {
             .collect();
         assert_eq!(
             refused,
-            [(3, "1 fields, the header has 2"), (4, "not UTF-8")]
+            [
+                (3, "found 1 fields, but the header has 2"),
+                (4, "invalid UTF-8")
+            ]
         );
         let lines: Vec<u64> = rows.iter().flatten().map(|row| row.line).collect();
         assert_eq!(lines, [2, 5, 7]);

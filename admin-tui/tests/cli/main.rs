@@ -231,7 +231,7 @@ fn each_outcome_has_its_exit_code() {
 fn nobody_there_is_exit_code_4_in_the_form_asked_for() {
     let output = run(&dead_url(), &["node", "list"]);
     assert_eq!(code(&output), 4);
-    assert!(stderr(&output).starts_with("SW0902 no node answers; http://127.0.0.1:"));
+    assert!(stderr(&output).starts_with("SW0902 no node reachable; http://127.0.0.1:"));
     let output = run(&dead_url(), &["node", "list", "--output", "json"]);
     assert_eq!((code(&output), stdout(&output)), (4, String::new()));
     let error: serde_json::Value = serde_json::from_str(&stderr(&output)).expect("JSON");
@@ -339,7 +339,7 @@ fn a_new_phone_is_answered_with_the_address_to_enter() {
         "yealink-t4x",
     ];
     let output = node.run(&words);
-    let told = "enter at the phone: http://192.0.2.10:8088/\n";
+    let told = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
     assert_eq!((code(&output), stdout(&output).as_str()), (0, told));
     let asked = node.asked().pop().expect("it was asked");
     let wish = r#"{"mac":"00:15:65:AB:CD:EF","extensions":["1007"],"model":"yealink-t4x","#;
@@ -399,8 +399,8 @@ fn draining_waits_until_no_call_is_left_and_says_how_many_are() {
     assert_eq!((code(&output), stdout(&output)), (4, String::new()));
     assert_eq!(
         stderr(&output),
-        "node_2 has 34 calls\nSW0913 node_2 still has 34 calls and goes on draining; \
-         wait and repeat the command; `strowger call list` shows which they are\n"
+        "node_2 has 34 calls\nSW0913 node_2 still has 34 calls and continues draining; \
+         wait and retry; `strowger call list` shows the remaining calls\n"
     );
 }
 
@@ -425,8 +425,8 @@ fn a_site_is_sent_with_its_files_and_the_change_is_shown() {
     let applied = node.run(&words);
     assert_eq!(
         stdout(&applied),
-        "+ queue main\nin force: version 4; 0 calls, 2 agents affected\n\n\
-         passwords made, shown only now\nEXTENSION  PASSWORD\n1001       abc\n\
+        "+ queue main\nactive: version 4; 0 calls, 2 agents affected\n\n\
+         generated passwords (shown only once)\nEXTENSION  PASSWORD\n1001       abc\n\
          warning: nobody reaches extension 112\n"
     );
     assert!(node.asked()[0].contains(r#""attachments":{"hold.wav":"UklGRg=="}"#));
@@ -472,7 +472,7 @@ fn records_come_page_by_page_and_by_the_clock_of_the_site() {
     let cut = node.run(&["cdr", "list", "--last", "1", "--gave-up"]);
     let line = "2026-11-22 09:38:35+08  in         +4930123450  4008  -         abandoned";
     assert!(stdout(&cut).contains(line));
-    let more = "older records: --before 0000000000000002; more at once: --limit N\n";
+    let more = "older records: --before 0000000000000002; use --limit N for more\n";
     assert_eq!((code(&cut), stderr(&cut).as_str()), (0, more));
     let json = node.run(&["cdr", "list", "-o", "json"]);
     let records: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
@@ -551,8 +551,8 @@ fn one_record_is_shown_and_tells_why_no_agent_was_chosen() {
     let table = stdout(&node.run(&["cdr", "show", "call_1"]));
     assert!(table.contains("404 unknown number"), "{table}");
     let why = node.run(&["why", "call_1"]);
-    let words = "the call was in no queue, so no agent was chosen for it: \
-                 it was not put through (404 unknown number)\n";
+    let words = "the call was not queued, so no agent was selected: \
+                 it was not connected (404 unknown number)\n";
     assert_eq!((code(&why), stdout(&why).as_str()), (0, words));
     assert_eq!(code(&node.run(&["cdr", "show", "call_2"])), 3);
 }
@@ -571,7 +571,11 @@ fn records_are_exported_for_excel() {
     let path = |name: &str| folder.path().join(name).display().to_string();
     let csv = node.run(&["cdr", "export", &path("calls.csv")]);
     assert_eq!(code(&csv), 0, "{}", stderr(&csv));
-    assert!(stdout(&csv).starts_with("1 calls in "), "{}", stdout(&csv));
+    assert!(
+        stdout(&csv).starts_with("exported 1 calls to "),
+        "{}",
+        stdout(&csv)
+    );
     let text = std::fs::read_to_string(path("calls.csv")).expect("written");
     let lines: Vec<&str> = text.split("\r\n").collect();
     assert!(
@@ -631,7 +635,7 @@ fn a_site_is_described_or_its_mistakes_are_named() {
         (code(&checked), stdout(&checked).as_str()),
         (
             0,
-            "Numbers\n  4008 leads to queue main\nMissing, if you need it\n  no [[trunk]]\n\
+            "Numbers\n  4008 leads to queue main\nNot configured (optional)\n  no [[trunk]]\n\
              Warnings\n  nobody reaches extension 112\n"
         )
     );
@@ -743,7 +747,7 @@ fn help_offers_every_verb() {
         "customer",
         "cdr",
         "why",
-        "figures",
+        "stats",
         "events",
         "token",
         "audit",

@@ -41,7 +41,7 @@ fn an_audit_trail_that_is_cut_says_so() {
     let node = TinyNode::start(&[("GET /v1/audit?last=100", 200, newest)]);
     let cut = node.run(&["audit"]);
     assert_eq!(code(&cut), 0, "{}", stderr(&cut));
-    let told = "only the newest 100; more at once: --last N\n";
+    let told = "showing the latest 100; use --last N for more\n";
     assert_eq!(stderr(&cut), told);
     let asked_for = node.run(&["audit", "--last", "100"]);
     assert_eq!(stderr(&asked_for), "");
@@ -85,7 +85,7 @@ fn lists_that_are_cut_say_so_in_each_format() {
             assert!(!stdout(&cut).contains("101"), "{words:?} {format}");
         }
         let help = stdout(&node.run(&[words, &["--help"]].concat()));
-        assert!(help.contains("100 by default"), "{help}");
+        assert!(help.contains("(default 100"), "{help}");
     }
 }
 

@@ -299,10 +299,10 @@ fn moments(cluster: &Apart, victim: u8, killed: f64) -> [String; 4] {
     let first = |message| said(message).map(|(_, began)| began).reduce(f64::min);
     let last = |message| said(message).map(|(at, _)| at).reduce(f64::max);
     let moments = [
-        first("a node has surely died"),
+        first("peer crash confirmed"),
         first("declaring a node down"),
-        first("calls are taken over"),
-        last("calls are taken over"),
+        first("calls failed over to this node"),
+        last("calls failed over to this node"),
     ];
     moments.map(|ms| ms.map_or("–".to_owned(), |ms| format!("{ms:.0}")))
 }

@@ -70,7 +70,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     println!("{}\n", page.shows(SOON, "王伟"));
     let rings = phone.incoming(0, SOON).expect("the phone rings");
     rings.answer();
-    page.shows(SOON, "Talking");
+    page.shows(SOON, "On call");
     page.press("n");
     page.type_text("wants tea");
     page.shows(SOON, "as you type saved");
@@ -79,18 +79,18 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     page.shows(SOON, "New: Complaint");
     page.press("2");
     page.type_text("It leaks");
-    page.shows(SOON, "Saved as you type saved");
+    page.shows(SOON, "Subject, saved as you type saved");
     page.press("Escape");
 
     let killed = cluster.kill(1);
-    page.shows(SOON, "answers now");
+    page.shows(SOON, "Reconnected to");
     let took = killed.elapsed();
     println!(
         "another node serves the page {} ms after the kill",
         took.as_millis()
     );
     assert!(took < MOVED_MAX, "{took:?}");
-    println!("{}\n", page.shows(SOON, "Talking"));
+    println!("{}\n", page.shows(SOON, "On call"));
     assert!(call.view().ended.is_none(), "the call was not touched");
 
     page.resize((400, 700));
@@ -107,7 +107,11 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     page.shows(SOON, "Complaint: It leaks");
     println!("the case that was typed before the kill is opened with the end of wrap-up");
     page.press("p");
-    page.shows(SOON, "Not ready");
+    // A button has the same label, so check the state element.
+    eventually(SOON, "the state is Not ready", || {
+        let state = page.run("document.getElementById('state').textContent");
+        state.as_str()?.starts_with("Not ready").then_some(())
+    });
     eventually(SOON, "the exchange knows of the pause", || {
         let agents = cluster.any_api().list("/v1/agents")?;
         let mut agents = agents.iter().filter(|one| one["id"] == "a1");
@@ -129,7 +133,7 @@ fn texts_stay_with_their_call(
     let next_rings = |page: &mut Browser, place: usize| {
         let call = caller.call(cluster.service(2), "4008");
         let rings = phone.incoming(place, SOON).expect("the phone rings");
-        page.shows(SOON, "A call for you");
+        page.shows(SOON, "Ringing");
         (call, rings)
     };
     let end_talk = |page: &mut Browser| {
@@ -148,7 +152,7 @@ fn texts_stay_with_their_call(
 
     let (first, rings) = next_rings(page, 1);
     rings.answer();
-    page.shows(SOON, "Talking");
+    page.shows(SOON, "On call");
     page.press("n");
     page.type_text("wants a");
     std::thread::sleep(TALK);
@@ -156,7 +160,7 @@ fn texts_stay_with_their_call(
     end_talk(page);
     let (second, rings) = next_rings(page, 2);
     press_each(page, " dryer and more");
-    page.shows(SOON, "about the call before");
+    page.shows(SOON, "for the previous call");
     page.press("Escape");
     assert_eq!(page.run("document.getElementById('note').value"), "");
     eventually(SOON, "the record has the whole note", || {
@@ -166,7 +170,7 @@ fn texts_stay_with_their_call(
     println!("a note stays with its call while the next one rings");
 
     rings.answer();
-    page.shows(SOON, "Talking");
+    page.shows(SOON, "On call");
     page.press("k");
     page.shows(SOON, "New: Complaint");
     page.press("2");
@@ -176,7 +180,7 @@ fn texts_stay_with_their_call(
     end_talk(page);
     let (_third, rings) = next_rings(page, 3);
     press_each(page, "dryer");
-    page.shows(SOON, "Letters do nothing");
+    page.shows(SOON, "Shortcuts are disabled");
     assert!(rings.view().ended.is_none(), "no letter has declined it");
     println!("the rest of another text presses no key");
 }
@@ -221,9 +225,9 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     page.shows(SOON, "Ready");
 
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
-    println!("{}\n", page.shows(SOON, "A call for you"));
+    println!("{}\n", page.shows(SOON, "Ringing"));
     page.press(" ");
-    page.shows(SOON, "Talking");
+    page.shows(SOON, "On call");
     hear_each_other(&mut page, &phone);
     println!("page and phone hear each other");
 

@@ -87,7 +87,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
     };
     assert!(told("alarm"), "the log says when a carrier dies");
     eventually(SOON, "the log says that it is back", || {
-        told("alarm is over").then_some(())
+        told("alarm cleared").then_some(())
     });
 
     let address = "127.0.0.65".parse().expect("an address");
@@ -158,7 +158,7 @@ fn phones_whose_service_address_is_taken_away_are_told() {
     assert_eq!(phone.register(cluster.service(5), 600), Some(200));
     let gone = cluster.service(5).ip();
     let out = apply_changed(&cluster, |site| site.replace(&format!(", \"{gone}\""), ""));
-    let warning = format!("warning: the phones of 1001 are registered at {gone}");
+    let warning = format!("warning: extensions 1001 are registered at {gone}");
     assert!(out.contains(&warning), "{out}");
     assert_eq!(stands(&cluster, 1, "SW0647")["severity"], "critical");
     assert!(!doctor_is_content(&cluster));
@@ -212,7 +212,7 @@ fn is_alone(cluster: &Cluster, asked: u64) {
     assert_eq!(down.count(), 2, "{nodes:?}");
     let (code, out, err) = cluster.command(&["doctor"]);
     assert_eq!(code, 1, "{out}{err}");
-    for wrong in ["no majority", "is down", "is held by nobody"] {
+    for wrong in ["quorum", "is down", "is unassigned"] {
         assert!(out.contains(wrong), "{wrong} in {out}");
     }
 }

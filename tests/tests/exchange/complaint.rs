@@ -73,7 +73,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
     let (case, task) = eventually(SOON, "segment, case and tomorrow's list", || {
         let card = seen(&cluster, ANNA).filter(waits)?;
         let offer = card["standing"]["offer"]["text"].as_str()?;
-        assert!(offer.starts_with("Say sorry"), "{offer}");
+        assert!(offer.starts_with("Apologise"), "{offer}");
         let cases = seen(&cluster, "/v1/cases?customer=1234")?;
         let tasks = seen(&cluster, "/v1/tasks?campaign=follow-up&state=due")?;
         let (case, task) = (cases["cases"].get(0)?, tasks["tasks"].get(0)?);

@@ -120,7 +120,9 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     println!("{}", desk.text());
     let is_ready = |text: &str| {
         let mut lines = text.lines();
-        lines.any(|line| line.contains("a1") && line.contains("ready"))
+        lines.any(|line| {
+            line.contains("a1") && line.contains("ready") && !line.contains("not ready")
+        })
     };
     let shown = console.wait(SOON, is_ready);
     assert!(shown.is_some(), "so it is here:\n{}", console.text());

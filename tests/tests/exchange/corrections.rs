@@ -44,7 +44,7 @@ fn phones_log_in_and_call_after_every_correction() {
     let text = text.expect("copied at the start") + TRUNK;
 
     let out = apply(&cluster, &text);
-    assert!(out.contains("the phones of 1001, 1020 are"), "{out}");
+    assert!(out.contains("registered phones (1001, 1020)"), "{out}");
     // Another exchange has the same numbers, and no passwords of ours.
     let far = Phone::new(IpAddr::from([127, 0, 0, 50]), "1003", "none", 620);
     let call = far.call(cluster.service(1), "4008");
@@ -55,13 +55,13 @@ fn phones_log_in_and_call_after_every_correction() {
 
     let text = text.replace("demo.invalid", "corrected.invalid");
     let out = apply(&cluster, &text);
-    assert!(!out.contains("passwords made"), "{out}");
+    assert!(!out.contains("generated passwords"), "{out}");
     registers(&cluster, &first);
 
     apply(&cluster, &text.replace("1001-1020", "1001-1019"));
     let (code, out, err) = cluster.command(&["site", "rollback"]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(!out.contains("passwords made"), "{out}");
+    assert!(!out.contains("generated passwords"), "{out}");
     registers(&cluster, &last);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -84,7 +84,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
     let report = report.expect("refused lines are written down");
     assert_eq!(report.lines().count(), 5, "{report}");
     assert!(
-        report.contains("1001,\"\"\"no number\"\" is no number"),
+        report.contains("1001,\"invalid phone number \"\"no number\"\""),
         "{report}"
     );
     let again = import(&cluster, &path, &[]);

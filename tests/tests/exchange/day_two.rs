@@ -34,16 +34,16 @@ fn answer_questions(cluster: &Cluster, file: &str) {
     command.args(["site", "new", file]);
     let mut terminal = Terminal::start(&command, 24, 100);
     for (question, answer) in [
-        ("Name of the company", ""),
+        ("Company name", ""),
         ("SIP domain", "no domain"),
-        ("is no domain", ""),
+        ("invalid domain", ""),
         ("Country", "DE"),
         ("Extensions", "1001-1010"),
-        ("Number that customers call", "030 555010"),
+        ("Main DID", "030 555010"),
         ("Queue", "sales"),
-        ("reported so far", "answered"),
+        ("Service level formula", "answered"),
         ("SIP server", ""),
-        ("Addresses", ""),
+        ("Service addresses", ""),
     ] {
         let asked = terminal.wait(SOON, |text| text.contains(question));
         assert!(asked.is_some(), "{question}: {}", terminal.text());
@@ -52,7 +52,7 @@ fn answer_questions(cluster: &Cluster, file: &str) {
     assert_eq!(terminal.ended(SOON), Some(0), "{}", terminal.text());
     let (code, out, err) = cluster.command(&["site", "check", file]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("030555010 leads to queue sales"), "{out}");
+    assert!(out.contains("030555010 routes to queue sales"), "{out}");
 }
 
 /// Adds two hundred extensions to the site, and a phone for each from a table, as Excel writes it in
@@ -135,7 +135,7 @@ fn a_new_site_is_accepted_as_it_stands() {
     let (code, out, err) = cluster.command(&["site", "check", &file]);
     println!("{out}");
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("01062345678 leads to queue main"), "{out}");
+    assert!(out.contains("01062345678 routes to queue main"), "{out}");
     let (code, out, err) = cluster.command(&["site", "apply", &file]);
     assert_eq!(code, 0, "{out}{err}");
     let anna = Phone::new(IpAddr::from([127, 0, 0, 67]), ANNA.0, ANNA.1, 440);
@@ -193,7 +193,7 @@ fn an_old_call_is_found_and_exported() {
     assert_eq!(code, 3, "an agent who was never there: {out}{err}");
     let (code, out, err) = cluster.command(&["cdr", "export", &file, "--gave-up"]);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.starts_with("0 calls"), "{out}");
+    assert!(out.starts_with("exported 0 calls"), "{out}");
     let (code, out, err) = cluster.command(&["cdr", "export", &file]);
     assert_eq!(code, 0, "{out}{err}");
     let text = std::fs::read_to_string(&file).expect("written");

@@ -128,10 +128,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     std::fs::write(&sounds[0], bytes).expect("written");
     let found = only_finding(&folder);
     println!("{found}");
-    assert!(
-        found.contains("its content does not fit its name"),
-        "{found}"
-    );
+    assert!(found.contains("checksum mismatch"), "{found}");
 
     // The node runs with a damaged sound file, and fetches an intact one.
     cluster.restart(node);

@@ -477,7 +477,7 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
     for node in 1..=3 {
         let alarm = stands(cluster, node, "SW0619");
         let what = alarm["what"].as_str().unwrap_or_default();
-        for words in ["queue repairs: 2 waiting", "nobody free", "1 busy"] {
+        for words in ["queue repairs: 2 waiting", "no agent available", "1 busy"] {
             assert!(what.contains(words), "{words}: {alarm}");
         }
     }

@@ -169,7 +169,9 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
 
     println!("supervisors are told: over HTTP, on the console, by the command line, by event");
     is_alarmed(&cluster);
-    let text = console.wait(SOON, |text| text.contains("a1 is paused: missed 2"));
+    let text = console.wait(SOON, |text| {
+        text.contains("a1 was set to Not ready: missed 2")
+    });
     println!(
         "{}",
         text.unwrap_or_else(|| panic!("the console:\n{}", console.text()))

@@ -79,9 +79,9 @@ fn a_wrong_service_address_is_refused_before_it_does_harm() {
     };
     let router = phones().to_string();
     let table = [
-        (service(2).ip().to_string(), "is the own address of node_2"),
-        ("198.51.100.7".to_owned(), "lies in no network of the nodes"),
-        (router.clone(), "another machine answers there"),
+        (service(2).ip().to_string(), "is the host address of node_2"),
+        ("198.51.100.7".to_owned(), "is outside the nodes' subnets"),
+        (router.clone(), "IP address conflict with another host"),
     ];
     for (address, why) in table {
         let wrong = SocketAddr::new(address.parse().expect("an address"), 5060);
@@ -190,7 +190,10 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
     let address = moving(2).ip().to_string();
     assert!(told.len() == 1 && told[0].contains(&address), "{told:?}");
     let (code, out, _) = cluster.command(&["doctor"]);
-    assert!(code == 1 && out.contains("does not answer SIP"), "{out}");
+    assert!(
+        code == 1 && out.contains("is not responding to SIP"),
+        "{out}"
+    );
     firewall("delete table inet wall");
     eventually(SOON, "the alarm ends", || raised().is_empty().then_some(()));
 }
@@ -221,7 +224,7 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
     let _call = caller.call(moving(2), "1001");
     eventually(SOON, "an alarm", || is_raised().then_some(()));
     let (code, out, _) = cluster.command(&["doctor"]);
-    assert!(code == 1 && out.contains("has no route"), "{out}");
+    assert!(code == 1 && out.contains("has no return route"), "{out}");
     route("del");
     eventually(SOON, "the alarm ends", || (!is_raised()).then_some(()));
 }
@@ -308,7 +311,7 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
     eventually(TOLD, "the exchange says that it takes nothing new", || {
         disk.fill();
         let alarms = alarms(&cluster, 1);
-        let said = |what: &str| what.contains("no new calls");
+        let said = |what: &str| what.contains("new calls") && what.contains("are rejected");
         let mut all = alarms.iter().filter_map(|alarm| alarm["what"].as_str());
         all.any(said).then_some(())
     });
@@ -360,7 +363,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     cluster.hang_up(2);
     eventually(TOLD, "the log is there again", || {
         let text = std::fs::read_to_string(&log).ok()?;
-        text.contains("opened anew").then_some(())
+        text.contains("log file reopened").then_some(())
     });
     eventually(SOON, "it runs on", || {
         let ready = cluster.api(2).get("/health/ready").ok()?;
@@ -423,7 +426,10 @@ fn the_next_command_after_init_and_run_works_without_flags() {
         std::fs::write(&site, text).expect("a temporary folder is writable");
         machine.run("strowger", &["site", "apply", &site])
     };
-    for (address, why) in [(OWN, "own address"), ("10.99.0.5", "no network")] {
+    for (address, why) in [
+        (OWN, "host address"),
+        ("10.99.0.5", "outside the nodes' subnets"),
+    ] {
         let (code, _, err) = site_at(address);
         assert_eq!(code, 5, "{err}");
         assert!(err.contains("SW0119") && err.contains(why), "{err}");

@@ -314,7 +314,7 @@ fn node_cut_off_yields_address_that_another_announces() {
     }
     cluster.isolate(alone);
     eventually(SOON, "it gives its address up", || {
-        let said = "another node announces this service address: it is given up";
+        let said = "another node announced this service address; releasing it";
         let log = cluster.log(alone);
         let said = log.iter().any(|event| event["fields"]["message"] == said);
         (said && !cluster.addresses(alone).contains(&moving(at).ip())).then_some(())

@@ -241,12 +241,12 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     println!("a program passes the caller on");
     let nobody = cluster.command(&["call", "transfer", &id, "1999"]);
     assert_eq!(nobody.0, 1, "{nobody:?}");
-    assert!(nobody.2.contains("no extension"), "{nobody:?}");
+    assert!(nobody.2.contains("no matching extension"), "{nobody:?}");
     let before = called.calls().len();
     let (code, out, err) = cluster.command(&["call", "transfer", &id, "1002"]);
     assert_eq!(
         (code, out.trim()),
-        (0, "begun: nobody has answered yet"),
+        (0, "transfer started: no answer yet"),
         "{err}"
     );
     let passed = called.incoming(before, SOON).expect("it rings there");

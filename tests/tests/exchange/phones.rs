@@ -135,7 +135,12 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     }
     let (code, text, err) = cluster.command(&["call", "ladder", id]);
     assert_eq!(code, 0, "{err}");
-    for word in ["INVITE sip:", "call.offered", "by the rule", "SIP/2.0 200"] {
+    for word in [
+        "INVITE sip:",
+        "call.offered",
+        "eligible, strategy",
+        "SIP/2.0 200",
+    ] {
         assert!(text.contains(word), "{word}: {text}");
     }
     call.hang_up();

@@ -81,7 +81,7 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     let alarm = stands(&cluster, 2, "SW0636");
     let what = alarm["what"].as_str().unwrap_or_default();
     assert!(
-        what.contains("no sound from 1002: 1001 hears nothing"),
+        what.contains("no audio from 1002: 1001 hears nothing"),
         "{what}"
     );
     other.audio().set_muted(false);

@@ -84,7 +84,7 @@ fn certificate_is_renewed_under_open_connections() {
     // A client whose clock stayed behind is told so.
     let (code, _, err) = ask(&machine, None, &["node", "list"]);
     assert_eq!(code, 4);
-    assert!(err.contains("a clock is wrong: this machine has"), "{err}");
+    assert!(err.contains("clock skew: local time is"), "{err}");
     println!("{err}");
     let _ = follower.kill();
     let _ = follower.wait();

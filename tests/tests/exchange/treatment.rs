@@ -130,7 +130,7 @@ fn music_that_was_not_there_yet_is_heard_when_it_comes() {
     eventually(SOON, "the node says that the music is missing", || {
         let music = |event: &serde_json::Value| {
             let text = event.to_string();
-            text.contains("a sound is missing") && text.contains("Music(")
+            text.contains("audio file missing") && text.contains("Music(")
         };
         cluster.log(node).iter().any(music).then_some(())
     });

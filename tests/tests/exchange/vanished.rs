@@ -35,7 +35,8 @@ fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
 /// The sum of a figure that the nodes have logged with each takeover.
 fn taken_over(cluster: &Apart, figure: &str) -> u64 {
     let events = cluster.numbers().flat_map(|number| cluster.log(number));
-    let events = events.filter(|event| event["fields"]["message"] == "calls are taken over");
+    let events =
+        events.filter(|event| event["fields"]["message"] == "calls failed over to this node");
     let figures = events.filter_map(|event| event["fields"][figure].as_u64());
     figures.sum()
 }
@@ -48,7 +49,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
         let leader = cluster.leader();
         let victim = if round == 1 { leader % 3 + 1 } else { leader };
         let talks = talk(&[service(victim)], CALLS);
-        let reports = cluster.said("most voters hear nothing of a node");
+        let reports = cluster.said("a majority of voters report missed heartbeats from a node");
         cluster.pull_plug(victim);
         for end in &talks.ends {
             let is_heard_elsewhere = |_: &_| {
@@ -66,7 +67,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
             quantile(&gaps, 0.99)
         );
         assert!(
-            cluster.said("most voters hear nothing of a node") > reports,
+            cluster.said("a majority of voters report missed heartbeats from a node") > reports,
             "nobody waited for the end of the leader's lease"
         );
         talks.end();
@@ -121,7 +122,7 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     let alone = owner % 3 + 1;
     cluster.isolate(alone);
     eventually(SOON, "it gets ready for its share of the talks", || {
-        let said = cluster.said("ports are ready for the talks of a node that may be gone");
+        let said = cluster.said("RTP ports pre-warmed for the calls of a suspected failed node");
         (said > 0).then_some(())
     });
     eventually(SOON, "it closes their ports again", || {

@@ -126,7 +126,7 @@ fn failed_migration_leaves_no_output() {
     refused("--from backup --to new", "--without-key");
     refused(
         "--from backup --to new --key other.key",
-        "another cluster's key",
+        "the key belongs to another cluster",
     );
     let summary = fixture.run(
         "strowgerd",
@@ -145,6 +145,6 @@ fn failed_migration_leaves_no_output() {
     refused("--from n1/data --to new", "n1/data/blobs/");
     refused(
         "--from backup --to new --key backup.key",
-        "does not fit its hash",
+        "checksum mismatch",
     );
 }

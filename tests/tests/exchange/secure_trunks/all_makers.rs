@@ -113,7 +113,7 @@ impl Party {
             }
             Maker::Page(page) => {
                 eventually(SOON, &what, || (phone_state(page) == "rings").then_some(()));
-                page.shows(SOON, "A call for you");
+                page.shows(SOON, "Ringing");
                 page.press(" ");
             }
         }
