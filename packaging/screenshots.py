@@ -3,9 +3,11 @@
 
     packaging/screenshots.py PROGRAMS OUT
 
-The console runs in tmux, and its screen is drawn cell by cell. No other demo may be running.
+Terminal screens run in tmux and are drawn cell by cell; web pages run in Chromium. No other demo
+may be running.
 """
 
+import json
 import subprocess
 import sys
 import tempfile
@@ -16,6 +18,7 @@ import pyte
 from PIL import Image, ImageDraw, ImageFont
 
 COLUMNS, ROWS = 120, 24
+API = "http://127.0.0.1:8080"
 FONT_SIZE, CELL_WIDTH, CELL_HEIGHT, MARGIN = 15, 9, 18, 12
 # Long enough for the demo's phones to fill the statistics.
 WARM_UP_S = 90
@@ -63,21 +66,48 @@ def render(capture: str, path: Path) -> None:
     image.quantize(64).save(path, optimize=True)
 
 
+def capture_page(name: str, token: str, scratch: Path, path: Path) -> None:
+    flags = ["--headless", "--no-sandbox", "--hide-scrollbars", "--lang=en"]
+    flags += ["--window-size=1280,800", "--virtual-time-budget=2000"]
+    flags += [f"--user-data-dir={scratch}/browser", f"--screenshot={path}"]
+    url = f"{API}/{name}#token={token}"
+    subprocess.run(["chromium", *flags, url], check=True, capture_output=True, timeout=60)
+    Image.open(path).quantize(128).save(path, optimize=True)
+
+
 def capture_views(programs: Path, scratch: Path, out: Path) -> None:
     def tmux(*arguments: str) -> str:
         command = ["tmux", "-u", "-f", "/dev/null", "-S", str(scratch / "tmux"), *arguments]
         return subprocess.check_output(command, encoding="utf-8")
 
-    console = ["env", "-u", "NO_COLOR", "LC_ALL=C.UTF-8", str(programs / "strowger"), "console"]
-    access = ["--api", "http://127.0.0.1:8080", "--token-file", str(scratch / "demo/admin.token")]
-    tmux("new-session", "-d", "-x", str(COLUMNS), "-y", str(ROWS), *console, *access)
+    admin = scratch / "demo/admin.token"
+    cli = ["env", "-u", "NO_COLOR", "LC_ALL=C.UTF-8", str(programs / "strowger"), "--api", API]
+
+    def query(*arguments: str) -> str:
+        return subprocess.check_output([*cli, "--token-file", admin, *arguments], encoding="utf-8")
+
+    size = ["-x", str(COLUMNS), "-y", str(ROWS)]
+    tmux("new-session", "-d", *size, *cli, "--token-file", str(admin), "console")
     try:
         time.sleep(WARM_UP_S)
         for name, key in VIEWS.items():
             tmux("send-keys", "-l", key)
             time.sleep(2)
             render(tmux("capture-pane", "-p", "-e", "-N"), out / f"{name}.png")
-            print(out / f"{name}.png")
+        capture_page("wall", admin.read_text().strip(), scratch, out / "wallboard.png")
+        created = query("--json", "token", "create", "--role", "agent", "--agent", "d1")
+        token = json.loads(created)["token"]
+        (scratch / "agent.token").write_text(token)
+        tmux("new-window", *cli, "--token-file", str(scratch / "agent.token"), "agent")
+        # Wait for the start of a call, so that both screens show the screen pop.
+        for is_on_call in (False, True):
+            while is_on_call != any(
+                call["agent"] == "d1" and call["state"] == "bridged" and call["customer"]
+                for call in json.loads(query("--json", "call", "list"))
+            ):
+                time.sleep(0.5)
+        capture_page("agent", token, scratch, out / "agent-desktop.png")
+        render(tmux("capture-pane", "-p", "-e", "-N"), out / "agent-terminal.png")
     finally:
         tmux("kill-server")
 

@@ -272,7 +272,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
         () = signals.told() => None,
         why = node.removed(&config) => Some(why),
     };
-    tracing::info!("ending");
+    tracing::info!("shutting down");
     systemd::ending();
     tokio::select! {
         () = node.end() => tracing::info!("ended"),

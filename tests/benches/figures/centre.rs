@@ -53,7 +53,9 @@ fn strowger(text: &mut String) -> f64 {
         let recordings = api.list("/v1/recordings?limit=1000").unwrap_or_default();
         let durations = recordings
             .iter()
-            .filter_map(|one| one["length_ms"].as_u64());
+            .filter(|one| one["ended_at"].is_string())
+            .filter_map(|one| api.get(&format!("/v1/recordings/{}", one["id"].as_str()?)).ok())
+            .filter_map(|details| details.json["length_ms"].as_u64());
         durations
             .filter(|ms| Duration::from_millis(*ms) >= TALK)
             .count()

@@ -3,7 +3,7 @@
 //!
 //! The first bytes of the G.711 in a packet name the end that sent it, and number its packets. So no table of
 //! addresses is searched, and only sound that has passed through the exchange counts. SRTP is not decrypted:
-//! its streams are told apart by source address, and losses by sequence number.
+//! its streams are told apart by source port, and losses by sequence number.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
@@ -64,7 +64,7 @@ struct End {
 
 struct Sound {
     cipher: Option<fn() -> Encrypt>,
-    by_address: BTreeMap<SocketAddr, usize>,
+    by_port: BTreeMap<u16, usize>,
     socket: UdpSocket,
     packet: Vec<u8>,
     ends: Vec<End>,
@@ -88,7 +88,7 @@ pub(super) fn start(
     packet[HEADER..HEADER + 2].copy_from_slice(&OURS.to_be_bytes());
     let sound = Sound {
         cipher,
-        by_address: BTreeMap::new(),
+        by_port: BTreeMap::new(),
         socket,
         packet,
         ends: Vec::new(),
@@ -117,7 +117,7 @@ impl Sound {
             for order in orders.try_iter() {
                 match order {
                     Order::Add(to) => {
-                        self.by_address.insert(to, self.ends.len());
+                        self.by_port.insert(to.port(), self.ends.len());
                         self.ends.push(End {
                             encrypt: self.cipher.map(|cipher| cipher()),
                             to,
@@ -164,7 +164,7 @@ impl Sound {
             let (index, number) = match self.cipher {
                 None if length == plain && word(0) == OURS => (Some(word(2) as usize), word(4)),
                 Some(_) if length == plain + SRTP_TAG => (
-                    self.by_address.get(&from).copied(),
+                    self.by_port.get(&from.port()).copied(),
                     u16::from_be_bytes([bytes[2], bytes[3]]),
                 ),
                 _ => continue,

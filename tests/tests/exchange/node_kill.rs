@@ -510,7 +510,7 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
         let log = cluster.log(number);
         let ending = log
             .iter()
-            .skip_while(|event| event["fields"]["message"] != "ending");
+            .skip_while(|event| event["fields"]["message"] != "shutting down");
         let ending: Vec<_> = ending.collect();
         assert!(!ending.is_empty(), "node {number} says that it ends");
         let is_calm = |level: &str| !["WARN", "ERROR"].contains(&level);
