@@ -100,10 +100,7 @@ pub const SITE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Largest file of extensions to import; larger ones are refused unread.
 pub const EXTENSIONS_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
-/// Largest file that a site file may name.
-pub const ATTACHMENT_BYTES_MAX: u64 = 32 * 1024 * 1024;
-
-/// Largest total size of the files that a site file names.
+/// Largest total size of the files that a site file names: 12 minutes of CD-quality WAV.
 pub const ATTACHMENTS_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// Largest token or CA file.

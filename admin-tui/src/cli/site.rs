@@ -158,7 +158,7 @@ fn report_text(report: &SiteReport) -> String {
     text
 }
 
-/// How to treat files that the site names and that cannot be read.
+/// How to treat files that the site names and that do not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Missing {
     /// Nothing is sent.
@@ -183,6 +183,7 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
         let is_secret = false;
         named.extend(files.map(|name| (name, Written { line, is_secret })));
     }
+    check_sizes(&file, folder, &named)?;
     let mut attachments = BTreeMap::new();
     let mut total = 0_u64;
     for (name, Written { line, is_secret }) in named {
@@ -191,12 +192,12 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
             place: format!("{file}:{line}"),
         };
         let left = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
-        let bytes = read_limited(&folder.join(&name), left.min(limits::ATTACHMENT_BYTES_MAX));
-        let bytes = match bytes {
+        let path = folder.join(&name);
+        // For a missing secret, the cluster uses the stored one or reports the file.
+        let is_optional = is_secret || missing == Missing::LeftOut;
+        let bytes = match read_limited(&path, left) {
             Ok(bytes) => bytes,
-            Err(_) if missing == Missing::LeftOut => continue,
-            // The exchange takes the secret that it has, or names the file.
-            Err(_) if is_secret && !folder.join(&name).exists() => continue,
+            Err(_) if is_optional && !path.exists() => continue,
             Err(why) => return Err(refuse(why)),
         };
         total += bytes.len() as u64;
@@ -209,6 +210,33 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
         attachments,
         dry_run,
     })
+}
+
+/// Rejects an oversized upload before reading it, and names its largest file.
+fn check_sizes(
+    file: &str,
+    folder: &Path,
+    named: &BTreeMap<String, Written>,
+) -> Result<(), Failure> {
+    let sizes = named.iter().map(|(name, written)| {
+        let size = folder.join(name).metadata().map_or(0, |found| found.len());
+        (size, name, written.line)
+    });
+    let total = sizes.clone().map(|one| one.0).fold(0, u64::saturating_add);
+    match sizes.max() {
+        Some((size, name, line)) if total > limits::ATTACHMENTS_BYTES_MAX => {
+            let [size, total, max] =
+                [size, total, limits::ATTACHMENTS_BYTES_MAX].map(|bytes| bytes.div_ceil(1 << 20));
+            let command = strowger_api::ffmpeg_command(name);
+            let what = format!(
+                "{name} is too large ({size} MiB): the site's files total {total} MiB, over the \
+                 limit of {max} MiB; shrink audio with `{command}`"
+            );
+            let place = format!("{file}:{line}");
+            Err(Failure::Attachment { what, place })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A file that a site names.
@@ -501,6 +529,22 @@ mod tests {
                 assert!(place.ends_with("site.toml:10"), "{place}");
             }
             other => panic!("not refused: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_song_is_uploaded_and_an_oversized_file_is_reported() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let site = folder.path().join("site.toml");
+        std::fs::write(&site, SITE).expect("written");
+        let song = File::create(folder.path().join("hold.wav")).expect("created");
+        song.set_len(42_000_000).expect("resized");
+        let upload = read(&site, true, Missing::LeftOut).expect("readable");
+        assert_eq!(upload.attachments["hold.wav"].len(), 56_000_000);
+        song.set_len(200 << 20).expect("resized");
+        for missing in [Missing::LeftOut, Missing::Refused] {
+            let problem = read(&site, true, missing).expect_err("too large").problem();
+            assert!(problem.what.starts_with("hold.wav is too large (200 MiB)"));
         }
     }
 

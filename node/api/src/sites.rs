@@ -39,6 +39,14 @@ pub fn is_word_file(name: &str) -> bool {
     SITE_WORD_TEXTS.contains(&name) || name.ends_with(SITE_WORD_SOUND)
 }
 
+/// The shell command that converts an audio file to 8 kHz mono WAV, for error messages.
+pub fn ffmpeg_command(path: &str) -> String {
+    let quote = |path: &str| format!("'{}'", path.replace('\'', r"'\''"));
+    let stem = std::path::Path::new(path).with_extension("");
+    let output = quote(&format!("{}-8k.wav", stem.display()));
+    format!("ffmpeg -i {} -ar 8000 -ac 1 {output}", quote(path))
+}
+
 /// A site file to validate, dry-run or apply.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct SiteUpload {

@@ -42,8 +42,8 @@ pub const CASES_COUNTED: usize = 100_000;
 /// Bytes of a request body, other than a site upload.
 pub const BODY_BYTES_MAX: usize = 64 << 10;
 
-/// Bytes of a site upload: its text and attachments in base64.
-pub const UPLOAD_BYTES_MAX: usize = 160 << 20;
+/// Bytes of a site upload: its text and 128 MiB of attachments in base64.
+pub const UPLOAD_BYTES_MAX: usize = 180 << 20;
 
 /// Longest time for a TLS handshake; a slower client is cut off.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);

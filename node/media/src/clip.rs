@@ -6,9 +6,9 @@
 use std::sync::OnceLock;
 
 use crate::coder::Encoder;
-use crate::compressed;
+use crate::decode::{self, ClipError};
 use crate::g711::{self, Law};
-use crate::wav::{self, ClipError};
+use crate::wav;
 
 /// Samples per second of everything the engine plays.
 pub const SAMPLE_RATE: u32 = 8_000;
@@ -27,26 +27,32 @@ impl std::fmt::Debug for Clip {
 }
 
 impl Clip {
-    /// Reads a sound file: WAV, as [`Clip::from_wav`] does; FLAC; MP3; or Ogg with Vorbis or Opus.
-    /// Silence that an encoder has put around the sound is left out, so that music can be repeated
-    /// without a gap.
+    /// Decodes WAV, AIFF, FLAC, MP3, M4A (AAC-LC, ALAC) or Ogg (Vorbis, Opus). Encoder delay and
+    /// padding are trimmed from MP3 and Ogg, so that music loops without a gap.
     ///
     /// # Errors
-    /// Says what is wrong with the file and where.
+    /// The file is corrupt, too long or in an unsupported format.
     pub fn from_file(bytes: &[u8]) -> Result<Self, ClipError> {
-        if bytes.is_empty() || bytes.starts_with(b"RIFF") {
-            return Self::from_wav(bytes);
-        }
-        compressed::read(bytes).map(Self::from_pcm)
+        Self::from_named_file("", bytes)
     }
 
-    /// Reads a WAV file: PCM of 8, 16, 24 or 32 bits or G.711, mono or more channels (mixed),
-    /// any usual rate (resampled).
+    /// Like [`Clip::from_file`], plus Asterisk's headerless formats by the extension of `name`.
     ///
     /// # Errors
-    /// Says what is wrong with the file and at which byte.
+    /// The file is corrupt, too long or in an unsupported format.
+    pub fn from_named_file(name: &str, bytes: &[u8]) -> Result<Self, ClipError> {
+        decode::read(name, bytes).map(Self::from_pcm)
+    }
+
+    /// Decodes stored audio, which is always WAV.
+    ///
+    /// # Errors
+    /// The file is not a valid WAV file.
     pub fn from_wav(bytes: &[u8]) -> Result<Self, ClipError> {
-        wav::read(bytes).map(Self::from_pcm)
+        if !bytes.starts_with(b"RIFF") {
+            return Err(decode::damaged(0, 1, "not a WAV file"));
+        }
+        Self::from_file(bytes)
     }
 
     /// The clip as a WAV file, 8 kHz mono with 16 bits. To read that takes much less time than a

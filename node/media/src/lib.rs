@@ -12,7 +12,7 @@
 //! | [`types`], [`event`], [`error`], [`limits`] | values that callers exchange with the engine |
 //! | [`engine`] | commands, the directory of legs, starting and stopping |
 //! | [`clip`], [`tone`] | sound that can be played |
-//! | [`wav`], `compressed`, `resample` | read it from files |
+//! | `decode`, `resample`, [`wav`] | decoding and writing audio files |
 //! | [`ogg_opus`] | files with Opus, read and written |
 //! | `ports` | port pools per local address |
 //! | `worker`, `schedule` | the loop of a thread, and the 5 ms grid for our own frames |
@@ -37,7 +37,7 @@ pub mod clip;
 mod clock;
 mod coder;
 mod command;
-mod compressed;
+mod decode;
 mod dtmf;
 mod ebpf;
 pub mod engine;
@@ -78,6 +78,7 @@ pub mod webrtc;
 mod worker;
 
 pub use clip::Clip;
+pub use decode::ClipError;
 pub use engine::Engine;
 pub use error::{MediaError, OpenError, StartError};
 pub use event::{Event, EventReceiver, LegStats, TimedOut, Totals};
@@ -91,6 +92,5 @@ pub use types::{
     Codec, Digit, EngineConfig, Keys, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Reach,
     Repeat,
 };
-pub use wav::ClipError;
 
 pub use self::webrtc::BrowserMedia;

@@ -105,8 +105,8 @@ pub const LOCAL_ADDRESSES_MAX: usize = 256;
 /// Ports tried by one `open` when other processes hold some of the pool.
 pub const BIND_TRIES: usize = 64;
 
-/// Bytes of a WAV file. Half an hour of 48 kHz stereo; larger files are refused.
-pub const WAV_BYTES_MAX: usize = 384 << 20;
+/// Bytes of an audio file. Half an hour of 48 kHz stereo; larger files are refused.
+pub const AUDIO_FILE_BYTES_MAX: usize = 384 << 20;
 
 /// Length of a clip in seconds; longer files are refused. 16 kB of PCM per second are held.
 pub const CLIP_SECONDS_MAX: u32 = 1_800;

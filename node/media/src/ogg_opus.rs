@@ -10,10 +10,9 @@ use ::opus::{Application, Bitrate, Channels, Decoder, Encoder};
 
 use crate::clip::SAMPLE_RATE;
 use crate::clock;
-use crate::compressed::{check_length, damaged};
+use crate::decode::{ClipError, check_length, damaged};
 use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
-use crate::wav::ClipError;
 
 /// Samples a second of the positions in a file.
 const CLOCK_RATE: u32 = 48_000;

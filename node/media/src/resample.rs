@@ -20,8 +20,9 @@ pub(crate) fn supported(rate: u32) -> bool {
         && SAMPLE_RATE / greatest_common_divisor(rate, SAMPLE_RATE) <= PHASES_MAX
 }
 
-/// Converts samples in the 16-bit range from a supported rate to 8 kHz.
-pub(crate) fn to_8000(samples: &[f32], rate: u32) -> Vec<i16> {
+/// One-pass reference implementation of [`Resampler`].
+#[cfg(test)]
+fn to_8000(samples: &[f32], rate: u32) -> Vec<i16> {
     if rate == SAMPLE_RATE {
         return samples.iter().map(|sample| to_i16(*sample)).collect();
     }
@@ -40,8 +41,7 @@ pub(crate) fn to_8000(samples: &[f32], rate: u32) -> Vec<i16> {
         .collect()
 }
 
-/// Converts sound that comes in pieces, so that a long one never lies in memory at its own rate. The
-/// result is that of [`to_8000`].
+/// Resamples incrementally, so that a long file is never held in memory at its own rate.
 pub(crate) struct Resampler {
     /// `None` for sound that has 8 kHz already.
     filter: Option<Filter>,

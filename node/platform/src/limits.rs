@@ -94,8 +94,8 @@ pub const PHONE_FILE_CONNECTIONS: usize = 64;
 /// before; one that was removed stops ringing.
 pub const PHONE_EXPIRES_S: u32 = 600;
 
-/// Bytes of one file a site names; larger ones are refused.
-pub const SITE_ATTACHMENT_BYTES_MAX: usize = 64 << 20;
+/// Bytes of one file a site names: 12 minutes of CD-quality WAV. Larger ones are refused.
+pub const SITE_ATTACHMENT_BYTES_MAX: usize = 128 << 20;
 
 /// How long a text of a site may take to be spoken; then the site is refused.
 pub const TEXT_SPOKEN: Duration = Duration::from_secs(10);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Read;
 use std::path::Path;
 
 use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
@@ -9,15 +10,16 @@ use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
 use crate::language;
 use crate::limits;
 
-/// The files that a site's text names, read from its folder. One that is missing or too large is left
-/// out: the reader of the site reports it with its line.
+/// Reads the files that a site's text names. Validation reports a missing file, which is omitted here,
+/// and an oversized one, which is cut one byte past the limit.
 pub fn beside(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     for name in files_named(text).into_iter().chain(words(folder, text)) {
-        let path = folder.join(&name);
-        let is_small = fs::metadata(&path)
-            .is_ok_and(|file| file.len() <= limits::SITE_ATTACHMENT_BYTES_MAX as u64);
-        if let (true, Ok(bytes)) = (is_small, fs::read(&path)) {
+        let limit = limits::SITE_ATTACHMENT_BYTES_MAX as u64 + 1;
+        let mut bytes = Vec::new();
+        let file = fs::File::open(folder.join(&name));
+        let read = file.and_then(|file| file.take(limit).read_to_end(&mut bytes));
+        if read.is_ok() {
             found.insert(name, bytes);
         }
     }

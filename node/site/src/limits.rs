@@ -53,6 +53,10 @@ pub const TEMPLATE_FUEL: u64 = 100_000;
 /// Loops and conditions within each other in a template for phones.
 pub const TEMPLATE_DEPTH: usize = 50;
 
+/// Largest WAV file that is stored unchanged; a larger one is transcoded to 8 kHz mono. Lowering
+/// this changes blob ids, so an unchanged site would show a diff.
+pub const VERBATIM_WAV_BYTES_MAX: usize = 32 << 20;
+
 /// Bytes of all sounds of one site, as the nodes store them; a compressed one that does not fit beside
 /// the others is refused. At 16 kB a second these are four and a half hours.
 pub const SITE_SOUNDS_BYTES_MAX: usize = 256 << 20;

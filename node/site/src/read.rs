@@ -692,12 +692,10 @@ impl<'a> Reading<'a> {
             fault(format!("file \"{}\" not found", path.value), next)
         })?;
         if bytes.len() > limits::SITE_ATTACHMENT_BYTES_MAX {
-            let what = format!(
-                "file \"{}\" is too large ({} bytes)",
-                path.value,
-                bytes.len()
-            );
-            return Err(fault(what, "use at most 64 MiB"));
+            let max = limits::SITE_ATTACHMENT_BYTES_MAX >> 20;
+            let what = format!("file \"{}\" is too large (over {max} MiB)", path.value);
+            let command = strowger_api::ffmpeg_command(&path.value);
+            return Err(fault(what, &format!("shrink it; for audio: {command}")));
         }
         Ok(bytes)
     }

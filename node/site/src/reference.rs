@@ -25,7 +25,7 @@ together form one valid site file.
 
 In the *Type* column, a *string* is a quoted TOML string and a *file* is a path relative to the site file.
 
-An *audio* value names a WAV, FLAC, MP3 or Ogg (Vorbis or Opus) file of up to 30 minutes, played as
+An *audio* value names an [audio file](../operators/audio-files.md) of up to 30 minutes, played as
 narrowband mono (up to 4 kHz). For [text-to-speech](../operators/text-to-speech.md) (TTS), use
 `\"say: Thank you for calling.\"` instead of a file name.
 ";

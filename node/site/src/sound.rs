@@ -1,11 +1,11 @@
-//! The sounds that a site names.
+//! The audio files of a site.
 //!
-//! A call needs its sound at once, and a compressed file takes seconds to decode. So nodes store such
-//! a sound as WAV, and only the node that reads a site ever decodes one.
+//! Decoding can take seconds, and during a rolling upgrade other nodes may lack the decoder. So the
+//! node that reads a site transcodes everything except baseline WAV of moderate size.
 
 use strowger_api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
-use strowger_media::Clip;
+use strowger_media::{Clip, ClipError, wav};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
 
@@ -56,11 +56,9 @@ impl Reading<'_> {
             let what = format!("cannot use audio file \"{}\": {why}", path.value);
             Fault::new(code::SITE_SOUND, what, next).at(path.place.clone())
         };
-        let clip = Clip::from_file(bytes).map_err(|error| {
-            let next = "use a complete, valid WAV, FLAC, MP3 or Ogg file";
-            fault(error.to_string(), next)
-        })?;
-        let stored = if bytes.starts_with(b"RIFF") {
+        let clip = Clip::from_named_file(&path.value, bytes)
+            .map_err(|error| fault(error.to_string(), &remedy(&path.value, &error)))?;
+        let stored = if bytes.len() <= limits::VERBATIM_WAV_BYTES_MAX && wav::is_baseline(bytes) {
             bytes.to_vec()
         } else {
             // A small file can hold much sound.
@@ -75,6 +73,18 @@ impl Reading<'_> {
         let sound = (id, clip.duration_ms());
         self.sounds.insert(path.value.clone(), sound);
         Ok(sound)
+    }
+}
+
+/// What to do about a file that cannot be decoded.
+fn remedy(path: &str, error: &ClipError) -> String {
+    let command = strowger_api::ffmpeg_command(path);
+    if matches!(error, ClipError::TooLong { .. }) {
+        "shorten the audio".to_owned()
+    } else if matches!(error, ClipError::Empty | ClipError::Damaged { .. }) {
+        format!("use a complete copy, or re-encode it as WAV: {command}")
+    } else {
+        format!("convert it to WAV: {command}")
     }
 }
 
@@ -99,6 +109,42 @@ mod tests {
             assert_eq!(read.site.blobs.get(&id), Some(&(wav.len() as u64)));
             assert!(read.blobs[&id] == wav);
         }
+    }
+
+    fn stored_music(name: &str, file: Vec<u8>) -> Result<Vec<u8>, String> {
+        let site = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
+             [tenant]\nname = \"t\"\ndomain = \"t.example\"\nmusic = \"{name}\"\n"
+        );
+        let files = BTreeMap::from([(name.to_owned(), file)]);
+        let read = read("site.toml", &site, &files).map_err(|fault| fault.to_string())?;
+        Ok(read.blobs[&read.site.music.expect("configured")].clone())
+    }
+
+    #[test]
+    fn stored_audio_is_baseline_wav_and_can_be_reapplied() {
+        let adpcm = include_bytes!("../../media/tests/sounds/tone-ima.wav").to_vec();
+        for (name, file) in [("a.wav", adpcm), ("a.ulaw", vec![0x80; 800])] {
+            let stored = stored_music(name, file).expect(name);
+            assert!(wav::is_baseline(&stored), "{name}");
+            assert_eq!(stored_music(name, stored.clone()), Ok(stored));
+        }
+    }
+
+    #[test]
+    fn a_large_wav_is_transcoded() {
+        let small = Clip::from_pcm(vec![5; 800]).to_wav();
+        let mut large = vec![0; 70 << 20];
+        large[..small.len()].copy_from_slice(&small);
+        assert!(stored_music("a.wav", large) == Ok(small));
+    }
+
+    #[test]
+    fn an_unsupported_codec_gets_a_conversion_command() {
+        let error = stored_music("it's on.gsm", vec![0xd8; 33]).expect_err("unsupported");
+        assert!(error.contains("GSM 06.10"), "{error}");
+        let command = r"ffmpeg -i 'it'\''s on.gsm' -ar 8000 -ac 1 'it'\''s on-8k.wav'";
+        assert!(error.contains(command), "{error}");
     }
 
     #[test]

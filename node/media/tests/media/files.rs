@@ -1,6 +1,5 @@
-//! Sound files in compressed forms. Each of those in `sounds` has a tone of 500 Hz for one second, written
-//! by FFmpeg 5.1: FLAC with 16,000 samples a second, MP3 with 44,100 in two channels, Vorbis with 22,050,
-//! and Opus.
+//! Audio file formats. Each file in `sounds` is one second of 500 Hz, encoded by FFmpeg 5.1: MP3 and
+//! AAC in 44.1 kHz stereo, Vorbis at 22.05 kHz, FLAC and G.722 at 16 kHz, AIFF, ALAC and ADPCM at 8 kHz.
 
 use std::f64::consts::TAU;
 
@@ -41,6 +40,29 @@ fn tones_keep_frequency_and_length_in_every_form() {
 }
 
 #[test]
+fn adpcm_aiff_m4a_and_g722_keep_pitch_and_duration() {
+    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sounds");
+    for name in [
+        "tone-ima.wav",
+        "tone-ms.wav",
+        "tone.aiff",
+        "tone-aac.m4a",
+        "tone-alac.m4a",
+        "tone.g722",
+    ] {
+        let bytes = std::fs::read(directory.join(name)).expect(name);
+        let clip = Clip::from_named_file(name, &bytes).expect(name);
+        // AAC and ADPCM are padded to whole blocks.
+        assert!(
+            (1_000..1_060).contains(&clip.duration_ms()),
+            "{name}: {clip:?}"
+        );
+        let share = share(&clip.pcm()[400..7_600]);
+        assert!(share > 0.95, "{name}: {share}");
+    }
+}
+
+#[test]
 fn music_is_repeated_without_a_gap() {
     for (name, bytes) in FILES {
         let clip = Clip::from_file(bytes).expect(name);
@@ -63,11 +85,7 @@ fn damaged_files_are_refused_and_do_no_harm() {
             let _ = Clip::from_file(&changed);
         }
     }
-    for unknown in [
-        &b"hello"[..],
-        b"\x00\x00\x00\x18ftypM4A ",
-        &[0xff, 0xfe, b'a', 0],
-    ] {
+    for unknown in [&b"hello"[..], &[0xff, 0xfe, b'a', 0]] {
         let refused = Clip::from_file(unknown).expect_err("no sound");
         assert_eq!(refused, ClipError::Unknown);
     }

@@ -1,6 +1,13 @@
-//! Reads compressed sound files to 8 kHz mono: FLAC, MP3, and Ogg with Vorbis or Opus.
+//! Decodes audio files to 8 kHz mono, with Symphonia for all but Opus and headerless audio.
 //!
-//! A small file can hold much sound, so its length is checked while it is decoded.
+//! A small file can hold hours of audio, so the duration is checked during decoding.
+
+mod detect;
+mod error;
+mod raw;
+mod riff;
+#[cfg(test)]
+mod tests;
 
 use std::io::{Cursor, ErrorKind};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,38 +15,44 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use symphonia::core::codecs::audio::well_known::{CODEC_ID_FLAC, CODEC_ID_MP3};
 use symphonia::core::codecs::audio::{AudioDecoder, AudioDecoderOptions};
 use symphonia::core::errors::Error;
-use symphonia::core::formats::probe::Hint;
+use symphonia::core::formats::probe::{Hint, Probe};
 use symphonia::core::formats::{FormatOptions, FormatReader, TrackType};
-use symphonia::core::io::MediaSourceStream;
+use symphonia::core::io::{MediaSource, MediaSourceStream};
 use symphonia::core::meta::MetadataOptions;
+use symphonia::default::{formats, meta};
 
+use self::detect::Container;
+pub use self::error::ClipError;
+pub(crate) use self::riff::Riff;
 use crate::limits;
 use crate::ogg_opus;
 use crate::resample::{self, Resampler};
-use crate::wav::ClipError;
 
-/// Reads a file into 8 kHz mono samples.
-pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
-    if bytes.len() > limits::WAV_BYTES_MAX {
+/// Decodes a file. Its `name` matters only for headerless formats, and may be empty.
+pub(crate) fn read(name: &str, bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
+    if bytes.is_empty() {
+        return Err(ClipError::Empty);
+    }
+    if bytes.len() > limits::AUDIO_FILE_BYTES_MAX {
         return Err(ClipError::TooLarge { bytes: bytes.len() });
     }
-    if !is_known(bytes) {
-        return Err(ClipError::Unknown);
-    }
-    // Should a decoder ever panic, the file is refused, and nothing else is harmed.
-    let decoded = catch_unwind(AssertUnwindSafe(|| match ogg_opus::is_opus(bytes) {
-        true => ogg_opus::read(bytes),
-        false => decode(bytes),
+    let container = detect::container(name, bytes)?;
+    // A decoder panic only rejects the file.
+    let decoded = catch_unwind(AssertUnwindSafe(|| match container {
+        Container::Wav => Riff::parse(bytes)?.decode(),
+        Container::Raw(raw) => raw.decode(bytes),
+        Container::Ogg if ogg_opus::is_opus(bytes) => ogg_opus::read(bytes),
+        Container::Aiff | Container::Mp4 | Container::Ogg | Container::Flac | Container::Mp3 => {
+            decode_container(container, Box::new(Cursor::new(bytes)))
+        }
     }));
-    decoded.unwrap_or_else(|_| Err(damaged(0, 1, "unreadable")))
-}
-
-/// True if a file begins as one of the forms. MP3 begins with tags, or at once with a frame of
-/// layer III.
-fn is_known(bytes: &[u8]) -> bool {
-    let is_frame = matches!(bytes, [0xff, second, ..] if second & 0xe6 == 0xe2);
-    let names = ["fLaC", "OggS", "ID3"];
-    is_frame || names.iter().any(|name| bytes.starts_with(name.as_bytes()))
+    match decoded {
+        Ok(Ok(pcm)) if pcm.is_empty() && matches!(container, Container::Raw(_)) => {
+            Err(damaged(0, 1, "no audio found"))
+        }
+        Ok(result) => result,
+        Err(_) => Err(damaged(0, 1, "unreadable")),
+    }
 }
 
 /// A fault behind so many samples.
@@ -61,12 +74,13 @@ pub(crate) fn check_length(samples: usize, rate: u32) -> Result<(), ClipError> {
     Ok(())
 }
 
-/// The error of a file that cannot even be begun.
-fn unread(error: &Error) -> ClipError {
-    match error {
-        Error::Unsupported(_) => ClipError::Unknown,
-        _ => damaged(0, 1, &reason(error)),
+fn check_rate(rate: u32) -> Result<(), ClipError> {
+    if resample::supported(rate) {
+        return Ok(());
     }
+    Err(ClipError::UnsupportedFormat(format!(
+        "sample rate {rate} Hz"
+    )))
 }
 
 fn reason(error: &Error) -> String {
@@ -88,36 +102,66 @@ struct Track {
     is_mp3: bool,
 }
 
-/// Decodes a file to 8 kHz mono.
-fn decode(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
-    let source = MediaSourceStream::new(Box::new(Cursor::new(bytes)), Default::default());
+/// A probe with only the demuxers for `container`. Some MP3 files have a RIFF header or junk after
+/// their ID3 tag, which another demuxer would claim.
+fn probe(container: Container) -> Probe {
+    let mut probe = Probe::default();
+    match container {
+        Container::Wav => probe.register_format::<formats::WavReader<'_>>(),
+        Container::Aiff => probe.register_format::<formats::AiffReader<'_>>(),
+        Container::Mp4 => probe.register_format::<formats::IsoMp4Reader<'_>>(),
+        Container::Ogg | Container::Flac | Container::Mp3 => {
+            probe.register_format::<formats::FlacReader<'_>>();
+            probe.register_format::<formats::MpaReader<'_>>();
+            probe.register_format::<formats::OggReader<'_>>();
+            probe.register_metadata::<meta::Id3v2Reader<'_>>();
+        }
+        Container::Raw(_) => {}
+    }
+    probe
+}
+
+/// Decodes the default audio track with Symphonia.
+fn decode_container(
+    container: Container,
+    source: Box<dyn MediaSource + '_>,
+) -> Result<Vec<i16>, ClipError> {
+    let open_error = |error: Error| match error {
+        Error::Unsupported(_) => container.unsupported(),
+        other => damaged(0, 1, &reason(&other)),
+    };
+    let source = MediaSourceStream::new(source, Default::default());
     let (format, metadata) = (FormatOptions::default(), MetadataOptions::default());
-    let probe = symphonia::default::get_probe();
+    let probe = probe(container);
     let format = probe.probe(&Hint::new(), source, format, metadata);
-    let mut format = format.map_err(|error| unread(&error))?;
+    let mut format = format.map_err(open_error)?;
 
     let track = format.default_track(TrackType::Audio);
     let params = track.and_then(|track| track.codec_params.as_ref()?.audio());
     let (Some(track), Some(params)) = (track, params) else {
-        return Err(ClipError::Unknown);
+        return Err(container.unsupported());
     };
-    let rate = params.sample_rate.unwrap_or(0);
-    if !resample::supported(rate) {
-        return Err(damaged(0, 1, &format!("unsupported sample rate {rate} Hz")));
-    }
     let is_mp3 = params.codec == CODEC_ID_MP3;
     // The length of an MP3 file is known only together with the silence around its sound. Otherwise it
     // is a guess, and the sound must not be cut off there.
     let is_exact = !is_mp3 || track.delay.is_some();
-    let samples = track.num_frames.filter(|_| is_exact).unwrap_or(0);
+    let options = AudioDecoderOptions::default().gapless(is_exact);
+    let decoder = symphonia::default::get_codecs().make_audio_decoder(params, &options);
+    let decoder = decoder.map_err(open_error)?;
+    // An MP4 container may state another rate than its codec produces, as with HE-AAC.
+    let rate = decoder
+        .codec_params()
+        .sample_rate
+        .or(params.sample_rate)
+        .unwrap_or(0);
+    check_rate(rate)?;
+    let is_comparable = is_exact && params.sample_rate == Some(rate);
+    let samples = track.num_frames.filter(|_| is_comparable).unwrap_or(0);
     // Encoders count in different ways: a packet or two may be missing.
     let spare = match params.codec {
         CODEC_ID_FLAC => 0,
         _ => u64::from(rate / 5),
     };
-    let options = AudioDecoderOptions::default().gapless(is_exact);
-    let decoder = symphonia::default::get_codecs().make_audio_decoder(params, &options);
-    let decoder = decoder.map_err(|error| unread(&error))?;
     let track = Track {
         id: track.id,
         rate,
