@@ -102,6 +102,8 @@ done <"$work/list" | xargs -0 sha256sum | awk -v work="$work" -v sources="$sourc
     cat "$work/texts"
     printf '\n%s\n%s\n\n' "--------" "  JsSIP, in the agent's page"
     cat node/http/src/api/page/jssip.LICENSE
+    printf '\n%s\n%s\n\n' "--------" "  Numbering plans, derived from libphonenumber's metadata"
+    echo "Copyright The Libphonenumber Authors. Licensed under the Apache License 2.0, printed above."
 } | gzip -9n >"$out/libraries.txt.gz"
 
 rust=$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html

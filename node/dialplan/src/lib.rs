@@ -4,3 +4,4 @@ pub mod business_hours;
 pub mod directory;
 pub mod numbering;
 pub mod party;
+pub mod phone;

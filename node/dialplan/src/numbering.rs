@@ -308,7 +308,7 @@ pub fn plain(text: &str) -> Option<String> {
 }
 
 /// Full-width digits and signs, as Chinese documents contain them, in their usual form.
-fn narrow(letter: char) -> char {
+pub(crate) fn narrow(letter: char) -> char {
     match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,

@@ -1,0 +1,180 @@
+//! Parses and validates phone numbers as people write them, for imports and edits.
+//!
+//! Live calls use [`numbering::e164`], which does not validate. Parsing starts from its result, so
+//! that a stored number matches its caller ID. Only lengths are enforced: ranges are allocated
+//! faster than the metadata is updated.
+
+mod metadata;
+mod plan;
+mod repair;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use strowger_core::countries::{self, Dialled};
+use strowger_core::number::{DIGITS_MIN, E164};
+use strowger_core::site::Numbering;
+
+pub use self::plan::{Plan, plans};
+pub use self::repair::{corrections, malformed_ranges};
+use crate::numbering;
+
+/// Ample for a number with a label and an extension; longer text is rejected unread.
+const TEXT_BYTES_MAX: usize = 256;
+/// More digits after a number are a second number, not an extension.
+const EXTENSION_DIGITS_MAX: usize = 6;
+/// Nearly all national numbers are at most this long, even where the plan allows more.
+const NATIONAL_DIGITS_MAX: usize = 11;
+/// Fewer digits are more likely a truncated national number than one that lost its plus.
+const LOST_PLUS_DIGITS_MIN: usize = 11;
+
+/// Why a text is not a phone number.
+enum Invalid {
+    Syntax,
+    Scientific,
+    NoCountry,
+    NoArea,
+    UnknownCountry,
+    Length { code: u16 },
+    Ambiguous { international: E164 },
+}
+
+/// Parses one phone number. Labels and extensions are dropped.
+///
+/// # Errors
+/// A message with the text, the cause and the remedy.
+pub fn parse(numbering: &Numbering, text: &str) -> Result<E164, String> {
+    parse_text(numbering, text).map_err(|invalid| {
+        let text: String = text.chars().take(40).collect();
+        let text = text.replace(char::is_control, " ");
+        format!(
+            "invalid phone number \"{text}\": {}",
+            invalid.explain(numbering)
+        )
+    })
+}
+
+/// True if the country code exists and has numbers of this length.
+pub fn is_possible(number: E164) -> bool {
+    plan::split(&digits_of(number)).is_some_and(|(plan, national)| plan.is_possible(national))
+}
+
+fn parse_text(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
+    if written.len() > TEXT_BYTES_MAX {
+        return Err(Invalid::Syntax);
+    }
+    let normalised = text::normalise(written);
+    let written = text::number_in(&normalised)?;
+    let whole = resolve(numbering, written);
+    // A German `-801` is part of the number; a Chinese one is an extension.
+    if whole.as_ref().is_ok_and(|number| is_plausible(*number)) {
+        return whole;
+    }
+    before_extension(numbering, written, whole.is_ok()).map_or(whole, Ok)
+}
+
+/// The number before a hyphenated extension.
+fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: bool) -> Option<E164> {
+    let (head, extension) = written.rsplit_once('-')?;
+    let number = resolve(numbering, head).ok()?;
+    let digits = digits_of(number);
+    let (plan, national) = plan::split(&digits)?;
+    let last_group = head.bytes().rev().take_while(u8::is_ascii_digit).count();
+    // A grouped head may only look like a local number, as in `1-202-555-010`.
+    let is_complete = last_group >= DIGITS_MIN
+        || (!whole_is_possible && numbering::plain(head)?.ends_with(national));
+    let fits =
+        national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
+    (is_complete && fits).then_some(number)
+}
+
+/// Resolves digits and separators by the site's numbering.
+fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
+    let digits = numbering::plain(written).filter(|digits| !digits.is_empty());
+    let digits = digits.ok_or(Invalid::Syntax)?;
+    let prefixes = ["+", numbering.international_prefix.as_str(), "00"];
+    let mut prefixes = prefixes.into_iter().filter(|prefix| !prefix.is_empty());
+    if let Some(international) = prefixes.find_map(|prefix| digits.strip_prefix(prefix)) {
+        return validate(international);
+    }
+    let country = numbering.country.as_str();
+    let code: u16 = country.parse().map_err(|_| Invalid::NoCountry)?;
+    if lacks_area(numbering, &digits) {
+        return Err(Invalid::NoArea);
+    }
+    let domestic = numbering::e164(numbering, &digits).ok_or(Invalid::Length { code });
+    let domestic = domestic.and_then(|number| validate(&digits_of(number)));
+    let national = |digits: &str| {
+        E164::from_digits(&format!("{country}{digits}")).filter(|number| is_plausible(*number))
+    };
+    if digits.starts_with(country) {
+        // National numbers may start like the country code, as Indian mobiles do.
+        return domestic.or_else(|invalid| national(&digits).ok_or(invalid));
+    }
+    if domestic.is_ok() && digits.len() <= NATIONAL_DIGITS_MAX {
+        return domestic;
+    }
+    let Some(international) = restore_plus(written, &digits) else {
+        return domestic;
+    };
+    let may_be_typo =
+        written == digits && digits.get(..digits.len() - 1).and_then(national).is_some();
+    if domestic.is_ok() || may_be_typo {
+        return Err(Invalid::Ambiguous { international });
+    }
+    Ok(international)
+}
+
+fn lacks_area(numbering: &Numbering, digits: &str) -> bool {
+    let dialled = countries::by_code(&numbering.country).map(|country| country.dialled);
+    numbering.area.is_empty()
+        && matches!(dialled, Some(Dialled::Local { longest, .. }) if digits.len() <= longest)
+        && !numbering::is_complete(numbering, digits)
+}
+
+/// Reads digits as international if they are ungrouped, or their first group is a country code.
+fn restore_plus(written: &str, digits: &str) -> Option<E164> {
+    let (plan, national) = plan::split(digits)?;
+    let first_group = written.bytes().take_while(u8::is_ascii_digit).count();
+    let fits = digits.len() >= LOST_PLUS_DIGITS_MIN
+        && [digits.len(), digits.len() - national.len()].contains(&first_group)
+        && plan.is_plausible(national);
+    E164::from_digits(digits).filter(|_| fits)
+}
+
+/// Checks international digits, dropping a trunk prefix after the country code.
+fn validate(digits: &str) -> Result<E164, Invalid> {
+    let (plan, national) = plan::split(digits).ok_or(Invalid::UnknownCountry)?;
+    let number = if plan.is_possible(national) {
+        E164::from_digits(digits)
+    } else {
+        let rest = plan
+            .strip_trunk_prefix(national)
+            .filter(|rest| plan.is_possible(rest));
+        rest.and_then(|rest| plan.number(rest))
+    };
+    number.ok_or(Invalid::Length { code: plan.code })
+}
+
+fn is_plausible(number: E164) -> bool {
+    plan::split(&digits_of(number)).is_some_and(|(plan, national)| plan.is_plausible(national))
+}
+
+fn digits_of(number: E164) -> String {
+    u64::from_be_bytes(number.to_be_bytes()).to_string()
+}
+
+impl Invalid {
+    fn explain(&self, numbering: &Numbering) -> String {
+        let example = numbering::example(numbering);
+        match self {
+            Self::Syntax => "write exactly one number, in digits".to_owned(),
+            Self::Scientific => "scientific notation loses digits; format the column as text and enter the number again".to_owned(),
+            Self::NoCountry => format!("include the country code, such as {example}, or set `country` in [tenant]"),
+            Self::NoArea => "include the area code, or set `area` in [tenant]".to_owned(),
+            Self::UnknownCountry => "unknown country code; check the first digits".to_owned(),
+            Self::Length { code } => format!("impossible length for country code +{code}; check for missing or extra digits"),
+            Self::Ambiguous { international } => format!("it may be domestic or {international}; write it with + and the country code"),
+        }
+    }
+}

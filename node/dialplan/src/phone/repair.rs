@@ -1,0 +1,69 @@
+//! Finds the real numbers behind a stored number that cannot exist.
+
+use std::ops::RangeInclusive;
+
+use strowger_core::number::E164;
+use strowger_core::site::Numbering;
+
+use super::{EXTENSION_DIGITS_MAX, digits_of, is_plausible, is_possible, plan, validate};
+
+/// The numbers that an impossible one may stand for; none for a possible one.
+///
+/// A stray trunk prefix has one reading. Otherwise all plausible ones are returned: a lost plus,
+/// a missing country or area code, and appended digits (an extension, or the 0 of a float).
+pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
+    if is_possible(stored) {
+        return Vec::new();
+    }
+    let digits = digits_of(stored);
+    if let Ok(number) = validate(&digits) {
+        return vec![number];
+    }
+    let Numbering { country, area, .. } = numbering;
+    let mut readings = Vec::new();
+    if let Some(national) = digits.strip_prefix(country.as_str()) {
+        readings.extend(E164::from_digits(national));
+        readings.extend(E164::from_digits(&format!("{country}{area}{national}")));
+        readings.extend(E164::from_digits(&format!("{country}{digits}")));
+    }
+    let heads =
+        (1..=EXTENSION_DIGITS_MAX).filter_map(|cut| digits.get(..digits.len().checked_sub(cut)?));
+    readings.extend(heads.filter_map(|head| validate(head).ok()));
+    readings.retain(|number| is_plausible(*number));
+    readings.sort_unstable();
+    readings.dedup();
+    readings
+}
+
+/// Ranges that contain every stored number whose [`corrections`] include `real`.
+pub fn malformed_ranges(numbering: &Numbering, real: E164) -> Vec<RangeInclusive<E164>> {
+    let Numbering { country, area, .. } = numbering;
+    let digits = digits_of(real);
+    let Some((plan, national)) = plan::split(&digits) else {
+        return Vec::new();
+    };
+    let local = national.strip_prefix(area.as_str()).unwrap_or(national);
+    let exact = [
+        format!("{country}{digits}"),
+        format!("{country}{local}"),
+        national.to_owned(),
+    ];
+    let exact = exact.iter().filter_map(|form| E164::from_digits(form));
+    let mut ranges: Vec<_> = exact.map(|number| number..=number).collect();
+    for trunk_prefix in ["", plan.trunk_prefix] {
+        for appended in 0..=EXTENSION_DIGITS_MAX {
+            let padded = |digit: &str| {
+                plan.number(&format!(
+                    "{trunk_prefix}{national}{}",
+                    digit.repeat(appended)
+                ))
+            };
+            ranges.extend(
+                padded("0")
+                    .zip(padded("9"))
+                    .map(|(first, last)| first..=last),
+            );
+        }
+    }
+    ranges
+}
