@@ -1,7 +1,7 @@
 //! Limits of calls outside: keys that extensions, client companies and trunks have in common, prices, and
 //! the numbers that are closed unless the site opens them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use jiff::Timestamp;
@@ -359,6 +359,7 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     });
     rules.extend(closed.map(NumberRule::closed));
     rules.extend(premium::rules());
+    rules.extend(reachable_premium_rules(site));
     // The site itself leads callers there.
     let named = describe::reached(site).into_iter().filter_map(|target| {
         let (_, number) = beyond(site, target.strip_prefix("outside:")?)?;
@@ -371,9 +372,31 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     rules
 }
 
+/// The premium-rate rules within a prefix that anybody may call. The other ranges are barred as
+/// international, and would only enlarge the stored site.
+fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
+    let country = &site.numbering.country;
+    let home = (!country.is_empty()).then(|| format!("+{country}"));
+    let rules = all(site).flat_map(|limits| &limits.numbers);
+    let open = rules
+        .chain(&site.tariff.numbers)
+        .filter(|rule| rule.is_open);
+    let open: BTreeSet<&String> = open.map(|rule| &rule.prefix).chain(&home).collect();
+    let is_reachable = |rule: &&NumberRule| {
+        open.iter()
+            .any(|prefix| rule.prefix.starts_with(prefix.as_str()))
+    };
+    premium::plan_rules()
+        .iter()
+        .filter(is_reachable)
+        .cloned()
+        .collect()
+}
+
 /// The rules that the site itself has written for everybody.
 pub(super) fn own_rules(site: &Site) -> Vec<NumberRule> {
-    let usual = usual_rules(site);
+    let mut usual = usual_rules(site);
+    usual.extend(premium::RETIRED.iter().copied().map(NumberRule::closed));
     let all = site.tariff.numbers.iter();
     all.filter(|rule| !usual.contains(rule)).cloned().collect()
 }
@@ -451,7 +474,8 @@ pub fn closed_because(site: &Site, number: &str) -> &'static str {
     }
     let home = &site.numbering.country;
     let is_service = premium::services(home).iter().any(|one| begins(one));
-    if is_service || premium::rules().any(|rule| rule.fits(&number)) {
+    let is_in_plan = premium::plan_rules().iter().any(|rule| rule.fits(&number));
+    if is_service || is_in_plan || premium::rules().any(|rule| rule.fits(&number)) {
         return "it is a premium-rate number";
     }
     if home.is_empty() {

@@ -1,11 +1,13 @@
-//! Numbers at which the caller pays more than for the call: services at a premium, mass votes and personal
-//! numbers, by country. Fraud earns its money there, so they are closed unless a site opens them.
+//! Premium-rate numbers and other toll-fraud targets, which are barred unless a site allows them.
 //!
-//! The table is made from the numbering plans of the countries. It is not complete: a site adds others with
-//! `numbers_closed`.
+//! [`plan_rules`] come from libphonenumber's metadata. The tables here add wider ranges, televoting,
+//! personal numbers, satellite networks and directory enquiries.
+
+use std::sync::LazyLock;
 
 use strowger_core::countries;
 use strowger_core::site::NumberRule;
+use strowger_dialplan::phone;
 
 /// Beginnings of such numbers by calling code, without the prefix that is dialled inside the country.
 const PREMIUM: &[(&str, &[&str])] = &[
@@ -22,7 +24,6 @@ const PREMIUM: &[(&str, &[&str])] = &[
     ("33", &["82", "89"]),
     ("34", &["803", "806", "807", "905", "907"]),
     ("351", &["760", "761", "762"]),
-    ("352", &["90"]),
     ("353", &["15"]),
     ("354", &["90"]),
     ("358", &["600", "700"]),
@@ -76,6 +77,10 @@ const PREMIUM: &[(&str, &[&str])] = &[
     ("97", &["9"]),
 ];
 
+/// Default rules that only older stored sites contain. A prefix removed from the tables belongs here,
+/// or it is shown among those sites' `numbers_closed`.
+pub(super) const RETIRED: &[&str] = &["+35290"];
+
 /// Beginnings of short numbers at a premium, as they are dialled inside a country: directory enquiries, which
 /// connect callers with any number, and others.
 const SERVICES: &[(&str, &[&str])] = &[
@@ -127,6 +132,35 @@ pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
                 })
             })
         })
+}
+
+/// Rules for the premium-rate ranges of all numbering plans that [`rules`] does not cover. A
+/// redundant longer prefix would override a site's `numbers_open`.
+pub(super) fn plan_rules() -> &'static [NumberRule] {
+    static RULES: LazyLock<Vec<NumberRule>> = LazyLock::new(|| {
+        let mut all = Vec::new();
+        for plan in phone::plans() {
+            // Carriers ignore a trunk prefix 0 after the country code.
+            let zero = (plan.trunk_prefix == "0").then(|| format!("{}0", plan.code));
+            for code in std::iter::once(plan.code.to_string()).chain(zero) {
+                all.extend(plan.premium.iter().map(|&(prefix, longest)| NumberRule {
+                    longest: match longest {
+                        0 => 0,
+                        _ => u8::try_from(code.len() + longest).unwrap_or(0),
+                    },
+                    ..NumberRule::closed(format!("+{code}{prefix}"))
+                }));
+            }
+        }
+        for wider in rules() {
+            all.retain(|rule| {
+                let is_within = wider.longest == 0 || (1..=wider.longest).contains(&rule.longest);
+                !(is_within && rule.prefix.starts_with(&wider.prefix))
+            });
+        }
+        all
+    });
+    &RULES
 }
 
 /// The beginnings of short numbers at a premium in the country with this calling code.

@@ -225,6 +225,27 @@ target = "outside:90043123456"
 }
 
 #[test]
+fn premium_ranges_are_stored_for_reachable_countries() {
+    let domestic = site("country = \"DE\"", "", "").expect("valid");
+    let worldwide = site("country = \"DE\"", "countries = [\"all\"]", "").expect("valid");
+    for (premium, ordinary) in [
+        ("+55500654321", "+5511961234567"),
+        ("+209006543210", "+201006543210"),
+        ("+35290065432", "+352908654"),
+        ("+35790065432", "+35796654321"),
+        ("+9721919654321", "+972502654321"),
+        ("+254900654321", "+254712654321"),
+    ] {
+        assert!(!may(&domestic, "1001", premium), "{premium}");
+        assert!(!may(&worldwide, "1001", premium), "{premium}");
+        assert!(may(&worldwide, "1001", ordinary), "{ordinary}");
+    }
+    assert!(own_rules(&worldwide).is_empty());
+    assert!(domestic.tariff.numbers.len() < 300);
+    assert!(worldwide.tariff.numbers.len() < 1_000);
+}
+
+#[test]
 fn every_country_opens_all_but_premium_numbers() {
     for (keys, number, is_open) in [
         ("", "18765550100", false),
