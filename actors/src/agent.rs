@@ -114,6 +114,7 @@ impl Entity for Agent {
 
 /// Requests a campaign call whenever the agent is ready and one is due. `apply` picks it, and rechecks everything.
 async fn dial(context: Arc<ActorContext>, agent: Of<AgentId>, changed: Arc<Notify>) {
+    context.until_dnc_checked().await;
     let (effects, mut applied) = (&context.effects, context.effects.applied());
     let is_ready = |state: &State| {
         state

@@ -91,6 +91,8 @@ pub struct ActorContext {
     pub(crate) dials: Semaphore,
     /// Idle dialers queue here for the next change, because a watch channel wakes its receivers in random order.
     pub(crate) idle_dialers: Semaphore,
+    /// False while a starting node checks the DNC list for malformed entries. Dialers wait meanwhile.
+    pub dnc_checked: watch::Sender<bool>,
     /// The rolling statistics of all queues.
     pub windows: Windows,
     /// Notified when a caller's wait exceeds its target in any queue.
@@ -119,11 +121,18 @@ impl ActorContext {
             probes: Semaphore::new(limits::PROBES_MAX),
             dials: Semaphore::new(limits::DIALS_MAX),
             idle_dialers: Semaphore::new(1),
+            dnc_checked: watch::Sender::new(true),
             windows: Windows::default(),
             threshold_exceeded: Notify::new(),
             without_desktop: Mutex::default(),
             started: Instant::now(),
         })
+    }
+
+    /// Waits until the DNC list is safe to dial against.
+    pub async fn until_dnc_checked(&self) {
+        let mut checked = self.dnc_checked.subscribe();
+        let _ = checked.wait_for(|checked| *checked).await;
     }
 
     /// False if the agent's actor has found that no desktop is open.

@@ -618,6 +618,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn("crm-sync", sync::run);
     context.spawn("segmentation", segmentation::run);
     context.spawn("campaigns", strowger_outbound::run);
+    context.spawn("number-audit", strowger_outbound::number_audit::run);
     context.spawn("erasure-search", strowger_gdpr::search::run);
     context.spawn("erasure-wipe", strowger_gdpr::wipe::run);
     context.spawn("webhooks", webhooks::run);

@@ -3,6 +3,7 @@
 //! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader continues from there.
 
 pub mod limits;
+pub mod number_audit;
 mod stalled;
 
 use std::sync::Arc;

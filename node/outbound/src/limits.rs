@@ -23,3 +23,24 @@ pub const CAMPAIGN_IDLE_LOOK: Duration = Duration::from_secs(30);
 
 /// It is an alarm if customers are due and nobody has begun a call for so long, ms.
 pub const CAMPAIGN_IDLE_MS: u64 = 1_800_000;
+
+/// The delay before a failed DNC check is retried at startup. Short, because the dialers wait for it.
+pub const DNC_CHECK_RETRY: Duration = Duration::from_secs(1);
+
+/// How often a node checks whether it leads and a number audit is due.
+pub const NUMBER_AUDIT_POLL: Duration = Duration::from_secs(30);
+
+/// The time between audits that find nothing. Imports and edits are validated, so new findings are rare.
+pub const NUMBER_AUDIT_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+
+/// The time between audits while an alarm is raised, so that it clears soon after a correction.
+pub const NUMBER_AUDIT_RECHECK: Duration = Duration::from_secs(600);
+
+/// Rows that an audit holds in memory at once.
+pub const NUMBER_AUDIT_PAGE: usize = 5_000;
+
+/// The pause after each page of customer numbers, which leaves the processor to calls.
+pub const NUMBER_AUDIT_PAUSE: Duration = Duration::from_millis(20);
+
+/// Findings that an alarm names; its text has room for no more.
+pub const NUMBER_AUDIT_EXAMPLES: usize = 8;

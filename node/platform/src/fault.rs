@@ -164,6 +164,8 @@ pub mod code {
     pub const CALLERS_WAIT: &str = "SW0701";
     /// Customers of a campaign are due, and nobody calls them.
     pub const CAMPAIGN_IDLE: &str = "SW0702";
+    /// Customers or DNC entries have phone numbers that cannot exist.
+    pub const IMPOSSIBLE_NUMBERS: &str = "SW0703";
 
     /// A node is down.
     pub const NODE_DOWN: &str = "SW0614";

@@ -54,6 +54,8 @@ pub(crate) async fn start(
         effects,
     );
     if !shared.is_local {
+        // The number audit sets it again.
+        context.dnc_checked.send_replace(false);
         strowger_supervisor::spawn("options-probes", &context, probe::monitor_extensions);
     }
     let host = ActorHost::start(context, calls).await?;
