@@ -6,7 +6,7 @@
 use strowger_core::crm::Customer;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
-use strowger_service::customers::by_name;
+use strowger_service::name_search::{by_name, composed};
 
 use crate::limits;
 
@@ -27,6 +27,7 @@ pub(super) fn by_words(
     text: &str,
     limit: usize,
 ) -> Vec<Customer> {
+    let text = &composed(text);
     let mut found = by_name(rows, tenant, text, None, limit);
     let typed: Vec<&str> = words(text).collect();
     let longest = typed.iter().max_by_key(|word| word.len());
@@ -67,23 +68,13 @@ fn spellings(word: &str) -> Vec<String> {
             }
         }
     }
-    // The index tells large from small letters beyond ASCII.
-    let large = all.iter().filter_map(|one| {
-        let mut letters = one.chars();
-        let first = letters
-            .next()
-            .filter(|first| !first.is_ascii() && first.is_lowercase())?;
-        Some(first.to_uppercase().chain(letters).collect::<String>())
-    });
-    let large: Vec<String> = large.collect();
-    all.extend(large);
     all.truncate(SPELLINGS_MAX);
     all
 }
 
 /// A text in small letters, with each umlaut in its shortest spelling.
 fn plain(text: &str) -> String {
-    let mut text = text.to_lowercase();
+    let mut text = composed(text).to_lowercase();
     for (letter, others) in SPELLINGS {
         let shortest = others.last().copied().unwrap_or(letter);
         for from in std::iter::once(&letter).chain(others) {
