@@ -347,16 +347,14 @@ pub enum ExtensionVerb {
         /// Extension number
         name: String,
     },
-    /// Import extensions and their passwords into the active site configuration, updating existing ones
+    /// Add or update extensions from a table (extension, password) or a FreePBX or 3CX export
     Import {
-        /// CSV file with the header extension,password
-        file: PathBuf,
+        /// The table, with the columns `extension` and `password`
+        #[command(flatten)]
+        table: super::table::TableArgs,
         /// Remove previously imported extensions that are not in this file
         #[arg(long)]
         replace: bool,
-        /// Validate and count without changing anything
-        #[arg(long)]
-        dry_run: bool,
     },
     /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
@@ -427,15 +425,8 @@ pub enum PhoneVerb {
         #[arg(long)]
         auto_answer: bool,
     },
-    /// Add or update phones from a CSV file; any error aborts the whole import
-    Import {
-        /// CSV file with the columns `mac`, `extension` and `model`, and optionally `label`, `lamps` and
-        /// `auto_answer`
-        file: PathBuf,
-        /// Validate and count without changing anything
-        #[arg(long)]
-        dry_run: bool,
-    },
+    /// Add or update phones from a table (mac, extension, model); any error aborts the whole import
+    Import(super::table::TableArgs),
     /// List entries
     List(AnyList),
     /// Show details

@@ -1,16 +1,16 @@
-//! `strowger extension …`: the list, imports from a CSV file, forwards and do not disturb.
+//! `strowger extension …`: the list, imports from a table, forwards and do not disturb.
 
-use std::path::Path;
-
-use strowger_api::{Action, ExtensionImport, ExtensionsImported};
+use strowger_api::{Action, ExtensionsImported};
+use strowger_table::pbx;
 
 use super::Session;
 use super::args::{ExtensionVerb, ForwardArgs, Switch};
+use super::atomic_import::AtomicImport;
 use super::listing;
-use super::site::{invalid, read_limited};
+use super::table::TableArgs;
 use crate::error::{Exit, Failure};
-use crate::limits;
 use crate::render::{Output, shape};
+use crate::text::clean;
 
 /// Runs a verb of extensions.
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
@@ -19,11 +19,7 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
             listing::any(session, ("/v1/extensions", &shape::EXTENSION), &asked)
         }
         ExtensionVerb::Show { name } => session.show("/v1/extensions", &name, &shape::EXTENSION),
-        ExtensionVerb::Import {
-            file,
-            replace,
-            dry_run,
-        } => import(session, read(&file, replace, dry_run)?),
+        ExtensionVerb::Import { table, replace } => import(session, &table, replace),
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
             extension: name,
@@ -52,43 +48,35 @@ fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
     })
 }
 
-fn read(path: &Path, replace: bool, dry_run: bool) -> Result<ExtensionImport, Failure> {
-    let text = read_table(path)?;
-    Ok(ExtensionImport {
-        file: path.display().to_string(),
-        text,
+fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Failure> {
+    let import = AtomicImport {
+        path: "/v1/extensions/import",
+        schema: pbx::extensions(),
+        require: pbx::require_extensions,
         replace,
-        dry_run,
-    })
-}
-
-/// The text of a CSV file.
-pub(super) fn read_table(path: &Path) -> Result<String, Failure> {
-    let not_utf8 = |_| "invalid UTF-8; save the file as CSV UTF-8".to_owned();
-    read_limited(path, limits::EXTENSIONS_BYTES_MAX)
-        .and_then(|bytes| String::from_utf8(bytes).map_err(not_utf8))
-        .map_err(|why| Failure::Site {
-            what: format!("cannot read the file: {why}"),
-            place: path.display().to_string(),
-        })
-}
-
-fn import(session: &Session, wanted: ExtensionImport) -> Result<Exit, Failure> {
-    let answer: serde_json::Value = session
-        .client
-        .post("/v1/extensions/import", &wanted)
-        .map_err(invalid)?;
-    if session.output != Output::Table {
-        return session.one(&shape::EXTENSIONS_IMPORTED, &answer);
-    }
-    let result: ExtensionsImported = serde_json::from_value(answer).map_err(|error| {
+    };
+    let answer = import.run(session, args)?;
+    let result: ExtensionsImported = serde_json::from_value(answer.clone()).map_err(|error| {
         let client = &session.client;
         Failure::Garbled {
             url: client.endpoint(client.attached()).to_string(),
             why: error.to_string(),
         }
     })?;
-    session.print(&text(&result))
+    let passwords = result.generated.iter().map(|one| {
+        format!(
+            "generated password for {}: {}\n",
+            clean(&one.extension),
+            clean(&one.password)
+        )
+    });
+    let passwords: String = passwords.collect();
+    match session.output {
+        Output::Table => return session.print(&(text(&result) + &passwords)),
+        Output::Csv => eprint!("{passwords}"),
+        Output::Json => {}
+    }
+    session.one(&shape::EXTENSIONS_IMPORTED, &answer)
 }
 
 fn text(result: &ExtensionsImported) -> String {

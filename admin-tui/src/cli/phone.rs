@@ -1,15 +1,14 @@
 //! `strowger phone …`: phones that fetch their settings from the exchange.
 
-use std::path::Path;
-
 use serde_json::Value;
-use strowger_api::{PhoneImport, PhoneWish};
+use strowger_api::PhoneWish;
+use strowger_table::pbx;
 
 use super::Session;
 use super::args::PhoneVerb;
-use super::extension::read_table;
+use super::atomic_import::AtomicImport;
 use super::listing;
-use super::site::invalid;
+use super::table::TableArgs;
 use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -40,7 +39,7 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
                 Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
             }
         }
-        PhoneVerb::Import { file, dry_run } => import(session, &file, dry_run),
+        PhoneVerb::Import(args) => import(session, &args),
         PhoneVerb::List(asked) => listing::any(session, ("/v1/phones", &shape::PHONE), &asked),
         PhoneVerb::Show { mac } => session.show("/v1/phones", &mac, &shape::PHONE),
         PhoneVerb::Renew { mac } => {
@@ -59,14 +58,14 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
     }
 }
 
-fn import(session: &Session, file: &Path, dry_run: bool) -> Result<Exit, Failure> {
-    let wanted = PhoneImport {
-        file: file.display().to_string(),
-        text: read_table(file)?,
-        dry_run,
+fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
+    let import = AtomicImport {
+        path: "/v1/phones/import",
+        schema: pbx::phones(),
+        require: pbx::require_phones,
+        replace: false,
     };
-    let answer = session.client.post("/v1/phones/import", &wanted);
-    let answer = answer.map_err(invalid)?;
+    let answer = import.run(session, args)?;
     if session.output != Output::Table {
         return session.one(&shape::PHONES_IMPORTED, &answer);
     }
@@ -77,7 +76,7 @@ fn import(session: &Session, file: &Path, dry_run: bool) -> Result<Exit, Failure
         count("changed"),
         count("unchanged")
     );
-    if dry_run {
+    if args.dry_run {
         return session.print(&format!("dry run, nothing changed; {counts}"));
     }
     let where_to = "the phones or DHCP option 66";

@@ -17,6 +17,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use strowger_table::{Locale, Options};
 
 use self::carrier::Carrier;
 use self::countries::Country;
@@ -46,10 +47,18 @@ pub struct NewSite {
     /// --extensions-file
     #[arg(long, value_name = "RANGE,…", value_delimiter = ',')]
     pub extensions: Vec<String>,
-    /// CSV file with the columns extension, name and secret, such as a FreePBX export; existing passwords are
-    /// preserved
+    /// CSV file or workbook of extensions, such as a FreePBX or 3CX export; existing passwords are preserved
     #[arg(long, value_name = "FILE", conflicts_with = "extensions")]
     pub extensions_file: Option<PathBuf>,
+    /// Read a column of that file, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = super::table::mapping)]
+    pub map: Vec<(String, String)>,
+    /// Sheet of that workbook; by default the visible one with matching columns
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+    /// Text encoding of that file, such as gb18030; auto-detected by default
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<String>,
     /// Main DID, in the format the carrier sends
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
@@ -125,6 +134,9 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     if plan.name != plan.company {
         let name = &plan.name;
         eprintln!("using the name {name}: only letters, digits and . - _ + * # are allowed");
+    }
+    for line in plan.people.report() {
+        eprintln!("{}", clean(&line));
     }
     let table = plan.people.table()?;
     let table = table.map(|text| (beside(&wanted.file, &plan.people_file()), text));
@@ -246,6 +258,20 @@ impl NewSite {
             && self.address.is_empty()
     }
 
+    fn table_options(&self) -> Result<Options, Failure> {
+        let country = self.country.as_deref().map(Country::of).transpose()?;
+        Ok(Options {
+            locale: Locale {
+                country: country.map(|country| country.code).unwrap_or_default(),
+                ..Locale::default()
+            },
+            map: self.map.clone(),
+            sheet: self.sheet.clone(),
+            encoding: self.encoding.clone(),
+            ..Options::default()
+        })
+    }
+
     /// Asks for everything.
     fn ask(&mut self, known: &Known, input: &mut dyn BufRead) -> Result<(), Failure> {
         let mut terminal = Questions { input };
@@ -258,8 +284,11 @@ impl NewSite {
         let question = "Country, such as DE, CN or 49";
         self.country = terminal.ask_for_one(question, Country::of)?;
         let question = "Extensions, or a CSV file with the columns extension, name, secret";
-        let extensions = terminal.ask(question, USUAL_EXTENSIONS, People::of)?;
-        let people = People::of(&extensions)?;
+        let options = self.table_options()?;
+        let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| {
+            People::of(answer, &options)
+        })?;
+        let people = People::of(&extensions, &options)?;
         self.extensions = parts(&extensions);
         let question = "Main DID, in the format the carrier sends";
         self.number = terminal.ask_for_one(question, |answer| number(Some(answer), &people))?;
@@ -362,11 +391,14 @@ impl Plan {
         let domain = wanted.domain.clone();
         let domain = domain.unwrap_or_else(|| known.domain(&name));
         checked_domain(&domain)?;
-        let people = match &wanted.extensions_file {
-            Some(table) => People::read(table)?,
-            None if wanted.extensions.is_empty() => People::of(USUAL_EXTENSIONS)?,
-            None => People::of(&wanted.extensions.join(","))?,
+        let options = wanted.table_options()?;
+        let mut people = match &wanted.extensions_file {
+            Some(table) => People::read(table, &options)?,
+            None if wanted.extensions.is_empty() => People::of(USUAL_EXTENSIONS, &options)?,
+            None => People::of(&wanted.extensions.join(","), &options)?,
         };
+        let number = number(wanted.number.as_deref(), &people)?;
+        people.assign_dids(&number);
         let country = wanted.country.as_deref().map(Country::of).transpose()?;
         let zone = country.as_ref().and_then(|country| country.zone);
         let zone = zone.or_else(|| known.tenant("timezone"));
@@ -377,7 +409,7 @@ impl Plan {
             domain,
             timezone: zone.map(str::to_owned),
             country,
-            number: number(wanted.number.as_deref(), &people)?,
+            number,
             queue: named("queue", wanted.queue.as_deref().unwrap_or(USUAL_QUEUE))?,
             service_level: wanted.service_level.unwrap_or_default(),
             trunks: Carrier::all(&wanted.trunk)?,

@@ -63,10 +63,16 @@ pub struct PhoneImport {
     /// Preview the changes only.
     #[serde(default)]
     pub dry_run: bool,
+    /// If `text` was converted from another file, the original numbers of its lines below the header.
+    #[serde(default)]
+    pub lines: Vec<u64>,
+    /// Report invalid rows in `rejected` with status 200, instead of the first one with 422.
+    #[serde(default)]
+    pub list_rejected: bool,
 }
 
 /// The result of a phone import.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PhonesImported {
     /// True for a dry run.
     pub dry_run: bool,
@@ -78,4 +84,10 @@ pub struct PhonesImported {
     pub unchanged: u64,
     /// Provisioning URL, for the phones or DHCP option 66; `null` if no provisioning networks are configured.
     pub url: Option<String>,
+    /// With `list_rejected`, the invalid rows. If there are any, nothing was imported.
+    #[serde(default)]
+    pub rejected: Vec<crate::CustomerReject>,
+    /// Ignored columns and values.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }

@@ -61,11 +61,11 @@ pub struct SiteUpload {
 }
 
 /// Extensions with existing passwords to add to the active site configuration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ExtensionImport {
     /// File name, for error messages.
     pub file: String,
-    /// CSV with the header `extension,password`.
+    /// CSV with the columns `extension` and `password`, or a FreePBX or 3CX export.
     pub text: String,
     /// Also remove previously imported extensions that are not in this file.
     #[serde(default)]
@@ -73,10 +73,16 @@ pub struct ExtensionImport {
     /// Validate and count only.
     #[serde(default)]
     pub dry_run: bool,
+    /// If `text` was converted from another file, the original numbers of its lines below the header.
+    #[serde(default)]
+    pub lines: Vec<u64>,
+    /// Report invalid rows in `rejected` with status 200, instead of the first one with 422.
+    #[serde(default)]
+    pub list_rejected: bool,
 }
 
 /// The changes an import made, or would make.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ExtensionsImported {
     /// Resulting site configuration version.
     pub version: u64,
@@ -84,12 +90,21 @@ pub struct ExtensionsImported {
     pub dry_run: bool,
     /// Extensions added.
     pub added: u64,
-    /// Extensions whose password changed.
+    /// Extensions whose password or settings changed.
     pub updated: u64,
     /// Extensions unchanged.
     pub unchanged: u64,
     /// Extensions removed.
     pub removed: u64,
+    /// With `list_rejected`, the invalid rows. If there are any, nothing was imported.
+    #[serde(default)]
+    pub rejected: Vec<crate::CustomerReject>,
+    /// Ignored columns and values.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// Passwords generated for an export that has none. They are returned only once.
+    #[serde(default)]
+    pub generated: Vec<GeneratedSecret>,
 }
 
 /// The changes that applying a site file made, or would make.

@@ -442,6 +442,31 @@ impl<'d, 't> Section<'d, 't> {
         Ok(Some(texts))
     }
 
+    /// One date or a list of dates, quoted or not, as text. Empty if the key is absent.
+    ///
+    /// # Errors
+    /// When the list is empty, or the value or an item is something else.
+    pub fn dates(&mut self, key: &'static str) -> Result<Vec<At<String>>, Fault> {
+        let Some(found) = self.entry(key) else {
+            return Ok(Vec::new());
+        };
+        let items = match found.value.get_ref() {
+            DeValue::Array(items) if !items.is_empty() => items.iter().collect(),
+            _ => vec![found.value],
+        };
+        let dates = items.into_iter().map(|value| {
+            let item = Found { value, ..found };
+            match item.value.get_ref() {
+                DeValue::String(text) => Ok(self.at(item, text.to_string())),
+                DeValue::Datetime(date) if date.time.is_none() => {
+                    Ok(self.at(item, date.to_string()))
+                }
+                _ => Err(self.wrong_type(key, "one or more dates, such as 2027-01-01", item)),
+            }
+        });
+        dates.collect()
+    }
+
     /// Refuses the keys that were never read.
     ///
     /// # Errors

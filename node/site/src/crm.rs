@@ -115,7 +115,7 @@ fn digits(text: &At<String>, example: &str) -> Result<String, Fault> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeMap;
 
     use strowger_core::site::Site;
 
@@ -166,7 +166,7 @@ mod tests {
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{lines}\n"
             );
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeSet::new());
+            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.expect_err(lines);
             assert!(mistakes.others.is_empty(), "{mistakes:?}");
             assert!(mistakes.first.next.contains(words), "{mistakes:?}");

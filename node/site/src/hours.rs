@@ -5,16 +5,14 @@
 //! time that is skipped by a change of the clock opens nothing; one that occurs twice opens
 //! twice.
 
-use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_core::ids::HoursName;
-use strowger_core::pbx::business_hours::{DAY_MIN, Day, HoursSpec, Span};
+use strowger_core::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
 use strowger_core::site::Closed;
-use strowger_dialplan::business_hours::day;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
 
-use super::keys::{HoursKey, NameKey, NumberKey, check, fill};
+use super::keys::{HoursKey, NumberKey, fill};
 use super::read::{Part, Reading, duplicate, named, referred, wrong};
 use super::treatment::language;
 use super::words;
@@ -52,22 +50,6 @@ const fn day_of_week<const DAY: usize>(
     })
     .shown(|hours| spans_words(&hours.week[DAY]))
 }
-
-pub(super) const HOLIDAY: &[NameKey] = &[
-    NameKey::apart(
-        "hours",
-        "\"office\"",
-        "the `[[hours]]` schedule it applies to",
-    )
-    .needed(),
-    NameKey::apart("date", "\"2027-01-01\"", "date (YYYY-MM-DD)").needed(),
-    NameKey::apart(
-        "open",
-        "\"\"",
-        "hours on that date, such as `09:00-12:00`; an empty string means closed",
-    )
-    .needed(),
-];
 
 /// The language of a number's announcement outside its hours.
 pub(super) const LANGUAGE: NumberKey = NumberKey::text(
@@ -115,7 +97,7 @@ impl Reading<'_> {
                 Err(fault) => self.noted.section("hours", name, Err(fault)),
             }
         }
-        self.each("holiday", holidays, Reading::holiday);
+        self.holidays(holidays);
         for name in names {
             let opens = self.opens(&name);
             self.noted.section("hours", Some(&name.value), opens);
@@ -132,27 +114,6 @@ impl Reading<'_> {
         let hours = &mut self.read.site.hours;
         let known = hours.insert(HoursName::from(name.value.as_str()), spec);
         known.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))
-    }
-
-    fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[HOLIDAY], &mut part)?;
-        let name = part.required("hours")?;
-        let date = part.required("date")?;
-        let hours = self.hours_named(&name)?;
-        let day = date_of(&date)?;
-        let spans = spans(&part.required("open")?)?;
-        let Some(spec) = self.read.site.hours.get_mut(&hours) else {
-            return Ok(());
-        };
-        if spec.holidays.insert(day, spans).is_some() {
-            return Err(duplicate("holiday", &date));
-        }
-        if spec.holidays.len() > limits::HOLIDAYS_MAX {
-            let what = format!("business hours {} have too many holidays", name.value);
-            let next = format!("use at most {}", limits::HOLIDAYS_MAX);
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(date.place));
-        }
-        Ok(())
     }
 
     /// Refuses opening hours that never open, after the holidays were read.
@@ -187,22 +148,8 @@ pub(super) fn zone_named(text: At<String>) -> Result<String, Fault> {
     }
 }
 
-fn date_of(text: &At<String>) -> Result<Day, Fault> {
-    let date = text.value.parse::<Date>().ok().filter(|date| {
-        // Accept only the plain form, which people can compare with a calendar.
-        date.to_string() == text.value
-    });
-    date.map(day).ok_or_else(|| {
-        wrong(
-            text,
-            "a valid date",
-            "use YYYY-MM-DD, such as \"2027-01-01\"",
-        )
-    })
-}
-
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.
-fn spans(text: &At<String>) -> Result<Vec<Span>, Fault> {
+pub(super) fn spans(text: &At<String>) -> Result<Vec<Span>, Fault> {
     let mut spans: Vec<Span> = Vec::new();
     for word in text.value.split_whitespace() {
         let times = word.split_once('-');

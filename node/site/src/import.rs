@@ -1,118 +1,312 @@
-//! Adds extensions with known passwords from a CSV file to the site in force.
+//! Adds extensions from a table to the active site configuration.
 //!
 //! An import does not change the site's text: imported extensions are stored in
 //! [`Site::imported`] and stay when another text is applied. If the text defines an extension
 //! too, it belongs to the text; an import may then change its password and nothing else.
+//! Likewise, a `[[mailbox]]` takes over an imported voicemail box.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{ExtensionSpec, Site, Target};
+use strowger_core::ids::{Extension, MailboxName};
+use strowger_core::site::{ExtensionSpec, MailboxSpec, Site, Target};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
+use strowger_table::pbx::{self, User};
+use strowger_table::{Error, Row, Table};
 
-use super::{read, slips, users};
+use super::read::{self, Reading};
+use super::sheet::{Invalid, Sheet};
+use super::{describe, range, slips, users};
 use crate::limits;
 
+/// Imported extensions, with their settings and voicemail boxes.
+pub type Imported = BTreeMap<Extension, (ExtensionSpec, Option<MailboxSpec>)>;
+
 /// The site after an import.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Import {
     /// The site.
     pub site: Site,
     /// Passwords by extension, as the file gives them.
     pub passwords: BTreeMap<Extension, String>,
+    /// The file's other extensions, which keep their password or get a generated one.
+    pub passwordless: BTreeSet<Extension>,
     /// Extensions that are new.
     pub added: BTreeSet<Extension>,
+    /// Extensions whose settings or voicemail box changed.
+    pub changed: BTreeSet<Extension>,
     /// Extensions of an earlier import that this one removes.
     pub removed: BTreeSet<Extension>,
+    /// What was not carried over.
+    pub warnings: Vec<String>,
 }
 
-/// Adds the extensions of a CSV file to `site`. With `replace`, extensions of earlier imports
-/// that are not in this file are removed.
+struct Importer {
+    made: Import,
+    directory: Directory,
+    /// Voicemail boxes that the site file defines.
+    defined: BTreeSet<String>,
+    /// Targets that the site routes to.
+    targets: BTreeSet<String>,
+}
+
+/// Adds the extensions of a table to `site`, whose site file is `text`. With `replace`, extensions of earlier imports
+/// that are not in this table are removed.
 ///
 /// # Errors
-/// The first mistake found, with the file's line; nothing is imported then.
-pub fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Import, Fault> {
-    let users = users::read(file, bytes)?;
-    let wrong = |what: String, next: &str, place: &str| {
-        Err(Fault::new(code::SITE_CSV, what, next).at(place.to_owned()))
+/// The invalid rows; nothing is imported then.
+pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Result<Import, Invalid> {
+    let mut importer = Importer {
+        made: Import {
+            site: site.clone(),
+            ..Import::default()
+        },
+        directory: Directory::of(site),
+        defined: defined_mailboxes(text),
+        targets: describe::reached(site),
     };
-    let mut made = Import {
-        site: site.clone(),
-        passwords: BTreeMap::new(),
-        added: BTreeSet::new(),
-        removed: BTreeSet::new(),
-    };
-    for user in users {
-        let place = user.place;
-        if user.name.is_some() || user.caller_id.is_some() {
-            let next = "remove the `name` and `caller_id` columns and set them in the site file";
-            return wrong("only passwords can be imported".to_owned(), next, &place);
-        }
-        if made.passwords.len() >= limits::EXTENSION_IMPORT_ROWS_MAX {
-            let what = format!("more than {} extensions", limits::EXTENSION_IMPORT_ROWS_MAX);
-            return wrong(what, "import the rest from another file", &place);
-        }
-        if let Err(why) = read::check_name(&user.extension) {
-            let next = "use letters, digits and . - _ + * #";
-            return wrong(why, next, &place);
-        }
-        slips::refuse(&At {
-            value: user.extension.clone(),
-            place: place.clone(),
-        })?;
-        let extension = Extension::from(user.extension.as_str());
-        match made.site.extensions.get(&extension) {
-            Some(spec) if spec.contact.is_some() => {
-                let what = format!("extension {extension} is a static device and has no password");
-                return wrong(what, "remove the line", &place);
-            }
-            Some(_) => {}
-            None if made.site.numbers.contains_key(extension.as_str()) => {
-                let what = format!("{extension} is already a number in the site configuration");
-                return wrong(what, "use another extension", &place);
-            }
-            None => {
-                if made.site.extensions.len() >= limits::EXTENSIONS_MAX {
-                    let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-                    return wrong("too many extensions".to_owned(), &next, &place);
-                }
-                let spec = ExtensionSpec::default();
-                made.site.extensions.insert(extension.clone(), spec);
-                made.site.imported.insert(extension.clone());
-                made.added.insert(extension.clone());
-            }
-        }
-        let again = made.passwords.insert(extension.clone(), user.password);
-        if again.is_some() {
-            let what = format!("duplicate extension {extension}");
-            return wrong(what, "remove one of the lines", &place);
-        }
-    }
+    let limit = limits::EXTENSION_IMPORT_ROWS_MAX;
+    let (users, mut warnings) = sheet.read(
+        site,
+        &pbx::extensions(),
+        pbx::require_extensions,
+        limit,
+        |table, row| importer.add(table, row),
+    )?;
+    warnings.extend(users.iter().flat_map(|user| user.warnings(sheet.file)));
     if replace {
-        made.take_out_the_rest(file)?;
+        importer.remove_unlisted(sheet.file)?;
     }
-    Ok(made)
+    Ok(Import {
+        warnings,
+        ..importer.made
+    })
 }
 
 impl Import {
-    fn take_out_the_rest(&mut self, file: &str) -> Result<(), Fault> {
-        let imported = self.site.imported.iter();
-        let rest: BTreeSet<Extension> = imported
-            .filter(|one| !self.passwords.contains_key(*one))
+    fn lists(&self, extension: &Extension) -> bool {
+        self.passwords.contains_key(extension) || self.passwordless.contains(extension)
+    }
+
+    fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
+        read::check_name(&user.extension)
+            .map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
+        let name = At {
+            value: user.extension.clone(),
+            place: String::new(),
+        };
+        slips::refuse(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
+        Err(match self.site.extensions.get(extension) {
+            _ if self.lists(extension) => Error::new(
+                format!("duplicate extension {extension}"),
+                "remove one of the lines",
+            ),
+            _ if user.password.is_none() && user.expects_password => Error::new(
+                "the password is missing",
+                "add a password, or remove the line and use `range` in the site file to generate one",
+            ),
+            Some(spec) if spec.contact.is_some() => Error::new(
+                format!("extension {extension} is a static device and has no password"),
+                "remove the line",
+            ),
+            None if self.site.numbers.contains_key(extension.as_str()) => Error::new(
+                format!("{extension} is already a number in the site configuration"),
+                "use another extension",
+            ),
+            None if self.site.extensions.len() >= limits::EXTENSIONS_MAX => Error::new(
+                "too many extensions",
+                format!("use at most {}", limits::EXTENSIONS_MAX),
+            ),
+            _ => return Ok(()),
+        })
+    }
+}
+
+impl Importer {
+    fn add(&mut self, table: &Table, row: &Row) -> Result<User, Error> {
+        let mut user = User::read(table, row)?;
+        let extension = Extension::from(user.extension.as_str());
+        let made = &mut self.made;
+        made.check(&user, &extension)?;
+        if let Some(password) = user.password.take() {
+            made.passwords.insert(extension.clone(), password);
+        } else {
+            made.passwordless.insert(extension.clone());
+        }
+        if !made.site.extensions.contains_key(&extension) {
+            made.site.imported.insert(extension.clone());
+            made.added.insert(extension.clone());
+        }
+        if made.site.imported.contains(&extension) {
+            let before = settings(&made.site, &extension);
+            self.configure(table, &mut user, before.0.clone());
+            self.configure_voicemail(table, &mut user);
+            if settings(&self.made.site, &extension) != before {
+                self.made.changed.insert(extension);
+            }
+        } else if user.voicemail
+            || user.name.is_some()
+            || user.caller_id.is_some()
+            || user.pickup.is_some()
+        {
+            user.notes.push("name, caller ID, pickup group and voicemail ignored: the site file defines this extension".to_owned());
+        }
+        Ok(user)
+    }
+
+    /// An empty cell clears a setting; an absent column keeps it.
+    fn configure(&mut self, table: &Table, user: &mut User, mut spec: ExtensionSpec) {
+        let site = &mut self.made.site;
+        if table.has("name") || table.has("first_name") || table.has("last_name") {
+            spec.name.clone_from(&user.name);
+        }
+        if table.has("pickup") || table.has("call_group") {
+            spec.pickup.clone_from(&user.pickup);
+        }
+        if let Some(written) = &user.caller_id {
+            match numbering::plain(written).filter(|number| users::is_own_number(site, &self.directory, number)) {
+                Some(number) => spec.caller_id = Some(number),
+                None => user.notes.push(format!("caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id")),
+            }
+        } else if table.has("caller_id") {
+            spec.caller_id = None;
+        }
+        site.extensions
+            .insert(Extension::from(user.extension.as_str()), spec);
+    }
+
+    fn configure_voicemail(&mut self, table: &Table, user: &mut User) {
+        let name = MailboxName::from(user.extension.as_str());
+        let boxes = &mut self.made.site.mailboxes.all;
+        let is_removed = !user.voicemail && table.has("voicemail") && boxes.contains_key(&name);
+        let is_target = self.targets.contains(&format!("mailbox:{name}"));
+        if self.defined.contains(&user.extension) || is_removed && is_target {
+            if user.voicemail || is_removed {
+                user.notes.push("voicemail columns ignored: the site file defines or routes to this voicemail box".to_owned());
+            }
+        } else if is_removed {
+            boxes.remove(&name);
+            user.notes
+                .push("voicemail is off, so its voicemail box is removed".to_owned());
+        } else if user.voicemail || boxes.contains_key(&name) {
+            let spec = boxes.entry(name).or_insert_with(|| users::mailbox(user));
+            if table.has("voicemail_pin") {
+                spec.pin.clone_from(&user.pin);
+            }
+            if table.has("voicemail_email") {
+                spec.email.clone_from(&user.email);
+            }
+        }
+    }
+
+    fn remove_unlisted(&mut self, file: &str) -> Result<(), Fault> {
+        let made = &mut self.made;
+        let rest: BTreeSet<Extension> = made
+            .site
+            .imported
+            .iter()
+            .filter(|one| !made.lists(one))
             .cloned()
             .collect();
         for extension in &rest {
-            if let Some(user) = user_of(&self.site, extension) {
+            let mailbox = format!("mailbox:{extension}");
+            let is_referenced =
+                self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());
+            if let Some(user) = user_of(&made.site, extension).or(is_referenced.then_some(mailbox))
+            {
                 let what =
                     format!("extension {extension} is missing from the file, but {user} uses it");
                 let next = "keep it in the file, or first remove the reference from the site configuration";
                 return Err(Fault::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
             }
-            self.site.extensions.remove(extension);
-            self.site.imported.remove(extension);
+            made.site.extensions.remove(extension);
+            made.site.imported.remove(extension);
+            made.site
+                .mailboxes
+                .all
+                .remove(&MailboxName::from(extension.as_str()));
         }
-        self.removed = rest;
+        made.removed = rest;
+        Ok(())
+    }
+}
+
+fn settings(site: &Site, extension: &Extension) -> (ExtensionSpec, Option<MailboxSpec>) {
+    let mailbox = site
+        .mailboxes
+        .all
+        .get(&MailboxName::from(extension.as_str()));
+    (
+        site.extensions.get(extension).cloned().unwrap_or_default(),
+        mailbox.cloned(),
+    )
+}
+
+/// The stored site does not record where a voicemail box came from, so the site file has to tell.
+fn defined_mailboxes(text: &str) -> BTreeSet<String> {
+    let table = text.parse::<toml::Table>().unwrap_or_default();
+    let mut names = BTreeSet::new();
+    for section in table
+        .get("mailbox")
+        .and_then(toml::Value::as_array)
+        .into_iter()
+        .flatten()
+    {
+        let written = |key: &str| section.get(key).and_then(toml::Value::as_str);
+        names.extend(
+            written("extension")
+                .and_then(|text| range::names(text).ok())
+                .unwrap_or_default(),
+        );
+        names.extend(written("queue").map(str::to_owned));
+    }
+    names
+}
+
+/// What was imported into `site`, whose site file is `text`.
+pub fn imported(site: &Site, text: &str) -> Imported {
+    if site.imported.is_empty() {
+        return Imported::new();
+    }
+    let defined = defined_mailboxes(text);
+    let entries = site.imported.iter().map(|extension| {
+        let (spec, mailbox) = settings(site, extension);
+        (
+            extension.clone(),
+            (
+                spec,
+                mailbox.filter(|_| !defined.contains(extension.as_str())),
+            ),
+        )
+    });
+    entries.collect()
+}
+
+impl Reading<'_> {
+    /// Adds the imported extensions, so that the remaining sections can refer to them.
+    pub(super) fn carry_over(&mut self, imported: &Imported) -> Result<(), Fault> {
+        let site = &mut self.read.site;
+        carry_over(site, imported)?;
+        let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
+        for (extension, (spec, mailbox)) in imported {
+            if !site.imported.contains(extension) {
+                continue;
+            }
+            // A password is generated only where it is missing.
+            self.read.generated.insert(extension.clone());
+            let place = format!("caller ID of imported extension {extension}");
+            self.shown
+                .extend(spec.caller_id.clone().map(|value| At { value, place }));
+            if defined.contains(extension.as_str()) {
+                site.mailboxes
+                    .all
+                    .remove(&MailboxName::from(extension.as_str()));
+            } else if mailbox.is_some() {
+                self.mailboxes.push(extension.to_string());
+            }
+        }
         Ok(())
     }
 }
@@ -137,16 +331,21 @@ fn user_of(site: &Site, extension: &Extension) -> Option<String> {
 ///
 /// # Errors
 /// A [`Fault`] if an imported extension is now a number of the site.
-pub fn carry_over(site: &mut Site, imported: &BTreeSet<Extension>) -> Result<(), Fault> {
-    for extension in imported {
+pub fn carry_over(site: &mut Site, imported: &Imported) -> Result<(), Fault> {
+    for (extension, (spec, mailbox)) in imported {
         if site.extensions.contains_key(extension) {
             continue;
         }
         if site.numbers.contains_key(extension.as_str()) {
             return Err(number_taken(extension.as_str()));
         }
-        let spec = ExtensionSpec::default();
-        site.extensions.insert(extension.clone(), spec);
+        if let Some(mailbox) = mailbox {
+            site.mailboxes
+                .all
+                .entry(mailbox.owner.mailbox())
+                .or_insert_with(|| mailbox.clone());
+        }
+        site.extensions.insert(extension.clone(), spec.clone());
         site.imported.insert(extension.clone());
     }
     Ok(())
@@ -185,6 +384,61 @@ mod tests {
         set.iter().map(Extension::as_str).collect()
     }
 
+    fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Import, Fault> {
+        Ok(super::import(site, SITE, Sheet::new(file, bytes), replace)?)
+    }
+
+    #[test]
+    fn every_invalid_row_has_its_original_line() {
+        let sheet = Sheet {
+            file: "u.xlsx",
+            bytes: b"extension,password\n4008,a\n51,b\n52,\n",
+            lines: &[4, 5, 9],
+        };
+        let invalid = super::import(&site(), SITE, sheet, false).expect_err("two rows");
+        assert_eq!(
+            Vec::from_iter(invalid.rows.iter().map(|row| row.line)),
+            [4, 9]
+        );
+    }
+
+    #[test]
+    fn imported_settings_survive_apply_and_password_resets() {
+        let csv =
+            b"extension,secret,name,outboundcid,voicemail_vmpwd\n51,a,Ida,4008,0815\n52,b,,4009,\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert!(
+            made.warnings
+                .concat()
+                .contains("u.csv:3: extension 52: caller ID")
+        );
+        let made =
+            import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
+        let apply = |text: &str, imported: Imported| {
+            crate::read_with("site.toml", text, &BTreeMap::new(), &imported)
+                .expect("valid")
+                .site
+        };
+        let applied = apply(SITE, imported(&made.site, SITE));
+        let (spec, mailbox) = settings(&applied, &Extension::from("51"));
+        assert_eq!(
+            (spec.name.as_deref(), spec.caller_id.as_deref()),
+            (Some("Ida"), Some("4008"))
+        );
+        assert_eq!(mailbox.expect("kept").pin.as_deref(), Some("0815"));
+        let text = format!("{SITE}[[mailbox]]\nextension = \"51\"\n");
+        let defined = apply(&text, imported(&applied, SITE));
+        assert!(
+            apply(SITE, imported(&defined, &text))
+                .mailboxes
+                .all
+                .is_empty()
+        );
+        let replaced =
+            import(&applied, "u.csv", b"extension,password\n52,b\n", true).expect("valid");
+        assert!(replaced.site.mailboxes.all.is_empty());
+    }
+
     #[test]
     fn new_ones_are_added_and_those_of_the_text_stay_its_own() {
         let csv = b"extension,password\n5001,a\n1002,b\n";
@@ -206,7 +460,7 @@ mod tests {
     #[test]
     fn each_mistake_names_its_line_and_imports_nothing() {
         let table = [
-            ("5001,a\n5002\n", "u.csv:3", "expected two fields"),
+            ("5001,a\n5002\n", "u.csv:3", "password is missing"),
             ("5001,a\n5002,\n", "u.csv:3", "password is missing"),
             ("5001,a\n5001,b\n", "u.csv:3", "duplicate"),
             ("b1,a\n", "u.csv:2", "static device"),
@@ -231,7 +485,7 @@ mod tests {
     fn new_site_text_keeps_imported_extensions() {
         let csv = b"extension,password\n5001,a\n5002,b\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
-        let imported = &made.site.imported;
+        let imported = &imported(&made.site, SITE);
         let apply =
             |text: &str| super::super::read_with("site.toml", text, &BTreeMap::new(), imported);
         let agent = "[[agent]]\nid = \"a1\"\nextension = \"5001\"\nqueues = [\"main\"]\n";

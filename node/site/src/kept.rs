@@ -113,7 +113,7 @@ pub(super) fn keep(read: &mut SiteRead, attachments: &BTreeMap<String, Vec<u8>>)
                 continue;
             };
             let bytes = match section.as_str() {
-                "extension" => users::without_passwords(bytes),
+                "extension" => users::without_passwords(&read.site, bytes),
                 _ => Some(bytes.clone()),
             };
             let Some(bytes) = bytes else { continue };

@@ -395,7 +395,7 @@ pub(super) fn described(site: &Site) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeMap;
 
     use super::super::{read, read_all};
     use super::*;
@@ -487,7 +487,7 @@ mod tests {
             ),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeSet::new());
+            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");

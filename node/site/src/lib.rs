@@ -19,6 +19,7 @@ pub mod emergency;
 pub mod files;
 mod flow_test;
 mod foreign;
+mod holiday;
 pub mod hours;
 pub mod import;
 pub mod kept;
@@ -52,6 +53,7 @@ pub mod screen_pop_url;
 mod script;
 mod secret;
 mod secure;
+pub mod sheet;
 mod slips;
 mod sound;
 pub mod sources;
@@ -95,7 +97,7 @@ pub struct SiteRead {
     pub webhooks: BTreeMap<WebhookName, String>,
     /// Extensions that need a generated password, unless they have a secret already.
     pub generated: BTreeSet<Extension>,
-    /// Warnings about keys that are accepted but have no effect where they are.
+    /// Warnings about keys and table columns that are accepted but have no effect.
     pub ineffective: Vec<String>,
     /// Sound files by content.
     pub blobs: BTreeMap<BlobId, Vec<u8>>,
@@ -118,7 +120,7 @@ pub fn read(
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
 ) -> Result<SiteRead, Fault> {
-    read_with(file, text, attachments, &BTreeSet::new())
+    read_with(file, text, attachments, &BTreeMap::new())
 }
 
 /// Like [`read`], for an exchange that has these imported extensions: they stay, and the text
@@ -130,7 +132,7 @@ pub fn read_with(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &BTreeSet<Extension>,
+    imported: &import::Imported,
 ) -> Result<SiteRead, Fault> {
     read_all(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
 }
@@ -143,7 +145,7 @@ pub fn read_all(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &BTreeSet<Extension>,
+    imported: &import::Imported,
 ) -> Result<SiteRead, Mistakes> {
     read_aloud(file, text, attachments, imported, &Unheard)
 }
@@ -157,7 +159,7 @@ pub fn read_aloud(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &BTreeSet<Extension>,
+    imported: &import::Imported,
     speaks: &dyn Speaks,
 ) -> Result<SiteRead, Mistakes> {
     if text.len() > limits::SITE_TEXT_BYTES_MAX {

@@ -111,6 +111,12 @@ pub const SPANS_PER_DAY_MAX: usize = 8;
 /// Holidays of one of the hours; more are refused with their line.
 pub const HOLIDAYS_MAX: usize = 1_000;
 
+/// Years ahead for which recurring holidays are expanded. About 80 days a year then fit [`HOLIDAYS_MAX`].
+pub const HOLIDAY_YEARS_AHEAD: i16 = 10;
+
+/// Bytes of an iCalendar file; a larger one is refused unparsed.
+pub const CALENDAR_BYTES_MAX: usize = 2 << 20;
+
 /// Outcomes of a site; more are refused. Nobody finds the right one among more.
 pub const OUTCOMES_MAX: usize = 200;
 

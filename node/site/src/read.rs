@@ -11,6 +11,7 @@ use strowger_core::site::{Closed, ExtensionSpec, NumberSpec, Script, Site, Targe
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::{At, Section};
 use strowger_speech::tts::of_site::Speaks;
+use strowger_table::pbx::User;
 
 use super::centre::Named;
 use super::device::contact_of;
@@ -120,8 +121,8 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     ExtensionKey::apart(
         "file",
         "\"users.csv\"",
-        "CSV file with the columns `extension` and `password`, optionally followed by `name` and \
-         `caller_id`. An empty password keeps the current one or generates one",
+        "CSV file or workbook with `extension`, `password` and \
+         [optional columns](../operators/extensions.md#columns). An empty password keeps the current one or generates one",
     )
     .instead_of("range"),
     users::NAME,
@@ -287,7 +288,7 @@ pub(super) struct Reading<'a> {
 pub(super) fn site(
     mut root: Part<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &BTreeSet<Extension>,
+    imported: &import::Imported,
     speaks: &dyn Speaks,
 ) -> Result<SiteRead, Mistakes> {
     let place = root.place();
@@ -354,11 +355,8 @@ pub(super) fn site(
     reading.each("client", clients, Reading::client);
     reading.each("rate", rates, Reading::rate);
     reading.each("extension", extensions, Reading::extension);
-    let carried = import::carry_over(&mut reading.read.site, imported);
+    let carried = reading.carry_over(imported);
     reading.noted.section("extension", None, carried);
-    // They have passwords already. One is made only where it is missing.
-    let kept = reading.read.site.imported.iter().cloned();
-    reading.read.generated.extend(kept);
     reading.each("skill", skills, Reading::skill);
     reading.each("team", teams, Reading::team);
     reading.each("pause", pauses, Reading::pause);
@@ -521,7 +519,7 @@ impl<'a> Reading<'a> {
     fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
         let mut spec = ExtensionSpec::default();
         fill(tables::EXTENSION, self, &mut part, &mut spec)?;
-        let mut named: Vec<(At<String>, Option<users::User>)> = Vec::new();
+        let mut named: Vec<(At<String>, Option<User>)> = Vec::new();
         if let Some(range) = part.text("range")? {
             let place = || range.place.clone();
             let name = |value| {
@@ -535,11 +533,11 @@ impl<'a> Reading<'a> {
             };
             named.extend(names(&range)?.into_iter().map(name));
         } else if let Some(file) = part.text("file")? {
-            let users = users::table(&file.value, self.attachment(&file)?)?;
+            let users = self.users(&file)?;
             named.extend(users.into_iter().map(|user| {
                 let name = At {
                     value: user.extension.clone(),
-                    place: user.place.clone(),
+                    place: format!("{}:{}", file.value, user.line),
                 };
                 (name, Some(user))
             }));
@@ -553,11 +551,11 @@ impl<'a> Reading<'a> {
                 ..spec.clone()
             };
             if let Some(user) = &user {
-                self.user(user, &mut own)?;
+                self.user(user, &name.place, &mut own)?;
             }
             let extension = self.add_extension(&name, own)?;
-            if let Some(user) = user.filter(|user| !user.password.is_empty()) {
-                self.read.passwords.insert(extension, user.password);
+            if let Some(password) = user.and_then(|user| user.password) {
+                self.read.passwords.insert(extension, password);
             } else if spec.contact.is_none() {
                 self.read.generated.insert(extension);
             }

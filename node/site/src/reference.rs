@@ -238,7 +238,7 @@ pub fn reference() -> String {
         into,
         "[[holiday]]",
         "Holidays and other exceptions to business hours.",
-        &[hours::HOLIDAY],
+        &[crate::holiday::HOLIDAY],
         &(),
     );
     section(
@@ -482,6 +482,8 @@ pub(super) mod tests {
         files.insert("company-ca.pem".to_owned(), authority.into());
         let faq = b"question,answer\nHow long?,Two years\n".to_vec();
         files.insert("faq.csv".to_owned(), faq);
+        let calendar = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20990101\nEND:VEVENT\nEND:VCALENDAR";
+        files.insert("holidays.ics".to_owned(), calendar.into());
         files.insert(
             "french/rules".to_owned(),
             b"%number: z\xc3\xa9ro; un;".to_vec(),

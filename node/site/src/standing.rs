@@ -464,7 +464,7 @@ mod tests {
             ),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeSet::new());
+            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(&lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");
@@ -482,7 +482,7 @@ mod tests {
             "{SITE}[[field]]\nname = \"region\"\nform = \"tekst\"\n\
              [[segment]]\nname = \"a\"\nwhen = 'region == \"north\"'\n"
         );
-        let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeSet::new());
+        let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
         let mistakes = read.map(drop).expect_err("the form is none");
         assert!(mistakes.others.is_empty(), "{mistakes:?}");
     }

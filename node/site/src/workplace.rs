@@ -9,9 +9,11 @@ use strowger_core::site::{FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, 
 use strowger_dialplan::numbering;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
+use strowger_table::{Error, Field, Row, Schema, Table};
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
 use super::read::{Part, Reading, duplicate, named, referred, spoken, wrong};
+use super::sheet::Sheet;
 use super::{SiteRead, words};
 use crate::limits;
 use crate::screen_pop_url;
@@ -19,10 +21,6 @@ use crate::screen_pop_url;
 type GuideKey = SiteKey<GuideSpec>;
 type GuideStepKey = SiteKey<GuideStep>;
 type GuideChoiceKey = SiteKey<GuideChoice>;
-
-/// The columns of a file with usual questions. The last ones may be left out. `opened` stands in exported files: how
-/// often agents have opened the answer is counted by the exchange, and not read from there.
-const COLUMNS: [&str; 4] = ["question", "answer", "keywords", "opened"];
 
 pub(super) const OUTCOME: &[NameKey] = &[
     NameKey::apart(
@@ -111,7 +109,7 @@ const GUIDE_CHOICE: &[GuideChoiceKey] = &[
 pub(super) const FAQ: &[NameKey] = &[NameKey::apart(
     "file",
     "\"faq.csv\"",
-    "CSV file with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
+    "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
 )
 .needed()];
 
@@ -312,7 +310,16 @@ impl Reading<'_> {
     pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
         check(&[FAQ], &mut part)?;
         let file = part.required("file")?;
-        let entries = questions(&file.value, self.attachment(&file)?)?;
+        let sheet = Sheet::new(&file.value, self.attachment(&file)?);
+        let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
+        let (entries, warnings) = sheet.read(
+            &self.read.site,
+            &faq_schema(),
+            require,
+            limits::FAQ_MAX,
+            faq_entry,
+        )?;
+        self.read.ineffective.extend(warnings);
         let faq = &mut self.read.site.workplace.faq;
         faq.extend(entries);
         few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.place())?;
@@ -362,69 +369,37 @@ pub(super) fn set_questions_apart(read: &mut SiteRead) {
     read.blobs.insert(blob, bytes);
 }
 
-/// A text without the apostrophe with which `strowger faq export` keeps spreadsheets from taking it for a formula or a
-/// number.
-fn bare(text: &str) -> &str {
-    let rest = text.strip_prefix('\'');
-    let rest = rest.filter(|rest| {
-        let is_number = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit());
-        is_number || rest.starts_with(['=', '+', '-', '@'])
-    });
-    rest.unwrap_or(text)
+fn faq_schema() -> Schema {
+    Schema::new([
+        Field::new("question", "questions frage 问题"),
+        Field::new("answer", "answers antwort 答案 回答"),
+        Field::new("keywords", "keyword tags stichwörter stichworte 关键词"),
+        // A counter in `faq export`, which is not read back and merits no warning.
+        Field::new("opened", ""),
+    ])
 }
 
-/// Reads a file with usual questions. Errors name its lines.
-fn questions(file: &str, bytes: &[u8]) -> Result<Vec<FaqEntry>, Fault> {
-    let wrong = |line: u64, what: &str, next: &str| {
-        Fault::new(code::SITE_CSV, what, next).at(format!("{file}:{line}"))
+fn faq_entry(table: &Table, row: &Row) -> Result<FaqEntry, Error> {
+    let Some((question, answer)) = table.value(row, "question").zip(table.value(row, "answer"))
+    else {
+        return Err(Error::new(
+            "the question or the answer is missing",
+            "fill in both, or remove the line",
+        ));
     };
-    // With Windows line ends, the CSV reader would count the line number from the carriage return.
-    let bytes: Vec<u8> = bytes
-        .iter()
-        .copied()
-        .filter(|byte| *byte != b'\r')
-        .collect();
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
-    let heading = bytes.split(|byte| *byte == b'\n').next();
-    let has_semicolons = heading.is_some_and(|heading| heading.contains(&b';'));
-    let mut reader = csv::ReaderBuilder::new()
-        .delimiter(if has_semicolons { b';' } else { b',' })
-        .has_headers(false)
-        .flexible(true)
-        .from_reader(bytes);
-    let mut entries = Vec::new();
-    for (place, record) in reader.records().enumerate() {
-        let record = record.map_err(|error| {
-            let line = error.position().map_or(1, csv::Position::line);
-            wrong(
-                line,
-                "the file is not valid UTF-8",
-                "save the file as CSV UTF-8",
-            )
-        })?;
-        let line = record.position().map_or(1, csv::Position::line);
-        let field = |place: usize| bare(record.get(place).unwrap_or("").trim());
-        if place == 0 {
-            let known = COLUMNS.iter().copied().take(record.len());
-            if record.len() < 2 || !record.iter().map(str::trim).eq(known) {
-                let next = "start the file with the header question,answer,keywords";
-                return Err(wrong(line, "the header is missing", next));
-            }
-            continue;
-        }
-        if field(0).is_empty() || field(1).is_empty() {
-            let next = "fill in both, or remove the line";
-            return Err(wrong(line, "the question or the answer is missing", next));
-        }
-        let between = |letter: char| letter.is_whitespace() || ",;，；、".contains(letter);
-        let keywords = field(2).split(between).filter(|word| !word.is_empty());
-        entries.push(FaqEntry {
-            question: field(0).to_owned(),
-            answer: field(1).to_owned(),
-            keywords: keywords.map(str::to_owned).collect(),
-        });
-    }
-    Ok(entries)
+    let is_separator = |char: char| char.is_whitespace() || ",;，；、".contains(char);
+    let keywords = table
+        .value(row, "keywords")
+        .unwrap_or_default()
+        .split(is_separator);
+    Ok(FaqEntry {
+        question: question.to_owned(),
+        answer: answer.to_owned(),
+        keywords: keywords
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect(),
+    })
 }
 
 #[cfg(test)]
@@ -488,6 +463,18 @@ mod tests {
         let wanted = [("+49 or 0049?", "0049"), ("'Quoted'", "It stays")];
         assert_eq!(texts.collect::<Vec<_>>(), wanted);
         assert_eq!(faq[0].keywords, ["prefix", "abroad"]);
+    }
+
+    #[test]
+    fn an_unquoted_comma_does_not_truncate_an_answer() {
+        let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
+        let fault = read(
+            "site.toml",
+            &text,
+            &files("Question,Answer\nOpen?,Yes, until noon\n"),
+        )
+        .expect_err("too wide");
+        assert_eq!(fault.place.as_deref(), Some("faq.csv:2"));
     }
 
     #[test]

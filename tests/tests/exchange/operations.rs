@@ -115,6 +115,11 @@ fn imports_settings_and_removal_of_a_node() {
         err.contains("SW0209") && err.contains("users.csv:3"),
         "{err}"
     );
+    let rejected = format!("{file}.rejected.csv");
+    let text = std::fs::read_to_string(&rejected).expect("a reject file");
+    std::fs::write(&rejected, text.replace("4008,b", "4777,b")).expect("a temporary folder");
+    let (_, out, err) = cluster.command(&["extension", "import", "--dry-run", &rejected]);
+    assert!(out.contains("1 added, 1 updated"), "{out}{err}");
 
     cluster.end(2);
     cluster.restart(2);

@@ -1,30 +1,30 @@
-//! The extensions of a new site: ranges, or a table that another exchange has exported.
+//! The extensions of a new site: ranges, or a table that another PBX has exported.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::super::site::read_limited;
+use strowger_table::pbx::{self, User};
+use strowger_table::{Error, Options, Table};
+
+use super::super::{atomic_import, table};
 use super::misused;
 use crate::error::Failure;
-use crate::limits;
+
+/// The fewest digits of a DID.
+const DID_DIGITS: usize = 7;
 
 /// The phones of the company.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct People {
     /// Ranges of extensions whose passwords are still to be made.
-    pub(super) ranges: Vec<String>,
+    ranges: Vec<String>,
     /// Extensions of a table, in its order.
-    pub(super) listed: Vec<Person>,
-}
-
-/// A line of the table.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Person {
-    pub(super) extension: String,
-    /// Name of the person; may be empty.
-    pub(super) name: String,
-    /// Password of the phone; may be empty.
-    secret: String,
+    listed: Vec<User>,
+    /// Caller IDs other than the main DID, with the extensions that use them.
+    pub(super) dids: BTreeMap<String, Vec<String>>,
+    /// The table's name, and how its columns were read.
+    file: String,
+    columns: Vec<String>,
 }
 
 /// Extensions that count up, such as `b000-b099`.
@@ -75,11 +75,14 @@ fn split(name: &str) -> Option<(&str, &str)> {
 
 impl People {
     /// Ranges with commas between them, or the name of a table.
-    pub(super) fn of(text: &str) -> Result<Self, Failure> {
+    pub(super) fn of(text: &str, options: &Options) -> Result<Self, Failure> {
         let path = Path::new(text.trim());
         let ending = path.extension().unwrap_or_default();
-        if ending.eq_ignore_ascii_case("csv") {
-            return Self::read(path);
+        if ["csv", "tsv", "txt", "xlsx"]
+            .iter()
+            .any(|known| ending.eq_ignore_ascii_case(known))
+        {
+            return Self::read(path, options);
         }
         Self::ranges(&super::parts(text))
     }
@@ -94,74 +97,93 @@ impl People {
         }
         Ok(Self {
             ranges: ranges.iter().map(|range| range.trim().to_owned()).collect(),
-            listed: Vec::new(),
+            ..Self::default()
         })
     }
 
-    /// Reads a table with the column `extension`, and `name` and `secret` if there are any.
-    pub(super) fn read(path: &Path) -> Result<Self, Failure> {
-        let wrong = |what: String, line: Option<u64>| {
-            let file = path.display();
-            Failure::Site {
-                what,
-                place: line.map_or_else(|| file.to_string(), |line| format!("{file}:{line}")),
-            }
-        };
-        let bytes = read_limited(path, limits::EXTENSIONS_BYTES_MAX)
-            .map_err(|why| wrong(format!("cannot read the file: {why}"), None))?;
-        let not_utf8 = "invalid UTF-8; save the file as CSV UTF-8";
-        let text = String::from_utf8(bytes).map_err(|_| wrong(not_utf8.into(), None))?;
-        let text = text.trim_start_matches('\u{feff}');
-        let heading = text.lines().next().unwrap_or_default();
-        // Excel in some languages saves tables with semicolons.
-        let is_german = heading.matches(';').count() > heading.matches(',').count();
-        let mut reader = csv::ReaderBuilder::new()
-            .delimiter(if is_german { b';' } else { b',' })
-            .flexible(true)
-            .from_reader(text.as_bytes());
-        let heads = reader
-            .headers()
-            .map_err(|error| wrong(error.to_string(), Some(1)))?;
-        let column = |name: &str| {
-            let mut heads = heads.iter();
-            heads.position(|head| head.trim().eq_ignore_ascii_case(name))
-        };
-        let (name, secret, password) = (column("name"), column("secret"), column("password"));
-        let Some(extension) = column("extension") else {
-            return Err(wrong("missing column: extension".into(), Some(1)));
-        };
+    /// Reads an extension table, in which passwords are optional.
+    pub(super) fn read(path: &Path, options: &Options) -> Result<Self, Failure> {
+        let failure = |error| table::failure("SW0904", path, error);
+        let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options)
+            .map_err(failure)?;
+        table.require(&["extension"]).map_err(failure)?;
         let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
-        for row in reader.records() {
-            let row = row.map_err(|error| wrong(error.to_string(), None))?;
-            let line = row.position().map(csv::Position::line);
-            let field = |column: Option<usize>| {
-                let field = column.and_then(|column| row.get(column));
-                field.unwrap_or_default().trim().to_owned()
-            };
-            let secrets = [field(secret), field(password)];
-            let person = Person {
-                extension: field(Some(extension)),
-                name: field(name),
-                secret: secrets
-                    .into_iter()
-                    .find(|secret| !secret.is_empty())
-                    .unwrap_or_default(),
-            };
-            check(&person, &known).map_err(|what| wrong(what, line))?;
-            known.insert(person.extension.clone());
-            listed.push(person);
+        for row in atomic_import::rows(&table).map_err(failure)? {
+            let user = User::read(&table, &row).map_err(failure)?;
+            check(&user.extension, &known).map_err(|error| failure(error.at(row.line)))?;
+            known.insert(user.extension.clone());
+            listed.push(user);
         }
         if listed.is_empty() {
-            return Err(wrong("the file has no extensions".into(), None));
+            return Err(failure(Error::new(
+                "the file has no extensions",
+                "add a row for each",
+            )));
         }
         Ok(Self {
-            ranges: runs(
-                listed
-                    .iter()
-                    .filter(|person: &&Person| person.secret.is_empty()),
-            ),
             listed,
+            file: path.display().to_string(),
+            columns: table.report(),
+            ..Self::default()
         })
+    }
+
+    /// Gives every caller ID a DID, as site validation requires, and drops those that cannot be one.
+    pub(super) fn assign_dids(&mut self, main: &str) {
+        let extensions: BTreeSet<String> = self
+            .listed
+            .iter()
+            .map(|user| user.extension.clone())
+            .collect();
+        for user in &mut self.listed {
+            let Some(written) = user.caller_id.take() else {
+                continue;
+            };
+            let number = super::number(Some(&written.replace("(0)", "")), &Self::default()).ok();
+            let Some(number) = number.filter(|number| {
+                significant(number).len() >= DID_DIGITS && !extensions.contains(number)
+            }) else {
+                user.notes.push(format!(
+                    "caller ID \"{written}\" ignored: it is not an external number"
+                ));
+                continue;
+            };
+            let mut known = std::iter::once(main).chain(self.dids.keys().map(String::as_str));
+            let known = known.find(|known| is_same_did(known, &number));
+            let number = known.map_or(number, str::to_owned);
+            if number != main {
+                self.dids
+                    .entry(number.clone())
+                    .or_default()
+                    .push(user.extension.clone());
+            }
+            user.caller_id = Some(number);
+        }
+    }
+
+    /// How the table was read, and what was not carried over.
+    pub(super) fn report(&self) -> Vec<String> {
+        let mut lines = self.columns.clone();
+        lines.extend(
+            self.listed
+                .iter()
+                .flat_map(|user| user.warnings(&self.file)),
+        );
+        if !self.dids.is_empty() {
+            lines.push(
+                "added a [[number]] for each outbound caller ID; check their targets".to_owned(),
+            );
+        }
+        lines
+    }
+
+    /// The extensions that are written to the site file instead of the table.
+    pub(super) fn inline_ranges(&self) -> Vec<String> {
+        [
+            self.ranges.clone(),
+            runs(self.listed.iter().filter(|user| !needs_table(user))),
+        ]
+        .concat()
     }
 
     /// True if this is one of the extensions.
@@ -171,9 +193,9 @@ impl People {
             || self.ranges.iter().any(in_range)
     }
 
-    /// True if the passwords of some phones are known.
-    pub(super) fn has_passwords(&self) -> bool {
-        self.listed.iter().any(|person| !person.secret.is_empty())
+    /// True if the site needs an extension table.
+    pub(super) fn has_table(&self) -> bool {
+        self.listed.iter().any(needs_table)
     }
 
     /// The first extensions, each with the name of the person if it is known.
@@ -181,7 +203,12 @@ impl People {
         if !self.listed.is_empty() {
             let people = self.listed.iter().take(count);
             return people
-                .map(|person| (person.extension.clone(), person.name.as_str()))
+                .map(|person| {
+                    (
+                        person.extension.clone(),
+                        person.name.as_deref().unwrap_or_default(),
+                    )
+                })
                 .collect();
         }
         let runs = self.ranges.iter().filter_map(|range| Run::of(range));
@@ -193,27 +220,17 @@ impl People {
     pub(super) fn name_of(&self, extension: &str) -> Option<&str> {
         let mut people = self.listed.iter();
         let person = people.find(|person| person.extension == extension)?;
-        Some(person.name.as_str()).filter(|name| !name.is_empty())
+        person.name.as_deref()
     }
 
-    /// The known passwords as a table for the site, with names if there are any; `None` without
-    /// passwords.
+    /// The site's extension table, if it needs one.
     pub(super) fn table(&self) -> Result<Option<String>, Failure> {
-        if !self.has_passwords() {
+        if !self.has_table() {
             return Ok(None);
         }
         let mut csv = csv::Writer::from_writer(Vec::new());
         let failed = || misused("cannot write the passwords", "check the extensions file");
-        let known = || {
-            let people = self.listed.iter();
-            people.filter(|person| !person.secret.is_empty())
-        };
-        let has_names = known().any(|person| !person.name.is_empty());
-        let columns = if has_names { 3 } else { 2 };
-        let rows = known().map(|person| [&*person.extension, &*person.secret, &*person.name]);
-        let head = ["extension", "password", "name"];
-        for row in [head].into_iter().chain(rows) {
-            let row = row.iter().take(columns);
+        for row in pbx::records(self.listed.iter().filter(|user| needs_table(user))) {
             csv.write_record(row).map_err(|_| failed())?;
         }
         let bytes = csv.into_inner().map_err(|_| failed())?;
@@ -221,40 +238,62 @@ impl People {
     }
 }
 
-fn check(person: &Person, before: &BTreeSet<String>) -> Result<(), String> {
-    let Person {
-        extension,
-        name,
-        secret,
-    } = person;
+fn needs_table(user: &User) -> bool {
+    let has_settings = user.voicemail || user.caller_id.is_some() || user.pickup.is_some();
+    // `range` would take these signs for a range.
+    user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
+}
+
+fn significant(number: &str) -> &str {
+    number.trim_start_matches(['+', '0'])
+}
+
+/// Whether two numbers differ only in their prefixes and country code.
+fn is_same_did(one: &str, other: &str) -> bool {
+    let extends = |long: &str, short: &str| {
+        let code = significant(long).strip_suffix(significant(short));
+        // A number in national format has no country code, and one in E.164 cannot gain another.
+        let is_national = long.starts_with('0') && !long.starts_with("00");
+        let may_differ = !is_national && !short.starts_with('+') && short.len() > DID_DIGITS;
+        code.is_some_and(|code| code.is_empty() || may_differ && code.len() <= 3)
+    };
+    extends(one, other) || extends(other, one)
+}
+
+fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
+    let invalid = |next: &str| {
+        Err(Error::new(
+            format!("invalid extension \"{extension}\""),
+            next,
+        ))
+    };
     if super::named("extension", extension).is_err() {
-        return Err(format!("invalid extension \"{extension}\""));
+        return invalid("use letters, digits and . - _ + * #");
+    }
+    let looks_numeric = extension.starts_with(char::is_numeric)
+        && extension
+            .chars()
+            .all(|char| char.is_numeric() || "OoIl".contains(char));
+    if looks_numeric && !extension.bytes().all(|byte| byte.is_ascii_digit()) {
+        return invalid("replace look-alike characters with the digits 0 to 9");
     }
     if before.contains(extension) {
-        return Err(format!("duplicate extension {extension}"));
-    }
-    if before.len() >= limits::NEW_EXTENSIONS_MAX {
-        return Err(format!(
-            "more than {} extensions",
-            limits::NEW_EXTENSIONS_MAX
+        return Err(Error::new(
+            format!("duplicate extension {extension}"),
+            "remove one of the rows",
         ));
-    }
-    for (what, text) in [("password", secret), ("name", name)] {
-        if text.chars().count() > 64 || text.chars().any(char::is_control) {
-            return Err(format!("invalid {what} for extension {extension}"));
-        }
     }
     Ok(())
 }
 
 /// Extensions as ranges, where they count up. One with a name stands alone.
-fn runs<'p>(people: impl Iterator<Item = &'p Person>) -> Vec<String> {
+fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
     let mut runs: Vec<(String, String)> = Vec::new();
     let mut was_named = false;
     for person in people {
         let extension = &person.extension;
-        let is_alone = was_named || !person.name.is_empty();
-        was_named = !person.name.is_empty();
+        let is_alone = was_named || person.name.is_some();
+        was_named = person.name.is_some();
         let follows = |last: &str| {
             let range = format!("{last}-{extension}");
             Run::of(&range).is_some_and(|run| run.last == run.first + 1)

@@ -116,15 +116,38 @@ fn phones_of_another_exchange_keep_their_passwords() {
 }
 
 #[test]
+fn caller_ids_get_a_did_and_settings_reach_the_table() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let table = folder.path().join("users.csv");
+    let rows = "Line,OutboundCallerID,VMEnable,VMPIN\n31,030 123450,1,0815\n32,030 123452,0,\n33,hidden,0,\n";
+    std::fs::write(&table, rows).expect("written");
+    let map = vec![("Line".to_owned(), "extension".to_owned())];
+    let text = made(&NewSite {
+        extensions_file: Some(table),
+        map,
+        ..wanted(folder.path())
+    })
+    .expect("possible");
+    assert_eq!(text.matches("[[number]]").count(), 2, "{text}");
+    assert!(
+        text.contains("number = \"030123452\"\ntarget = \"extension:32\""),
+        "{text}"
+    );
+    assert!(text.contains("range = \"33\""), "{text}");
+    let table =
+        std::fs::read_to_string(folder.path().join("site-extensions.csv")).expect("written");
+    assert!(
+        table.ends_with("\n31,,,+4930123450,,yes,0815\n32,,,030123452,,,\n"),
+        "{table}"
+    );
+}
+
+#[test]
 fn a_wrong_table_is_refused_with_its_line() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let table = folder.path().join("bulk.csv");
     for (rows, place, words) in [
-        (
-            "number,name\n1,a\n",
-            "bulk.csv:1",
-            "missing column: extension",
-        ),
+        ("room,name\n1,a\n", "bulk.csv:1", "missing column extension"),
         (
             "extension,secret\n201,a\n201,b\n",
             "bulk.csv:3",
@@ -136,11 +159,8 @@ fn a_wrong_table_is_refused_with_its_line() {
             "invalid extension",
         ),
         ("extension,secret\n", "bulk.csv", "no extensions"),
-        ("extension,name\n201,J\u{f6}rg\n", "bulk.csv", "CSV UTF-8"),
     ] {
-        // As Excel saves it unless told otherwise; the others have ASCII only.
-        let latin = rows.chars().map(|one| u8::try_from(one).expect("Latin-1"));
-        std::fs::write(&table, latin.collect::<Vec<u8>>()).expect("written");
+        std::fs::write(&table, rows).expect("written");
         let wanted = NewSite {
             extensions_file: Some(table.clone()),
             ..wanted(folder.path())

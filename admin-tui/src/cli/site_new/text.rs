@@ -14,7 +14,7 @@ pub(super) fn of(plan: &Plan) -> String {
         cluster(plan),
         tenant(plan),
         extensions(plan),
-        number(plan),
+        number(plan) + &dids(plan),
         queue(plan),
         agents(plan),
         hours(),
@@ -97,11 +97,11 @@ domain = \"{domain}\"
 
 fn extensions(plan: &Plan) -> String {
     let mut text = String::new();
-    let ranges = &plan.people.ranges;
-    if plan.people.has_passwords() {
+    let ranges = &plan.people.inline_ranges();
+    if plan.people.has_table() {
         let file = plan.people_file();
         text.push_str(&format!(
-            "# Extensions with existing passwords.\n[[extension]]\nfile = \"{file}\"\n"
+            "# Extensions with their existing passwords and settings.\n[[extension]]\nfile = \"{file}\"\n"
         ));
     }
     if !ranges.is_empty() {
@@ -131,6 +131,17 @@ public = true
 # hours = \"office\"  # see below
 "
     )
+}
+
+fn dids(plan: &Plan) -> String {
+    let sections = plan.people.dids.iter().map(|(number, extensions)| {
+        let target = match extensions.as_slice() {
+            [only] => format!("extension:{only}"),
+            _ => format!("queue:{}", plan.queue),
+        };
+        format!("\n# DID from an outbound caller ID. Check its target.\n[[number]]\nnumber = \"{number}\"\ntarget = \"{target}\"\n")
+    });
+    sections.collect()
 }
 
 fn queue(plan: &Plan) -> String {

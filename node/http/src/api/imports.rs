@@ -14,9 +14,10 @@ use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::Refused;
 use strowger_site::SiteRead;
-use strowger_site::import::{Import, import as merged};
+use strowger_site::import::import as merged;
+use strowger_site::sheet::Sheet;
 
-use super::sites::{apply, plan, sealed};
+use super::sites::{apply, plan, sealed, unsent};
 
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]
@@ -27,7 +28,7 @@ pub struct Wish {
     dry_run: bool,
 }
 
-/// Imports extensions with existing passwords into the active site configuration, or updates their passwords.
+/// Imports extensions with existing passwords into the active site configuration, or updates them.
 ///
 /// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
 #[utoipa::path(post, path = "/v1/extensions/import", request_body = api::ExtensionImport,
@@ -47,44 +48,54 @@ pub async fn import(
     let row = context.state.read().sites.values().next().cloned();
     let row =
         row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
-    let (site, replace, dry_run) = (Arc::clone(&row.site), wanted.replace, wanted.dry_run);
+    let (site, text) = (Arc::clone(&row.site), row.text.clone());
+    let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
     let reading = tokio::task::spawn_blocking(move || {
-        merged(&site, &wanted.file, wanted.text.as_bytes(), replace)
+        let sheet = Sheet {
+            file: &wanted.file,
+            bytes: wanted.text.as_bytes(),
+            lines: &wanted.lines,
+        };
+        merged(&site, &text, sheet, wanted.replace)
     });
-    let Import {
-        site,
-        passwords,
-        added,
-        removed,
-    } = reading.await.map_err(|error| defect(&error))??;
-    let rows = passwords.len();
-    let read = SiteRead {
-        ineffective: Vec::new(),
-        site,
-        text: row.text.clone(),
-        passwords,
-        accounts: std::collections::BTreeMap::new(),
-        look_ups: std::collections::BTreeMap::new(),
-        webhooks: std::collections::BTreeMap::new(),
-        generated: std::collections::BTreeSet::new(),
-        blobs: std::collections::BTreeMap::new(),
-    };
-    let (secrets, _) = sealed(&context, &read);
-    let known = secrets.iter().filter(|(one, _)| !added.contains(one));
-    let updated = known.count();
-    let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
     let mut result = api::ExtensionsImported {
         version: row.version,
         dry_run,
-        added: count(added.len()),
-        updated: count(updated),
-        unchanged: count(rows.saturating_sub(added.len() + updated)),
-        removed: count(removed.len()),
+        ..Default::default()
     };
+    let mut made = match reading.await.map_err(|error| defect(&error))? {
+        Ok(made) => made,
+        Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
+            (result.dry_run, result.rejected) = (true, invalid.rows);
+            return Ok(Json(result));
+        }
+        Err(invalid) => return Err(Refused(*invalid.fault)),
+    };
+    let rows = made.passwords.len() + made.passwordless.len();
+    let read = SiteRead {
+        ineffective: Vec::new(),
+        site: made.site,
+        text: row.text.clone(),
+        passwords: made.passwords,
+        accounts: std::collections::BTreeMap::new(),
+        look_ups: std::collections::BTreeMap::new(),
+        webhooks: std::collections::BTreeMap::new(),
+        generated: made.passwordless,
+        blobs: std::collections::BTreeMap::new(),
+    };
+    let (secrets, generated) = sealed(&context, &read);
+    made.changed.extend(secrets.iter().map(|one| one.0.clone()));
+    let updated = made.changed.difference(&made.added).count();
+    let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
+    (result.added, result.removed) = (count(made.added.len()), count(made.removed.len()));
+    result.updated = count(updated);
+    result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
+    result.warnings = made.warnings;
+    result.warnings.extend(unsent(&context, &read.site));
     if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
         let plan = plan(&context, &read.site, row.version);
-        let Json(change) = apply(&context, plan, read.site, read.text, secrets, Vec::new()).await?;
-        result.version = change.version;
+        let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
+        (result.version, result.generated) = (change.version, change.generated);
     }
     Ok(Json(result))
 }
@@ -97,6 +108,7 @@ fn wanted(headers: &HeaderMap, wish: Wish, body: &[u8]) -> Result<api::Extension
             text: text.to_owned(),
             replace: wish.replace,
             dry_run: wish.dry_run,
+            ..Default::default()
         }),
         None => from_json(body),
     }

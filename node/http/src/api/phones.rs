@@ -17,6 +17,7 @@ use strowger_service::commit::{applied, commit, unexpected};
 use strowger_service::error::{Body, Refused};
 use strowger_service::{NodeContext, principal};
 use strowger_site::phones::{Ports, models, table};
+use strowger_site::sheet::Sheet;
 
 use super::imports::{as_csv, from_json};
 use crate::limits;
@@ -89,6 +90,7 @@ pub async fn import(
             file: wish.file.unwrap_or_default(),
             text: text.to_owned(),
             dry_run: wish.dry_run,
+            ..Default::default()
         },
         None => from_json(&body)?,
     };
@@ -97,7 +99,22 @@ pub async fn import(
         "" => "phones.csv",
         file => file,
     };
-    let phones = table::read_table(&site, file, &wanted.text)?;
+    let sheet = Sheet {
+        file,
+        bytes: wanted.text.as_bytes(),
+        lines: &wanted.lines,
+    };
+    let (phones, warnings) = match table::read_table(&site, sheet) {
+        Ok(read) => read,
+        Err(invalid) if wanted.list_rejected && !invalid.rows.is_empty() => {
+            return Ok(Json(api::PhonesImported {
+                dry_run: true,
+                rejected: invalid.rows,
+                ..Default::default()
+            }));
+        }
+        Err(invalid) => return Err(Refused(*invalid.fault)),
+    };
     let known = |phone: &PhoneSpec| {
         let state = context.state.read();
         let row = state.phones.get(&phone.mac);
@@ -123,6 +140,8 @@ pub async fn import(
         changed,
         unchanged: all.saturating_sub(added + changed),
         url,
+        rejected: Vec::new(),
+        warnings,
     }))
 }
 

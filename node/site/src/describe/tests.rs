@@ -1,6 +1,6 @@
 //! Descriptions of whole site files, and lists of their mistakes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::super::{read, read_all};
 use super::*;
@@ -206,7 +206,7 @@ mon = "9-17"
 [[hours]]
 name = "night"
 "#;
-    let read = read_all("site.toml", text, &BTreeMap::new(), &BTreeSet::new());
+    let read = read_all("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
     let mistakes = read.expect_err("mistakes").by_line();
     let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
     let told = told.join("\n");

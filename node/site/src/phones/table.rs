@@ -7,14 +7,11 @@ use strowger_core::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuN
 use strowger_core::limits::{PHONE_LINES, PHONES_PER_COMMAND};
 use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::{Script, Site, Target};
-use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::nearest;
+use strowger_table::{Error, Row, Table, cell, pbx};
 
 use super::{lamp, models};
-
-/// The columns of a table; the first three must be there.
-const COLUMNS: [&str; 6] = ["mac", "extension", "model", "label", "lamps", "auto_answer"];
-const NEEDED: usize = 3;
+use crate::sheet::{Invalid, Sheet};
 
 /// A mistake in the wish for a phone: what is wrong, and what to do.
 pub type Mistake = (String, String);
@@ -93,89 +90,53 @@ fn target(text: &str) -> Result<Target, Mistake> {
     }
 }
 
-/// Reads a table of phones. Its first line names the columns, in any order. Several extensions or
-/// lamps of one phone have blanks between them.
+/// Reads a table of phones. Also returns warnings.
 ///
 /// # Errors
-/// The first mistake, with file and line.
-pub fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>, Fault> {
-    let wrong = |line: u64, (what, next): Mistake| {
-        Fault::new(code::SITE_CSV, what, next).at(format!("{file}:{line}"))
-    };
-    // With Windows line ends, the CSV reader would count the line number from the carriage return.
-    let text = text.trim_start_matches('\u{feff}').replace('\r', "");
-    // Excel in German and other languages saves tables with semicolons.
-    let heading = text.lines().next().unwrap_or_default();
-    let has_semicolons = heading.contains(';') && !heading.contains(',');
-    let mut reader = csv::ReaderBuilder::new()
-        .delimiter(if has_semicolons { b';' } else { b',' })
-        .trim(csv::Trim::All)
-        .from_reader(text.as_bytes());
-    let of_csv = |error: &csv::Error| {
-        let line = error.position().map_or(1, csv::Position::line);
-        let next = "give each line as many fields as the header";
-        wrong(line, (error.to_string(), next.to_owned()))
-    };
-    let columns = reader.headers().map_err(|error| of_csv(&error))?;
-    let columns = columns_of(columns).map_err(|mistake| wrong(1, mistake))?;
-    let mut phones = Vec::new();
+/// The invalid rows.
+pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<String>), Invalid> {
     let mut lines = BTreeMap::new();
-    for record in reader.records() {
-        let record = record.map_err(|error| of_csv(&error))?;
-        let line = record.position().map_or(1, csv::Position::line);
-        if phones.len() >= PHONES_PER_COMMAND {
-            let what = format!("more than {PHONES_PER_COMMAND} phones");
-            let next = "import the rest from another file".to_owned();
-            return Err(wrong(line, (what, next)));
-        }
-        let wish = wish_of(&columns, &record).map_err(|mistake| wrong(line, mistake))?;
-        let phone = read_wish(site, wish).map_err(|mistake| wrong(line, mistake))?;
-        if let Some(before) = lines.insert(phone.mac, line) {
-            let what = format!("phone {} is already on line {before}", phone.mac);
-            return Err(wrong(line, (what, "remove one of them".to_owned())));
-        }
-        phones.push(phone);
-    }
-    Ok(phones)
+    sheet.read(
+        site,
+        &pbx::phones(),
+        pbx::require_phones,
+        PHONES_PER_COMMAND,
+        |table, row| {
+            let phone = read_wish(site, wish_of(table, row)?)
+                .map_err(|(what, next)| Error::new(what, next))?;
+            if let Some(before) = lines.insert(phone.mac, row.line) {
+                return Err(Error::new(
+                    format!("phone {} is already on line {before}", phone.mac),
+                    "remove one of them",
+                ));
+            }
+            Ok(phone)
+        },
+    )
 }
 
-/// The place of each column; `None` for those that are left out.
-fn columns_of(header: &csv::StringRecord) -> Result<[Option<usize>; COLUMNS.len()], Mistake> {
-    let next = || format!("start the file with the header {}", COLUMNS.join(","));
-    if let Some(unknown) = header.iter().find(|name| !COLUMNS.contains(name)) {
-        return Err((format!("unknown column \"{unknown}\""), next()));
-    }
-    let place = |wanted| header.iter().position(|name| name == wanted);
-    let places = COLUMNS.map(place);
-    let needed = COLUMNS.iter().zip(&places).take(NEEDED);
-    let mut missing = needed.filter(|(_, place)| place.is_none());
-    match missing.next() {
-        Some((name, _)) => Err((format!("missing column {name}"), next())),
-        None => Ok(places),
-    }
-}
-
-fn wish_of(
-    columns: &[Option<usize>; COLUMNS.len()],
-    record: &csv::StringRecord,
-) -> Result<PhoneWish, Mistake> {
-    let text = |place: &Option<usize>| place.and_then(|at| record.get(at)).unwrap_or_default();
-    let words = |place| text(place).split_whitespace().map(str::to_owned).collect();
-    let [mac, extension, model, label, lamps, auto_answer] = columns;
-    let auto_answer = match text(auto_answer) {
-        "" | "no" => false,
-        "yes" => true,
-        other => {
-            let what = format!("invalid auto_answer value \"{other}\"");
-            return Err((what, "use yes or no".to_owned()));
-        }
+fn wish_of(table: &Table, row: &Row) -> Result<PhoneWish, Error> {
+    let text = |field: &str| table.value(row, field).unwrap_or_default();
+    let words = |field: &str| {
+        text(field)
+            .split_whitespace()
+            .map(pbx::integer)
+            .map(str::to_owned)
+            .collect()
     };
+    let flag = table.value(row, "auto_answer").unwrap_or("no");
+    let auto_answer = cell::boolean(flag).ok_or_else(|| {
+        Error::new(
+            format!("invalid auto_answer value \"{flag}\""),
+            "use yes or no",
+        )
+    })?;
     Ok(PhoneWish {
-        mac: text(mac).to_owned(),
-        extensions: words(extension),
-        model: text(model).to_owned(),
-        label: text(label).to_owned(),
-        lamps: words(lamps),
+        mac: text("mac").to_owned(),
+        extensions: words("extension"),
+        model: text("model").to_owned(),
+        label: text("label").to_owned(),
+        lamps: words("lamps"),
         auto_answer,
     })
 }
@@ -183,8 +144,13 @@ fn wish_of(
 #[cfg(test)]
 mod tests {
     use strowger_core::site::{ExtensionSpec, MailboxOwner, MailboxSpec, QueueSpec};
+    use strowger_platform::fault::Fault;
 
     use super::*;
+
+    fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>, Fault> {
+        Ok(super::read_table(site, Sheet::new(file, text.as_bytes()))?.0)
+    }
 
     fn site() -> Site {
         let extensions = ["1001", "1002"].map(|one| (one.into(), ExtensionSpec::default()));
@@ -215,7 +181,7 @@ mod tests {
         assert_eq!((desk.extensions.len(), desk.lamps.len()), (2, 1));
         let short = read_table(&site(), "p.csv", "mac,extension,model\n");
         assert_eq!(short.expect("valid"), []);
-        let german = "mac;extension;model\r\n001565abcdef;1001;yealink-t4x\r\n";
+        let german = "MAC Address;Extension;Model\r\n001565abcdef;1001;yealink-t4x\r\n";
         assert_eq!(
             read_table(&site(), "p.csv", german).expect("valid").len(),
             1
@@ -252,12 +218,7 @@ mod tests {
     fn each_mistake_names_its_line() {
         let good = "001565abcdef,1001,yealink-t4x";
         for (rows, line, why) in [
-            ("", 1, "missing column mac"),
-            (
-                "mac,extension,model,colour\n",
-                1,
-                "unknown column \"colour\"",
-            ),
+            ("", 1, "empty"),
             ("mac,extension\n", 1, "missing column model"),
             ("001565abcde,1001,yealink-t4x\n", 2, "is not a MAC address"),
             (
@@ -286,7 +247,7 @@ mod tests {
             (
                 &*format!("{good}\n001565abcdee,1001\n"),
                 3,
-                "as many fields",
+                "unknown phone model",
             ),
         ] {
             let text = if line == 1 {

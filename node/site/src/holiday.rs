@@ -1,0 +1,166 @@
+//! `[[holiday]]`: dates, ranges and iCalendar files, expanded to the single days that the site stores.
+
+mod ics;
+mod rrule;
+
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ToSpan};
+use strowger_dialplan::business_hours::day;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::hours::spans;
+use super::keys::{NameKey, check};
+use super::read::{Part, Reading, duplicate, wrong};
+use crate::limits;
+
+pub(super) const HOLIDAY: &[NameKey] = &[
+    NameKey::apart(
+        "hours",
+        "\"office\"",
+        "the `[[hours]]` schedule it applies to",
+    )
+    .needed(),
+    NameKey::apart("name", "\"New Year\"", "label for error messages"),
+    NameKey::apart(
+        "date",
+        "\"2027-01-01\"",
+        "date (YYYY-MM-DD, quotes optional), inclusive range such as `\"2027-12-24..2027-12-31\"`, or a list of these",
+    ),
+    NameKey::apart(
+        "file",
+        "\"holidays.ics\"",
+        "iCalendar file of all-day events; `date` entries override it",
+    )
+    .instead_of("date"),
+    NameKey::apart(
+        "open",
+        "\"\"",
+        "hours on those dates, such as `09:00-12:00`; closed if empty or omitted",
+    ),
+];
+
+impl Reading<'_> {
+    /// Reads `[[holiday]]`.
+    pub(super) fn holidays(&mut self, mut parts: Vec<Part<'_, '_>>) {
+        // Calendars only fill the days that are left.
+        parts.sort_by_key(|part| part.written("file").is_some());
+        self.each("holiday", parts, Reading::holiday);
+    }
+
+    fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        check(&[HOLIDAY], &mut part)?;
+        let schedule = part.required("hours")?;
+        let hours = self.hours_named(&schedule)?;
+        let label = part
+            .text("name")?
+            .map(|name| format!(" ({})", name.value))
+            .unwrap_or_default();
+        let spans = part
+            .text("open")?
+            .as_ref()
+            .map(spans)
+            .transpose()?
+            .unwrap_or_default();
+        let file = part.text("file")?;
+        let ranges: Vec<At<(Date, Date)>> = match &file {
+            Some(file) => self.calendar(file)?,
+            None => part
+                .dates("date")?
+                .iter()
+                .map(range)
+                .collect::<Result<_, _>>()?,
+        };
+        let Some(spec) = self.read.site.hours.get_mut(&hours) else {
+            return Ok(());
+        };
+        for At {
+            value: (first, last),
+            place,
+        } in ranges
+        {
+            for date in first.series(1.day()).take_while(|date| *date <= last) {
+                if file.is_none() && spec.holidays.contains_key(&day(date)) {
+                    return Err(duplicate(
+                        "holiday",
+                        &At {
+                            value: format!("{date}{label}"),
+                            place,
+                        },
+                    ));
+                }
+                spec.holidays
+                    .entry(day(date))
+                    .or_insert_with(|| spans.clone());
+                if spec.holidays.len() > limits::HOLIDAYS_MAX {
+                    let what = format!(
+                        "business hours {} have too many holidays{label}",
+                        schedule.value
+                    );
+                    let next = format!("use at most {}", limits::HOLIDAYS_MAX);
+                    return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn calendar(&mut self, file: &At<String>) -> Result<Vec<At<(Date, Date)>>, Fault> {
+        let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+        let horizon = today.year() + limits::HOLIDAY_YEARS_AHEAD;
+        let dates =
+            ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
+                let place = error.place(&file.value);
+                Fault::new(code::SITE_VALUE, error.what, error.next).at(place)
+            })?;
+        if dates.last().is_none_or(|last| *last < today) {
+            self.read.ineffective.push(format!(
+                "{}: the calendar has no upcoming holidays",
+                file.value
+            ));
+        }
+        Ok(dates
+            .into_iter()
+            .map(|date| At {
+                value: (date, date),
+                place: file.place.clone(),
+            })
+            .collect())
+    }
+}
+
+/// The first and last day of `DATE` or `DATE..DATE`.
+fn range(text: &At<String>) -> Result<At<(Date, Date)>, Fault> {
+    let date = |part: &str| {
+        // The parser would also accept, and drop, a time of day.
+        let date = part
+            .parse::<Date>()
+            .ok()
+            .filter(|date| date.to_string() == part);
+        date.ok_or_else(|| {
+            wrong(
+                text,
+                "a valid date",
+                "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"",
+            )
+        })
+    };
+    let written = text.value.as_str();
+    let (first, last) = written.split_once("..").unwrap_or((written, written));
+    let (first, last) = (date(first.trim())?, date(last.trim())?);
+    if last < first {
+        return Err(wrong(
+            text,
+            "a valid date range",
+            "put the earlier date first",
+        ));
+    }
+    Ok(At {
+        value: (first, last),
+        place: text.place.clone(),
+    })
+}
+
+#[cfg(test)]
+mod tests;
