@@ -239,10 +239,7 @@ impl Failure {
                 "SW0912",
                 what,
                 Some(place),
-                next_for(
-                    what,
-                    "use an .xlsx or CSV file whose header row includes id",
-                ),
+                next_for(what, "check the file and the permissions of its directory"),
             ),
             Self::Address { url, why } => problem(
                 "SW0910",

@@ -17,7 +17,6 @@ mod nodes;
 mod render;
 mod sheet;
 mod stream;
-mod table;
 mod text;
 mod tls;
 mod transfer;

@@ -1,175 +1,300 @@
-//! `strowger customer import FILE` and `strowger record import KIND FILE`: sends a table in order, some rows at a
-//! time, and continues an interrupted import.
+//! `strowger customer import` and `strowger record import`: uploads a table in batches.
 //!
-//! The exchange interprets the rows. It also stores the progress of the import and the refused
-//! lines, so this program may be killed at any time. An import is identified by the name and
+//! The cluster stores the progress, so an interrupted import can be resumed. An import is identified by the name and
 //! content of its file, so that another file never continues it.
 
-use std::collections::{BTreeSet, HashMap};
-use std::fs::File;
+use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::io::{BufReader, Read};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::io::BufRead;
+use std::path::Path;
 
-use serde::Serialize;
-use serde_json::Value;
-use strowger_api::{
-    CustomerColumns, CustomerImport, CustomerLine, CustomerReject, Kind, RecordColumns, RecordLine,
-};
+use serde_json::{Value, json};
+use strowger_api::{CustomerImport, CustomerLine, CustomerReject, Kind};
+use strowger_table::crm::{self, CustomerColumns};
+use strowger_table::{Error, Form, Row, Schema, Source, Table, cell};
 
+use super::Session;
 use super::customer::{CUSTOMER, with_query};
-use super::{Session, rejected};
+use super::rejected::Rejects;
+use super::table::{self, NotationArgs, TableArgs};
 use crate::client::segment;
-use crate::error::{self, Exit, Failure};
+use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::shape;
-use crate::table::Table;
 use crate::text::clean;
 
 /// A file to import.
 #[derive(Debug, clap::Args)]
 pub struct ImportArgs {
-    /// Excel workbook (.xlsx) or CSV file
-    pub file: PathBuf,
+    #[command(flatten)]
+    table: TableArgs,
+    #[command(flatten)]
+    notation: NotationArgs,
     /// Resume an interrupted import of the same file
-    #[arg(long)]
-    pub resume: bool,
-    /// CSV encoding, such as gb18030; auto-detected by default
-    #[arg(long, value_name = "NAME")]
-    pub encoding: Option<String>,
+    #[arg(long, conflicts_with = "dry_run")]
+    resume: bool,
     /// Overwrite all imported columns, even with empty cells and even if edited since the last import
     #[arg(long)]
-    pub overwrite: bool,
-}
-
-/// Some rows on their way to the exchange.
-#[derive(Debug, Default, Serialize)]
-struct Upload {
-    import: String,
-    offset: u64,
-    restart: bool,
-    last: bool,
-    rows: Vec<Line>,
-    rejects: Vec<CustomerReject>,
-    columns: BTreeSet<String>,
     overwrite: bool,
 }
 
-/// Rows that were taken, and that are probably not meant like this.
-#[derive(Debug, Default)]
-struct Doubts {
-    count: usize,
-    first: Vec<CustomerReject>,
-}
-
-impl Doubts {
-    /// Takes those that an answer has.
-    fn take(&mut self, progress: &mut CustomerImport) {
-        let new = std::mem::take(&mut progress.doubts);
-        self.count += new.len();
-        let room = limits::DOUBTS_TOLD.saturating_sub(self.first.len());
-        self.first.extend(new.into_iter().take(room));
-    }
-
-    fn tell(&self) {
-        for CustomerReject { line, reason } in &self.first {
-            eprintln!("line {line} imported with a warning: {}", clean(reason));
-        }
-        let more = self.count - self.first.len();
-        if more > 0 {
-            eprintln!("same warning for {more} more lines");
-        }
-    }
-}
-
-/// A row that the exchange can read.
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum Line {
-    Customer(CustomerLine),
-    Record(RecordLine),
-}
-
-/// Runs the import of customers, or of records of a kind.
-pub fn run(session: &Session, kind: &Kind, asked: &ImportArgs) -> Result<Exit, Failure> {
-    let (path, resume) = (asked.file.as_path(), asked.resume);
-    let id = identity(path, &kind.name)?;
-    let mut rows = Rows::open(path, asked.encoding.as_deref(), kind)?;
-    if let Some(encoding) = rows.table.encoding() {
-        eprintln!("reading the file as {encoding}; override with --encoding");
-    }
-    let place = match kind.name.as_str() {
-        CUSTOMER => "/v1/customers/import".to_owned(),
-        kind => format!("/v1/records/{}/import", segment(kind)),
+/// Imports customers, or records of a type.
+pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Failure> {
+    let (file, is_customer) = (&args.table, kind.name == CUSTOMER);
+    let failed = |error| file.failure(error);
+    let (source, options) = (file.source()?, file.options(session, &args.notation)?);
+    let table = Table::open(&source, &schema(kind), &options).map_err(failed)?;
+    let needed: &[&str] = if is_customer {
+        &["id", "name", "number"]
+    } else {
+        &["id", "customer"]
     };
-    let known = known(session, &id)?;
-    let table = (path, asked.encoding.as_deref());
-    let from = match known {
-        Some(known) if resume && known.state == "ended" => return finish(session, table, &known),
-        Some(known) if resume => known.rows,
-        _ => {
-            // Register the import before the first row. Repeating this changes nothing.
-            let begin = Upload {
-                import: id.clone(),
-                restart: true,
-                ..Upload::default()
-            };
-            send(session, &place, &begin)?;
-            0
-        }
+    table.require(needed).map_err(failed)?;
+    table::report(&table);
+    if !table.has("id") {
+        eprintln!(
+            "no id column: IDs are derived from each row; choose a column with --map COLUMN=id"
+        );
+    }
+    let columns = CustomerColumns::of_table(&table, &options.locale);
+    let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
+    let id = identity(&source, &file.file, &subject).map_err(failed)?;
+    let mut import = Import {
+        session,
+        table: &table,
+        upload: json!({"import": id, "offset": 0, "rows": [], "columns": columns.names(), "overwrite": args.overwrite}),
+        customers: is_customer.then_some(columns),
+        rejects: Rejects::new(file, &table),
+        seen: HashMap::new(),
+        hasher: RandomState::new(),
+        warnings: 0,
     };
-    for _ in 0..from {
-        rows.next()?;
+    if file.dry_run {
+        import.dry_run(file, kind)
+    } else {
+        import.store(args, kind, &id)
     }
-    if from > 0 {
-        eprintln!("resuming after {from} rows");
+}
+
+fn schema(kind: &Kind) -> Schema {
+    if kind.name == CUSTOMER {
+        return crm::customer_schema(kind);
     }
-    let begun = Instant::now();
-    let mut shown = begun;
-    let (mut offset, mut doubts) = (from, Doubts::default());
-    loop {
-        let mut upload = Upload {
-            import: id.clone(),
-            offset,
-            columns: rows.columns.names(),
-            overwrite: asked.overwrite,
-            ..Upload::default()
+    let mut schema = crm::record_schema(kind);
+    if kind.name == Kind::of_contacts().name {
+        let dates = schema
+            .fields
+            .iter_mut()
+            .filter(|field| field.name == "date");
+        dates.for_each(|field| field.form = Form::Date);
+    }
+    schema
+}
+
+struct Import<'i> {
+    session: &'i Session,
+    table: &'i Table,
+    /// The fields that every upload has.
+    upload: Value,
+    /// `None` for records.
+    customers: Option<CustomerColumns>,
+    rejects: Rejects,
+    /// The line of each ID so far, or the count of each record without one, by hash.
+    seen: HashMap<u64, u64>,
+    hasher: RandomState,
+    warnings: usize,
+}
+
+impl Import<'_> {
+    fn dry_run(mut self, file: &TableArgs, kind: &Kind) -> Result<Exit, Failure> {
+        let list = if self.customers.is_some() {
+            "customers"
+        } else {
+            "records"
         };
-        let mut count = 0;
-        while count < limits::IMPORT_ROWS {
-            match rows.next()? {
-                None => {
-                    upload.last = true;
-                    break;
-                }
-                Some(Ok(row)) => upload.rows.push(row),
-                Some(Err(reject)) => upload.rejects.push(reject),
+        file.each_batch(self.table, |rows| {
+            let (upload, mut rejects) = self.batch(rows);
+            let check = json!({"target": kind.name, list: upload});
+            rejects.extend(table::send::<Vec<CustomerReject>>(
+                self.session,
+                "/v1/imports/check",
+                &check,
+            )?);
+            self.rejects.add_listed(rows, &rejects);
+            Ok(())
+        })?;
+        self.count_warnings();
+        table::end_dry_run(self.session, self.table.row_count, self.rejects)
+    }
+
+    fn store(mut self, args: &ImportArgs, kind: &Kind, id: &str) -> Result<Exit, Failure> {
+        let session = self.session;
+        let path = match kind.name.as_str() {
+            CUSTOMER => "/v1/customers/import".to_owned(),
+            kind => format!("/v1/records/{}/import", segment(kind)),
+        };
+        let mut progress = match known(session, id)? {
+            Some(known) if args.resume => known,
+            _ => table::send(
+                session,
+                &path,
+                &json!({"import": id, "offset": 0, "rows": [], "restart": true}),
+            )?,
+        };
+        if progress.rows > 0 {
+            eprintln!("resuming after {} rows", progress.rows);
+        }
+        let earlier = if progress.rejected > 0 {
+            refused(session, id)?
+        } else {
+            Vec::new()
+        };
+        let mut offset = 0;
+        args.table.each_batch(self.table, |rows| {
+            let stored =
+                usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
+            let (stored, new) = rows.split_at(stored.min(rows.len()));
+            // Rows that are already stored still count for duplicate IDs.
+            self.batch(stored);
+            self.rejects.add_listed(stored, &earlier);
+            offset += rows.len() as u64;
+            let is_last = offset == self.table.row_count;
+            if new.is_empty() && (!is_last || progress.state == "ended") {
+                return Ok(());
             }
-            count += 1;
+            let (mut upload, mut rejects) = self.batch(new);
+            (upload["offset"], upload["last"]) = (json!(progress.rows), json!(is_last));
+            let before = progress.rejected;
+            progress = table::send(session, &path, &upload)?;
+            rejects.append(&mut progress.rejects);
+            if before + (rejects.len() as u64) < progress.rejected {
+                // Some were rejected only when they were applied.
+                rejects.extend(refused(session, id)?);
+            }
+            self.rejects.add_listed(new, &rejects);
+            for doubt in std::mem::take(&mut progress.doubts) {
+                self.warn(doubt.line, &doubt.reason);
+            }
+            Ok(())
+        })?;
+        self.count_warnings();
+        if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
+            eprintln!(
+                "{missing} further rejected rows are not listed; import the file again without --resume"
+            );
         }
-        let last = upload.last;
-        let mut progress = send(session, &place, &upload)?;
-        doubts.take(&mut progress);
-        offset = progress.rows;
-        if last {
-            report_rate(offset - from, begun.elapsed());
-            doubts.tell();
-            return finish(session, table, &progress);
+        session.one(&shape::IMPORT, &json!(progress))?;
+        let exit = self.rejects.finish()?;
+        Ok(if progress.rejected > 0 {
+            Exit::Refused
+        } else {
+            exit
+        })
+    }
+
+    /// The upload of these rows, and those that are rejected before it.
+    fn batch(&mut self, rows: &[Row]) -> (Value, Vec<CustomerReject>) {
+        let (mut lines, mut rejects) = (Vec::new(), Vec::new());
+        for row in rows {
+            match self.line(row) {
+                Ok(line) => lines.push(line),
+                Err(reason) => rejects.push(CustomerReject {
+                    line: row.line,
+                    reason,
+                }),
+            }
         }
-        if shown.elapsed() > Duration::from_secs(1) {
-            shown = Instant::now();
-            report_rate(offset - from, begun.elapsed());
+        let mut upload = self.upload.clone();
+        (upload["rows"], upload["rejects"]) = (Value::Array(lines), json!(rejects));
+        (upload, rejects)
+    }
+
+    fn line(&mut self, row: &Row) -> Result<Value, String> {
+        let has_id = self.table.has("id");
+        if let Some(columns) = &self.customers {
+            let mut customer = columns.line(row)?;
+            if !has_id {
+                customer.id = customer_id(&customer);
+            }
+            self.check_unique(&customer.id, row.line)?;
+            for number in customer
+                .numbers
+                .iter()
+                .filter(|text| cell::contains_phone(text) && !cell::is_phone(text))
+            {
+                self.warn(
+                    row.line,
+                    &format!(
+                        "only the main number of \"{}\" is stored",
+                        cell::excerpt(number)
+                    ),
+                );
+            }
+            return Ok(json!(customer));
+        }
+        let mut record = crm::record_line(self.table, row)?;
+        if has_id {
+            self.check_unique(&record.id, row.line)?;
+        } else {
+            // Two equal purchases are two records.
+            let content = json!([record.customer, record.client, record.fields]).to_string();
+            let count = self.seen.entry(self.hasher.hash_one(&content)).or_default();
+            *count += 1;
+            record.id = derived_id(&format!("{content}{count}"));
+        }
+        Ok(json!(record))
+    }
+
+    /// A repeated ID would silently overwrite the earlier row.
+    fn check_unique(&mut self, id: &str, line: u64) -> Result<(), String> {
+        match *self.seen.entry(self.hasher.hash_one(id)).or_insert(line) {
+            first if first == line || id.is_empty() => Ok(()),
+            first if self.table.has("id") => Err(format!(
+                "duplicate id {}, first seen on line {first}",
+                cell::excerpt(id)
+            )),
+            first => Err(format!(
+                "same name and first number or e-mail address as line {first}"
+            )),
+        }
+    }
+
+    fn warn(&mut self, line: u64, warning: &str) {
+        self.warnings += 1;
+        if self.warnings <= limits::DOUBTS_TOLD {
+            eprintln!("warning, line {line}: {}", clean(warning));
+        }
+    }
+
+    fn count_warnings(&self) {
+        if self.warnings > limits::DOUBTS_TOLD {
+            eprintln!("{} more warnings", self.warnings - limits::DOUBTS_TOLD);
         }
     }
 }
 
-fn report_rate(rows: u64, elapsed: Duration) {
-    let ms = u64::try_from(elapsed.as_millis())
-        .unwrap_or(u64::MAX)
-        .max(1);
-    let rate = rows.saturating_mul(1_000) / ms;
-    eprintln!("{rows} rows, {rate} rows/s");
+/// The same on every import of this contact, however its number is formatted.
+fn customer_id(customer: &CustomerLine) -> String {
+    let digits = customer.numbers.first().map(|number| {
+        number
+            .chars()
+            .rev()
+            .filter(|char| char.is_numeric())
+            .take(9)
+            .collect()
+    });
+    let contact: Option<String> = digits.or_else(|| customer.fields.get("email").cloned());
+    derived_id(&json!([customer.name, contact, customer.client]).to_string())
+}
+
+/// Letters only, so that neither a spreadsheet nor number masking changes it.
+fn derived_id(content: &str) -> String {
+    let hash = blake3::hash(content.as_bytes());
+    hash.as_bytes()
+        .iter()
+        .take(14)
+        .map(|byte| char::from(b'a' + byte % 26))
+        .collect()
 }
 
 /// The exchange's progress with this import; `None` when it does not know the import.
@@ -179,67 +304,6 @@ fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure>
         Err(failure) if failure.exit() == Exit::NotFound => Ok(None),
         Err(failure) => Err(failure),
     }
-}
-
-/// Sends rows, and tries again while no node accepts them. This is safe, because the exchange
-/// does not import a row twice.
-fn send(session: &Session, place: &str, upload: &Upload) -> Result<CustomerImport, Failure> {
-    let until = Instant::now() + limits::IMPORT_PATIENCE;
-    loop {
-        let answer = session.client.post(place, upload);
-        match answer {
-            Ok(value) => {
-                return serde_json::from_value(value).map_err(|error| Failure::Garbled {
-                    url: session
-                        .client
-                        .endpoint(session.client.attached())
-                        .to_string(),
-                    why: error.to_string(),
-                });
-            }
-            Err(failure) if failure.exit() == Exit::Unreachable && Instant::now() < until => {
-                std::thread::sleep(limits::IMPORT_RETRY);
-            }
-            Err(failure) => return Err(failure),
-        }
-    }
-}
-
-/// Prints the result and writes the refused rows to a file.
-fn finish(
-    session: &Session,
-    table: (&Path, Option<&str>),
-    progress: &CustomerImport,
-) -> Result<Exit, Failure> {
-    if progress.rejected > 0 {
-        let refused = refused(session, &progress.id)?;
-        let report = rejected::write(session, table, &refused)?;
-        let count = progress.rejected;
-        if let Some(CustomerReject { line, reason }) = refused.first() {
-            eprintln!("line {line} rejected: {}", clean(reason));
-        }
-        eprintln!(
-            "{count} lines rejected, see {}: correct and import that file",
-            report.display()
-        );
-    } else {
-        let report = rejected::beside(table.0);
-        if report.exists() {
-            // This file is from an earlier run and says nothing about this one.
-            std::fs::remove_file(&report).map_err(|error| Failure::CustomerFile {
-                what: format!("cannot remove the previous file of rejected rows: {error}"),
-                place: report.display().to_string(),
-            })?;
-        }
-    }
-    let value = serde_json::to_value(progress).unwrap_or(Value::Null);
-    let shown = session.one(&shape::IMPORT, &value)?;
-    // Scripts are to notice it. Other imports take no row at all then.
-    Ok(if progress.rejected > 0 {
-        Exit::Refused
-    } else {
-        shown
-    })
 }
 
 /// The refused lines of an import, as far as the exchange keeps them.
@@ -259,236 +323,37 @@ fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> 
     }
 }
 
-fn unreadable(path: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::CustomerFile {
-        what: format!("cannot read the file: {why}"),
-        place: path.display().to_string(),
-    }
-}
-
-/// A hash (FNV-1a) of a file's name and content, and of the kind of its records. A weak hash is enough, because
-/// users gain nothing from a collision between their own files.
-fn identity(path: &Path, kind: &str) -> Result<String, Failure> {
-    let file = File::open(path).map_err(|error| unreadable(path, error::unread(&error)))?;
-    let mut file = BufReader::with_capacity(1 << 16, file);
-    let mut buffer = vec![0; 1 << 16];
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
-    let mut add = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    kind.bytes().for_each(&mut add);
-    loop {
-        let read = file
-            .read(&mut buffer)
-            .map_err(|error| unreadable(path, error::unread(&error)))?;
-        let Some(bytes) = buffer.get(..read).filter(|bytes| !bytes.is_empty()) else {
-            break;
-        };
-        bytes.iter().copied().for_each(&mut add);
+/// The file's name, and a hash (FNV-1a) of its content and of what is imported from it.
+fn identity(source: &Source, path: &Path, subject: &str) -> Result<String, Error> {
+    let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    let mut hash = subject.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, add);
+    let mut reader = source.reader();
+    while let bytes @ [_, ..] = reader.fill_buf()? {
+        hash = bytes.iter().fold(hash, add);
+        let length = bytes.len();
+        reader.consume(length);
     }
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    let stem: String = stem
+    let stem = stem
         .chars()
-        .filter(|letter| letter.is_alphanumeric() || "-_.".contains(*letter))
-        .take(40)
-        .collect();
-    Ok(format!("{stem}-{hash:016x}"))
-}
-
-/// The rows of a file, read one by one.
-struct Rows {
-    path: PathBuf,
-    table: Table,
-    columns: Columns,
-    /// Columns that count. Those behind them say why a row was refused before.
-    width: usize,
-    /// The lines of the ids so far, by their hashes.
-    seen: HashMap<u64, u64>,
-    hasher: RandomState,
-}
-
-enum Columns {
-    Customer(CustomerColumns),
-    Record(RecordColumns),
-}
-
-impl Columns {
-    fn names(&self) -> BTreeSet<String> {
-        match self {
-            Self::Customer(columns) => columns.names(),
-            Self::Record(columns) => columns.names(),
-        }
-    }
-}
-
-impl Rows {
-    fn open(path: &Path, encoding: Option<&str>, kind: &Kind) -> Result<Self, Failure> {
-        let mut table = Table::open(path, encoding).map_err(|why| unreadable(path, why))?;
-        let header = table.next().map_err(|why| unreadable(path, why))?;
-        let header = match header {
-            Some((_, header)) => header.map_err(|why| unreadable(path, why))?,
-            None => return Err(unreadable(path, "file is empty")),
-        };
-        let width = rejected::width(header);
-        let header = header.iter().take(width);
-        let columns = if kind.name == CUSTOMER {
-            CustomerColumns::of(header, &kind.headings()).map(Columns::Customer)
-        } else {
-            RecordColumns::of(header, kind).map(Columns::Record)
-        };
-        let columns = columns.map_err(|what| Failure::CustomerFile {
-            what,
-            place: format!("{}:1", path.display()),
-        })?;
-        Ok(Self {
-            path: path.to_owned(),
-            table,
-            columns,
-            width,
-            seen: HashMap::new(),
-            hasher: RandomState::new(),
-        })
-    }
-
-    /// The next row, or the reason why it cannot be sent; `None` at the end.
-    fn next(&mut self) -> Result<Option<Result<Line, CustomerReject>>, Failure> {
-        let row = self.table.next();
-        let row = row.map_err(|why| unreadable(&self.path, why))?;
-        let Some((line, record)) = row else {
-            return Ok(None);
-        };
-        let read = record.map_err(str::to_owned).and_then(|record| {
-            let fields = record.iter().take(self.width);
-            match &self.columns {
-                Columns::Customer(columns) => columns.line(line, fields).map(Line::Customer),
-                Columns::Record(columns) => columns.line(line, fields).map(Line::Record),
-            }
-        });
-        let read = read.and_then(|row| self.once(line, row));
-        Ok(Some(read.map_err(|reason| CustomerReject { line, reason })))
-    }
-
-    /// Refuses a row whose id an earlier one has: one of the two would be lost without a word.
-    fn once(&mut self, line: u64, row: Line) -> Result<Line, String> {
-        let id = match &row {
-            Line::Customer(row) => &row.id,
-            Line::Record(row) => &row.id,
-        };
-        if id.is_empty() {
-            return Ok(row);
-        }
-        let first = *self.seen.entry(self.hasher.hash_one(id)).or_insert(line);
-        if first == line {
-            return Ok(row);
-        }
-        let id: String = id.chars().take(40).collect();
-        Err(format!("duplicate id {id}, first seen on line {first}"))
-    }
+        .filter(|char| char.is_alphanumeric() || "-_.".contains(*char));
+    Ok(format!("{}-{hash:016x}", stem.take(40).collect::<String>()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn kind(name: &str) -> Kind {
-        Kind {
-            name: name.to_owned(),
-            ..Kind::default()
-        }
-    }
-
-    fn read(text: &[u8]) -> Vec<Result<CustomerLine, CustomerReject>> {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let path = folder.path().join("customers.csv");
-        std::fs::write(&path, text).expect("written");
-        let mut rows = Rows::open(&path, None, &kind(CUSTOMER)).expect("a header");
-        let mut all = Vec::new();
-        while let Some(row) = rows.next().expect("readable") {
-            all.push(row.map(|row| match row {
-                Line::Customer(row) => row,
-                Line::Record(_) => panic!("customers were asked for"),
-            }));
-        }
-        all
-    }
-
-    #[test]
-    fn columns_become_what_they_are_named() {
-        let text = "\u{feff}ID,Name,phone,phone2,tags,City\r\n\
-            7,\"Lee, Amy\",010 6234 5678;+491234567,,a;b,Berlin\n8,,,555,,\n";
-        let rows = read(text.as_bytes());
-        let first = rows[0].as_ref().expect("a row");
-        assert_eq!((first.line, &*first.id, &*first.name), (2, "7", "Lee, Amy"));
-        assert_eq!(first.numbers, ["010 6234 5678", "+491234567"]);
-        assert_eq!(first.tags, ["a", "b"]);
-        assert_eq!(first.fields.get("City").map(String::as_str), Some("Berlin"));
-        let second = rows[1].as_ref().expect("a row");
-        assert_eq!(second.numbers, ["555"]);
-        assert!(second.fields.is_empty(), "what is empty is not there");
-    }
-
-    #[test]
-    fn a_row_that_cannot_be_read_is_refused_with_its_line() {
-        let rows = read(b"id,name\n1,\xc3\xa4\n2\n3,\xff\n4,\"two\nlines\"\n5,e\n");
-        let refused: Vec<(u64, &str)> = rows
-            .iter()
-            .filter_map(|row| row.as_ref().err())
-            .map(|reject| (reject.line, &*reject.reason))
-            .collect();
-        assert_eq!(
-            refused,
-            [
-                (3, "found 1 fields, but the header has 2"),
-                (4, "invalid UTF-8")
-            ]
-        );
-        let lines: Vec<u64> = rows.iter().flatten().map(|row| row.line).collect();
-        assert_eq!(lines, [2, 5, 7]);
-    }
-
-    #[test]
-    fn second_row_with_an_id_is_refused_and_reasons_are_no_fields() {
-        let rows = read(b"id,name,line,reason\n1,a,7,late\n2,b,8,\n1,c,9,\n");
-        let first = rows[0].as_ref().expect("a row");
-        assert!(first.fields.is_empty(), "{first:?}");
-        let twice = rows[2].as_ref().expect_err("the id is known");
-        assert_eq!(twice.line, 4);
-        assert!(
-            twice
-                .reason
-                .contains("duplicate id 1, first seen on line 2")
-        );
-    }
-
-    #[test]
-    fn a_file_without_id_or_with_a_column_twice_is_refused() {
-        for header in [
-            "name,number\n",
-            "id,name,Name\n",
-            "id,,x\n",
-            "id,\u{e9}\n",
-            "",
-        ] {
-            let folder = tempfile::tempdir().expect("a temporary folder");
-            let path = folder.path().join("customers.csv");
-            std::fs::write(&path, header).expect("written");
-            let fine = header == "id,\u{e9}\n";
-            assert_eq!(
-                Rows::open(&path, None, &kind(CUSTOMER)).is_ok(),
-                fine,
-                "{header:?}"
-            );
-        }
-    }
-
     #[test]
     fn another_content_is_another_import() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let path = folder.path().join("my customers.csv");
-        std::fs::write(&path, "id\n1\n").expect("written");
-        let first = identity(&path, CUSTOMER).expect("readable");
-        assert_eq!(identity(&path, CUSTOMER).expect("readable"), first);
+        let id = |text: &str, kind| {
+            identity(&text.as_bytes().into(), Path::new("my customers.csv"), kind)
+                .expect("readable")
+        };
+        let first = id("id\n1\n", CUSTOMER);
         assert!(first.starts_with("mycustomers-"), "{first}");
-        assert_ne!(identity(&path, "purchase").expect("readable"), first);
-        std::fs::write(&path, "id\n2\n").expect("written");
-        assert_ne!(identity(&path, CUSTOMER).expect("readable"), first);
+        assert_eq!(id("id\n1\n", CUSTOMER), first);
+        assert_ne!(id("id\n1\n", "purchase"), first);
+        assert_ne!(id("id\n2\n", CUSTOMER), first);
     }
 }

@@ -4,6 +4,7 @@ mod actor;
 mod agent;
 mod alarm;
 mod args;
+mod atomic_import;
 mod call;
 mod campaign;
 mod case;
@@ -11,6 +12,7 @@ mod case_import;
 mod cdr;
 mod customer;
 mod dead_letter;
+mod dnc_import;
 mod doctor;
 #[cfg(test)]
 mod documents;
@@ -46,7 +48,9 @@ mod site_new;
 mod site_words;
 mod statement;
 mod sure;
+mod table;
 mod task;
+mod task_import;
 mod token;
 mod why;
 

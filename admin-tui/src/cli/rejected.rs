@@ -1,73 +1,155 @@
-//! Rows of a table that were refused: written into a table of their own, each with the reason, so that somebody can
-//! correct them there and import that file.
+//! The reject file: rows that an import did not store, with line and reason, ready to be corrected and imported.
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use strowger_api::CustomerReject;
+use strowger_table::{REJECT_COLUMNS, Row, Table, cell};
 
-use super::Session;
-use super::case_import::{self, Left, REASON};
-use crate::error::Failure;
-use crate::table::Table;
+use super::table::TableArgs;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::text::clean;
 
-/// The column that names the line of a row in its table. Behind it stands the reason.
-const LINE: &str = "line";
-
-/// The file for the refused rows of a table.
-pub fn beside(table: &Path) -> PathBuf {
-    PathBuf::from(format!("{}.rejected.csv", table.display()))
+/// Reports rejected rows as they occur. If no file can be written, as in a dry run, all of them are printed.
+pub struct Rejects {
+    path: Option<PathBuf>,
+    writer: Option<csv::Writer<File>>,
+    headings: Vec<String>,
+    separator: u8,
+    count: u64,
 }
 
-/// How many columns of a table count: all, unless its last ones say why rows were refused.
-pub fn width(header: &csv::ByteRecord) -> usize {
-    let own = header.len().saturating_sub(2);
-    let last: Vec<&[u8]> = header.iter().skip(own).collect();
-    if own > 0 && last == [LINE.as_bytes(), REASON.as_bytes()] {
-        own
-    } else {
-        usize::MAX
+impl Rejects {
+    /// For `FILE.rejected.csv`.
+    pub fn new(args: &TableArgs, table: &Table) -> Self {
+        Self::numbered(args, table, 1)
     }
-}
 
-/// Writes the refused rows of a table into the file beside it. `encoding` is that of the table, if somebody has named
-/// it.
-pub fn write(
-    session: &Session,
-    (path, encoding): (&Path, Option<&str>),
-    refused: &[CustomerReject],
-) -> Result<PathBuf, Failure> {
-    let unreadable = |why: String| Failure::CustomerFile {
-        what: format!("cannot reread the file: {why}"),
-        place: path.display().to_string(),
-    };
-    let reasons = refused.iter().map(|one| (one.line, one.reason.clone()));
-    let mut reasons: BTreeMap<u64, String> = reasons.collect();
-    let mut table = Table::open(path, encoding).map_err(&unreadable)?;
-    let mut heading: Vec<String> = Vec::new();
-    let mut left: Vec<Left> = Vec::new();
-    while let Some((line, row)) = table.next().map_err(&unreadable)? {
-        let mut cells: Vec<String> = Vec::new();
-        if let Ok(row) = row {
-            let texts = row.iter().take(width(row)).map(String::from_utf8_lossy);
-            cells.extend(texts.map(|text| text.trim().to_owned()));
+    /// For one of several sheets, counted from 1; the second has `FILE.2.rejected.csv`.
+    pub fn numbered(args: &TableArgs, table: &Table, sheet: usize) -> Self {
+        let mut path = args.file.clone().into_os_string();
+        if sheet > 1 {
+            path.push(format!(".{sheet}"));
         }
-        if heading.is_empty() {
-            heading = cells;
-        } else if let Some(reason) = reasons.remove(&line) {
-            cells.resize(heading.len(), String::new());
-            cells.push(line.to_string());
-            left.push((cells, reason));
+        path.push(".rejected.csv");
+        Self {
+            path: (!args.dry_run && args.file.is_file() && !args.file.starts_with("/dev"))
+                .then(|| path.into()),
+            writer: None,
+            headings: table
+                .columns
+                .iter()
+                .map(|column| column.heading.clone())
+                .collect(),
+            separator: table
+                .separator()
+                .and_then(|char| u8::try_from(char).ok())
+                .unwrap_or(b','),
+            count: 0,
         }
     }
-    // Nothing is left out, even if the table has been changed meanwhile.
-    left.extend(reasons.into_iter().map(|(line, reason)| {
-        let mut cells = vec![String::new(); heading.len()];
-        cells.push(line.to_string());
-        (cells, reason)
-    }));
-    heading.push(LINE.to_owned());
-    let report = beside(path);
-    case_import::write(session, &report, &heading, &left)?;
-    Ok(report)
+
+    /// The rows rejected so far.
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// The reject file, once it has a row.
+    pub fn file(&self) -> Option<&Path> {
+        self.path.as_deref().filter(|_| self.count > 0)
+    }
+
+    /// Adds a row to the file without printing it.
+    pub fn add_quietly(&mut self, row: &Row, reason: &str) {
+        if let Err(error) = self.write(row, reason) {
+            eprintln!("cannot write the reject file: {error}");
+            self.path = None;
+        }
+        self.count += 1;
+    }
+
+    /// Rejects a row.
+    pub fn add(&mut self, row: &Row, reason: &str) {
+        self.add_quietly(row, reason);
+        if self.path.is_none() || self.count <= limits::DOUBTS_TOLD as u64 {
+            eprintln!("line {} rejected: {}", row.line, clean(reason));
+        }
+    }
+
+    /// Rejects those of `rows` whose lines are listed, each once.
+    pub fn add_listed(&mut self, rows: &[Row], listed: &[CustomerReject]) {
+        let reasons: BTreeMap<u64, &str> = listed
+            .iter()
+            .rev()
+            .map(|one| (one.line, one.reason.as_str()))
+            .collect();
+        for row in rows {
+            if let Some(reason) = reasons.get(&row.line) {
+                self.add(row, reason);
+            }
+        }
+    }
+
+    fn write(&mut self, row: &Row, reason: &str) -> io::Result<()> {
+        let guard =
+            |text: &str| format!("{}{text}", if cell::needs_guard(text) { "'" } else { "" });
+        let writer = match (&self.path, &mut self.writer) {
+            (None, _) => return Ok(()),
+            (_, Some(writer)) => writer,
+            (Some(path), empty) => {
+                // Rows hold personal data or passwords.
+                let mut file = File::options()
+                    .write(true)
+                    .create(true)
+                    .truncate(true)
+                    .mode(0o600)
+                    .open(path)?;
+                file.write_all("\u{feff}".as_bytes())?;
+                let mut writer = csv::WriterBuilder::new()
+                    .delimiter(self.separator)
+                    .terminator(csv::Terminator::CRLF)
+                    .flexible(true)
+                    .from_writer(file);
+                writer.write_record(
+                    self.headings
+                        .iter()
+                        .map(String::as_str)
+                        .chain(REJECT_COLUMNS)
+                        .map(guard),
+                )?;
+                empty.insert(writer)
+            }
+        };
+        let mut cells = row.cells.clone();
+        cells.resize(cells.len().max(self.headings.len()), String::new());
+        cells.extend([row.line.to_string(), reason.to_owned()]);
+        writer.write_record(cells.iter().map(|text| guard(text)))?;
+        writer.flush()
+    }
+
+    /// Names the reject file, or removes that of an earlier run. Any rejected row makes the exit code 1.
+    pub fn finish(self) -> Result<Exit, Failure> {
+        match (&self.path, self.count) {
+            (Some(path), 0) if path.exists() => {
+                fs::remove_file(path).map_err(|error| Failure::CustomerFile {
+                    what: format!("cannot remove the previous reject file: {error}"),
+                    place: path.display().to_string(),
+                })?
+            }
+            (Some(path), count @ 1..) => eprintln!(
+                "rejected rows: {count}, see {}: correct and import that file",
+                path.display()
+            ),
+            _ => {}
+        }
+        Ok(if self.count == 0 {
+            Exit::Done
+        } else {
+            Exit::Refused
+        })
+    }
 }

@@ -6,20 +6,17 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{
-    Action, CustomerReject, OptOutWish, Task, TaskLine, TaskPage, TaskUpload, TaskWish, TasksTaken,
-    usual_column, values_in,
-};
+use strowger_api::{Action, OptOutWish, Task, TaskPage, TaskWish};
 
 use super::customer::with_query;
 use super::listing::{Paged, paged, tell_of_cut};
-use super::{Session, rejected};
+use super::table::{NotationArgs, TableArgs};
+use super::{Session, dnc_import, task_import};
 use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
-use crate::table::Table;
 use crate::text;
 
 /// Verbs of tasks.
@@ -56,11 +53,10 @@ pub enum TaskVerb {
     Import {
         /// Campaign name
         campaign: String,
-        /// Excel workbook (.xlsx) or CSV file
-        file: PathBuf,
-        /// CSV encoding, such as gb18030; auto-detected by default
-        #[arg(long, value_name = "NAME")]
-        encoding: Option<String>,
+        #[command(flatten)]
+        table: TableArgs,
+        #[command(flatten)]
+        notation: NotationArgs,
     },
     /// Export call attempts with number, agent, time and consent to .xlsx or .csv. With --number or --customer,
     /// also lists recordings, as evidence for a complaint
@@ -144,10 +140,10 @@ pub enum OptOutVerb {
         /// Phone number
         number: String,
     },
-    /// Import DNC numbers from a file: one per row, or in a `number` column
+    /// Import every phone number in a file; exits with 1 if any row is rejected
     Import {
-        /// Excel workbook (.xlsx) or CSV file
-        file: PathBuf,
+        #[command(flatten)]
+        table: TableArgs,
         /// Reason
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
@@ -198,9 +194,9 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
         }
         TaskVerb::Import {
             campaign,
-            file,
-            encoding,
-        } => import(session, &campaign, &file, encoding.as_deref()),
+            table,
+            notation,
+        } => task_import::run(session, &campaign, &table, &notation),
         TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
     }
 }
@@ -233,27 +229,7 @@ pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
             session.client.send(Verb::Delete, &path, None::<&()>)?;
             session.print("done\n")
         }
-        OptOutVerb::Import { file, why } => {
-            let mut rows = Rows::open(&file, None)?;
-            let mut count = 0;
-            loop {
-                let lines = rows.portion()?;
-                if lines.is_empty() {
-                    return session.print(&format!("{count} numbers\n"));
-                }
-                // A customer in such a file may have several.
-                let numbers = lines.iter().filter_map(|line| line.number.as_deref());
-                let numbers: Vec<String> = numbers.flat_map(values_in).collect();
-                for part in numbers.chunks(limits::IMPORT_ROWS) {
-                    let wish = OptOutWish {
-                        numbers: part.to_vec(),
-                        why: why.clone(),
-                    };
-                    session.client.post("/v1/optouts", &wish)?;
-                    count += part.len();
-                }
-            }
-        }
+        OptOutVerb::Import { table, why } => dnc_import::run(session, &table, why.as_deref()),
     }
 }
 
@@ -283,149 +259,6 @@ fn each(
         }
     }
     Ok(after.is_some())
-}
-
-/// A file of people who are to be called.
-struct Rows {
-    path: PathBuf,
-    table: Table,
-    /// The meaning of each column; a file without headings has numbers in the first one.
-    columns: Vec<String>,
-    /// The first row, if it was none of headings.
-    first: Option<TaskLine>,
-}
-
-impl Rows {
-    fn open(path: &Path, encoding: Option<&str>) -> Result<Self, Failure> {
-        let mut table = Table::open(path, encoding).map_err(|why| unreadable(path, why))?;
-        let row = table.next().map_err(|why| unreadable(path, why))?;
-        let Some((line, row)) = row else {
-            return Err(unreadable(path, "file is empty".to_owned()));
-        };
-        let row = row.map_err(|why| unreadable(path, why.to_owned()))?;
-        let cells: Vec<String> = row.iter().map(cell).collect();
-        let columns = cells.iter().map(|name| match name.to_lowercase().as_str() {
-            "customer" => "customer".to_owned(),
-            "due" | "agent" | "why" => name.to_lowercase(),
-            _ => usual_column(name),
-        });
-        let columns: Vec<String> = columns.collect();
-        let names = ["number", "customer", "id"];
-        if columns.iter().any(|one| names.contains(&one.as_str())) {
-            let path = path.to_owned();
-            return Ok(Self {
-                path,
-                table,
-                columns,
-                first: None,
-            });
-        }
-        let columns = vec!["number".to_owned()];
-        Ok(Self {
-            first: Some(read(line, &columns, &cells)),
-            path: path.to_owned(),
-            table,
-            columns,
-        })
-    }
-
-    /// The next rows; none at the end.
-    fn portion(&mut self) -> Result<Vec<TaskLine>, Failure> {
-        let mut lines: Vec<TaskLine> = self.first.take().into_iter().collect();
-        while lines.len() < limits::IMPORT_ROWS {
-            let row = self.table.next();
-            let row = row.map_err(|why| unreadable(&self.path, why))?;
-            let Some((line, row)) = row else { break };
-            // A row that cannot be read has no number, and is refused as such.
-            let cells: Vec<String> = row
-                .map(|row| row.iter().map(cell).collect())
-                .unwrap_or_default();
-            lines.push(read(line, &self.columns, &cells));
-        }
-        Ok(lines)
-    }
-}
-
-fn cell(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes)
-        .trim_start_matches('\u{feff}')
-        .trim()
-        .to_owned()
-}
-
-fn read(line: u64, columns: &[String], cells: &[String]) -> TaskLine {
-    let mut read = TaskLine {
-        line,
-        ..TaskLine::default()
-    };
-    for (column, text) in columns
-        .iter()
-        .zip(cells)
-        .filter(|(_, text)| !text.is_empty())
-    {
-        let field = match column.as_str() {
-            "number" => &mut read.number,
-            "customer" | "id" => &mut read.customer,
-            "due" => &mut read.due,
-            "agent" => &mut read.agent,
-            "why" => &mut read.why,
-            _ => continue,
-        };
-        field.get_or_insert_with(|| text.clone());
-    }
-    read
-}
-
-fn unreadable(path: &Path, why: String) -> Failure {
-    Failure::CustomerFile {
-        what: format!("cannot read the file: {why}"),
-        place: path.display().to_string(),
-    }
-}
-
-/// Puts the people of a file on the list of a campaign. A file that is sent again makes no second tasks.
-fn import(
-    session: &Session,
-    campaign: &str,
-    file: &Path,
-    encoding: Option<&str>,
-) -> Result<Exit, Failure> {
-    let mut rows = Rows::open(file, encoding)?;
-    let path = format!("/v1/campaigns/{}/import", segment(campaign));
-    let mut all = TasksTaken::default();
-    loop {
-        let mut lines = rows.portion()?;
-        if lines.is_empty() {
-            break;
-        }
-        for line in &mut lines {
-            // The first number of a customer is the main one.
-            let numbers = line.number.take().map(|text| values_in(&text));
-            line.number = numbers.and_then(|numbers| numbers.into_iter().next());
-        }
-        let taken = session.client.post(&path, &TaskUpload { rows: lines })?;
-        let taken: TasksTaken = serde_json::from_value(taken).unwrap_or_default();
-        (all.made, all.known) = (all.made + taken.made, all.known + taken.known);
-        all.rejects.extend(taken.rejects);
-    }
-    let refused = !all.rejects.is_empty();
-    let written = refused.then(|| rejected::write(session, (file, encoding), &all.rejects));
-    if session.output == Output::Table {
-        for CustomerReject { line, reason } in &all.rejects {
-            eprintln!("line {line}: {}", text::clean(reason));
-        }
-        let (made, known, count) = (all.made, all.known, all.rejects.len());
-        let what = format!("{made} new tasks, {known} duplicates, {count} rejected\n");
-        session.print(&what)?;
-    } else {
-        let all = serde_json::to_value(all).unwrap_or(Value::Null);
-        session.one(&shape::TASKS_TAKEN, &all)?;
-    }
-    if let Some(report) = written {
-        eprintln!("rejected lines saved to {}", report?.display());
-    }
-    // Scripts are to notice it.
-    Ok(if refused { Exit::Refused } else { Exit::Done })
 }
 
 /// The columns of an export: heading, width, field and form.
@@ -519,36 +352,6 @@ fn calls(task: &Task) -> Vec<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn rows(text: &str) -> Vec<TaskLine> {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let path = folder.path().join("people.csv");
-        std::fs::write(&path, text).expect("written");
-        let mut rows = Rows::open(&path, None).expect("readable");
-        rows.portion().expect("readable")
-    }
-
-    #[test]
-    fn people_come_from_tables_and_from_plain_numbers() {
-        let line = |line, number: Option<&str>, customer: Option<&str>| TaskLine {
-            line,
-            number: number.map(str::to_owned),
-            customer: customer.map(str::to_owned),
-            ..TaskLine::default()
-        };
-        let plain = rows("030 1234567\n030 1234568\n");
-        let wanted = [
-            line(1, Some("030 1234567"), None),
-            line(2, Some("030 1234568"), None),
-        ];
-        assert_eq!(plain, wanted);
-        let table = rows("Customer;Phone;Why\nK1;;two years\n;030 1234567;\n");
-        let first = TaskLine {
-            why: Some("two years".to_owned()),
-            ..line(2, None, Some("K1"))
-        };
-        assert_eq!(table, [first, line(3, Some("030 1234567"), None)]);
-    }
 
     #[test]
     fn each_call_of_a_task_is_a_row() {

@@ -2,9 +2,10 @@
 //!
 //! A missing value is empty, lists of words are joined by blanks, and fields of an object are `name=value`. Of a
 //! list of objects, such as the legs of a call, there is only the number: JSON has all of it.
-//! Times and durations are not converted, so that a spreadsheet can compute with them.
+//! Times and durations are not converted, so that a spreadsheet can compute with them. Formulas get an apostrophe.
 
 use serde_json::Value;
+use strowger_table::cell::is_formula;
 
 use super::shapes::Shape;
 use crate::text;
@@ -17,7 +18,14 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
         let cells = shape
             .csv
             .iter()
-            .map(|field| cell(item.get(field).unwrap_or(&Value::Null)));
+            .map(|field| cell(item.get(field).unwrap_or(&Value::Null)))
+            .map(|text| {
+                if is_formula(&text) {
+                    format!("'{text}")
+                } else {
+                    text
+                }
+            });
         writer.write_record(cells)
     });
     header

@@ -181,7 +181,7 @@ shapes! {
         "LOOKUP" "looked_up"],
         csv ["place" "hears" "presses" "wrong" "looked_up"];
     /// The answer about a key, from a place where flows look something up.
-    LOOK_UP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "TOOK" "took_ms",
+    LOOK_UP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "LATENCY" "took_ms",
         "WHY" "why", "FIELDS" "fields"],
         csv ["name" "key" "outcome" "why" "took_ms" "fields"];
     /// A destination of a trunk.
@@ -264,7 +264,7 @@ shapes! {
     CUSTOMER_VALUE: ["VALUE" "name", "TITLE" "title", "FORMULA" "formula", "EXAMPLE" "example"],
         csv ["name" "title" "formula" "example"];
     /// The customers whom a formula picks.
-    SEGMENT_TRY: ["LOOKED AT" "looked", "FOUND" "found", "CUSTOMERS" "customers"],
+    SEGMENT_TRY: ["CHECKED" "looked", "FOUND" "found", "CUSTOMERS" "customers"],
         csv ["looked" "found" "customers"];
     /// A step from a name to a sale.
     CUSTOMER_STEP: ["STEP" "step", "CUSTOMERS" "customers", "SHARE" "share_permille",
@@ -272,14 +272,14 @@ shapes! {
         csv ["step" "customers" "share_permille" "remark"];
     /// All of these steps.
     CUSTOMER_STEPS: ["CUSTOMERS" "customers", "EFFECTIVE" "effective", "IN SEGMENTS" "in_segments",
-        "VALUED" "valued", "WITH OFFER" "with_offer", "TAKEN" "taken", "DECLINED" "declined"],
+        "VALUED" "valued", "WITH OFFER" "with_offer", "ACCEPTED" "taken", "DECLINED" "declined"],
         csv ["client" "customers" "effective" "missing" "in_segments" "valued" "with_offer" "taken"
             "declined" "unconfirmed"];
     /// The customer that a company's own system has by a number.
-    CARD_TEST: ["CRM" "crm", "NUMBER" "number", "OUTCOME" "outcome", "TOOK" "took_ms", "WHY" "why",
+    CARD_TEST: ["CRM" "crm", "NUMBER" "number", "OUTCOME" "outcome", "LATENCY" "took_ms", "WHY" "why",
         "ANSWER" "answer", "CUSTOMER" "id", "NAME" "name", "TIER" "tier", "TAGS" "tags",
         "OWNER" "owner", "CLIENT" "client", "NUMBERS" "numbers", "FIELDS" "fields",
-        "DOUBTS" "doubts"],
+        "WARNINGS" "doubts"],
         csv ["crm" "number" "outcome" "why" "took_ms" "answer" "id" "name" "tier" "tags"
             "owner" "client" "numbers" "fields" "doubts"];
     /// A kind of record.
@@ -361,8 +361,14 @@ shapes! {
         "OUTCOME" "outcome", "CALL" "call", "RECORDING" "recording"],
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording"];
     /// Rows of a file of people to be called.
-    TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REFUSED" "rejects"],
+    TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects"],
         csv ["made" "known" "rejects"];
+    /// The result of an import's dry run.
+    DRY_RUN: ["ROWS" "rows", "VALID" "valid", "REJECTED" "rejected"],
+        csv ["rows" "valid" "rejected" "dry_run"];
+    /// The result of a DNC import.
+    DNC_IMPORTED: ["NUMBERS" "numbers", "ROWS" "rows", "REJECTED" "rejected"],
+        csv ["numbers" "rows" "rejected" "dry_run"];
     /// Cases that were opened from a table, and the file with the rows that were not taken.
     CASES_TAKEN: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
         csv ["opened" "refused" "file"];
@@ -373,9 +379,9 @@ shapes! {
     FAQ: ["VIEWS" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords"],
         csv ["question" "answer" "keywords" "opened"];
     /// Two customers who become one.
-    MERGE: ["CUSTOMER" "customer", "INTO" "into", "DONE" "done", "NUMBERS THEN" "numbers",
-        "CONTACTS" "contacts", "RECORDS" "records", "CASES" "cases", "CALLS FOR CAMPAIGNS" "tasks",
-        "NOT CALLED FOR CAMPAIGNS ANY MORE" "opted_out", "LEFT OUT" "left_out"],
+    MERGE: ["CUSTOMER" "customer", "INTO" "into", "DONE" "done", "NUMBERS" "numbers",
+        "CONTACTS" "contacts", "RECORDS" "records", "CASES" "cases", "TASKS" "tasks",
+        "DNC" "opted_out", "DROPPED" "left_out"],
         csv ["customer" "into" "done" "numbers" "contacts" "records" "cases" "tasks" "opted_out"
             "left_out"];
     /// A refused row of a table.

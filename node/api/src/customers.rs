@@ -356,6 +356,9 @@ pub struct CustomerImport {
     /// Warnings about accepted rows in the last batch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<CustomerReject>,
+    /// Rejected rows of the uploaded batch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rejects: Vec<CustomerReject>,
 }
 
 /// Status of a scheduled CRM sync.

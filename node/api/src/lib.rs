@@ -18,6 +18,7 @@ mod desk;
 mod explanations;
 mod figures;
 mod hours;
+mod imports;
 mod ladder;
 mod limits;
 mod live;
@@ -54,9 +55,7 @@ pub use self::board::{
 pub use self::cases::{
     Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,
 };
-pub use self::columns::{
-    CustomerColumns, RecordColumns, UnixLines, customer_column, usual_column, values_in,
-};
+pub use self::columns::{customer_column, values_in};
 pub use self::counted::Counted;
 pub use self::customers::{
     CardTest, ConfirmedField, Customer, CustomerCard, CustomerCopy, CustomerImport, CustomerLine,
@@ -73,6 +72,7 @@ pub use self::desk::{
 pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
 pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
 pub use self::hours::{Hours, HoursDay, HoursTime};
+pub use self::imports::ImportCheck;
 pub use self::ladder::{Ladder, LadderStep};
 pub use self::limits::{Ban, Banned, Limit, LimitReport, LimitedCall, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
@@ -96,7 +96,7 @@ pub use self::segments::{Exit, Listener, Party, Segment};
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES,
     SITE_SECRET_KEYS, SITE_WORD_SOUND, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion,
-    is_word_file,
+    ffmpeg_command, is_word_file,
 };
 pub use self::standing::{
     AnsweredOffer, CustomerOffer, CustomerSegment, CustomerSegments, CustomerStanding,

@@ -39,6 +39,9 @@ pub struct Cluster {
     pub messages_lost: u64,
     /// Service addresses with holder and epoch.
     pub service_addresses: Vec<ServiceAddress>,
+    /// Country calling code of the site, such as `49`; empty if none is set.
+    #[serde(default)]
+    pub country: String,
 }
 
 /// A service address (floating IP).

@@ -242,6 +242,9 @@ pub struct TaskLine {
     /// As in [`TaskWish`].
     #[serde(default)]
     pub why: Option<String>,
+    /// An ID that may be just a row number. It is used as `customer` only if that customer has `number`.
+    #[serde(default)]
+    pub id: Option<String>,
 }
 
 /// The result of a call list upload.

@@ -19,9 +19,6 @@ pub const COPY_REACHED: Duration = Duration::from_secs(10);
 /// Bytes of a table that is copied, and of one of its rows.
 pub const COPY_BYTES: u64 = 1 << 30;
 
-/// See `COPY_BYTES`.
-pub const COPY_ROW_BYTES: usize = 1 << 20;
-
 /// Rows of a table that is copied, and how many of them may be refused.
 pub const COPY_ROWS: u64 = 1_000_000;
 

@@ -209,17 +209,9 @@ fn csv_text(cell: Cell, separator: Separator) -> String {
             Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S").to_string(),
             Err(_) => String::new(),
         },
-        Cell::Text(text) if is_mistaken(&text) => format!("'{text}"),
+        Cell::Text(text) if strowger_table::cell::needs_guard(&text) => format!("'{text}"),
         Cell::Text(text) => text,
     }
-}
-
-/// True for text that a spreadsheet would take for a formula, or show as a number without its zeros or last
-/// digits.
-fn is_mistaken(text: &str) -> bool {
-    let is_formula = text.starts_with(['=', '+', '-', '@']);
-    let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
-    is_formula || (is_number && text.len() > 1 && (text.starts_with('0') || text.len() > 8))
 }
 
 /// A workbook. Its rows wait in a temporary file beside it.

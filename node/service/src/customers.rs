@@ -14,13 +14,14 @@ use strowger_core::number::E164;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{Numbering, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_dialplan::numbering;
+use strowger_dialplan::{numbering, phone};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::nearest;
 
 use crate::commit::{WORDS_MAX, commit};
 use crate::error::Refused;
 use crate::limits;
+pub use crate::name_search::by_name;
 use crate::{NodeContext, fields};
 
 /// How many things a list shows at once, if so many are wanted.
@@ -50,16 +51,18 @@ pub async fn reading<T: Send + 'static>(
     })
 }
 
-/// A number as dialled in the country of the site, or with country code.
+/// A number to look up. Unlike one to store, it may be impossible, since such numbers may have been stored before.
 ///
 /// # Errors
-/// It is none.
+/// It is no phone number.
 pub fn number_of(numbering: &Numbering, text: &str) -> Result<E164, String> {
-    numbering::e164(numbering, text).ok_or_else(|| {
-        let text: String = text.chars().take(40).collect();
-        let example = numbering::example(numbering);
-        format!("invalid phone number \"{text}\": include the country code, such as {example}")
-    })
+    let canonical = text
+        .parse::<E164>()
+        .ok()
+        .filter(|number| number.to_string() == text);
+    canonical
+        .map_or_else(|| phone::parse(numbering, text), Ok)
+        .or_else(|why| numbering::e164(numbering, text).ok_or(why))
 }
 
 /// The client company with this name, unless none is meant. One that has left the site stays where it was.
@@ -92,38 +95,6 @@ pub fn filled(text: Option<String>) -> Option<String> {
 /// The refusal of a body that makes no sense.
 pub fn bad(what: String) -> Refused {
     Refused::bad_request(what, "see /v1/openapi.json")
-}
-
-/// Customers in whose name a word begins like this, after one that was seen.
-pub fn by_name(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    beginning: &str,
-    after: Option<&CustomerId>,
-    limit: usize,
-) -> Vec<Customer> {
-    let prefix = keys::name(tenant, beginning);
-    // Several words of a name may begin like this: the customer is listed at the first of them.
-    let place = |one: &Customer| {
-        let keys = keys::by_names(tenant, &one.profile.name, &one.profile.id);
-        keys.into_iter().find(|key| key.starts_with(&prefix))
-    };
-    let last = after.and_then(|id| read_customer(rows, tenant, id));
-    let mut after = last.as_ref().and_then(place);
-    let mut found = Vec::new();
-    while found.len() < limit {
-        let page = rows.scan(Table::CustomerByName, &prefix, after.as_deref(), limit);
-        for (key, _) in &page {
-            let customer = keys::id_of_name(key).and_then(|id| read_customer(rows, tenant, &id));
-            found.extend(customer.filter(|one| place(one).as_ref() == Some(key)));
-        }
-        if page.len() < limit {
-            break;
-        }
-        after = page.last().map(|(key, _)| key.clone());
-    }
-    found.truncate(limit);
-    found
 }
 
 /// A customer's profile as received, before it is normalised.
@@ -161,7 +132,15 @@ pub fn profile(
             // These are too many already, and a row may have thousands.
             break;
         }
-        let number = number_of(&site.numbering, text)?;
+        // An impossible number that is already stored does not prevent other edits.
+        let stored = || {
+            before?
+                .numbers
+                .iter()
+                .copied()
+                .find(|number| number.to_string() == *text)
+        };
+        let number = phone::parse(&site.numbering, text).or_else(|why| stored().ok_or(why))?;
         if !numbers.contains(&number) {
             numbers.push(number);
         }
@@ -180,7 +159,7 @@ pub fn profile(
         owner: filled(written.owner).map(AgentId::from),
         client: client_named(site, written.client, client)?,
     };
-    profile.check()?;
+    profile.check().map_err(|why| api::reword(&why))?;
     Ok(profile)
 }
 

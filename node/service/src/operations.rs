@@ -216,6 +216,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("customer remove", "DELETE", "/v1/customers/{id}", [All, No, No]),
     op("customer merge", "POST", "/v1/customers/{id}/merge", [All, No, No]),
     op("customer import", "POST", "/v1/customers/import", [All, No, No]),
+    op("import check", "POST", "/v1/imports/check", [All, No, No]),
     op("imports of customers", "GET", "/v1/imports", [All, No, No]),
     op("imports of customers", "GET", "/v1/imports/{id}", [All, No, No]),
     op("imports of customers", "GET", "/v1/imports/{id}/rejects", [All, No, No]),

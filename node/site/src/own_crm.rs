@@ -1,12 +1,12 @@
 //! Customers who stay in a company's own system, as a site file says it: where their cards come from, and where
 //! calls are written.
 
-use strowger_api::CustomerColumns;
 use strowger_core::ids::{CrmName, LookUpName};
 use strowger_core::site::{AnswersFrom, CallsTo, CrmSpec};
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::{At, nearest};
+use strowger_table::crm::CustomerColumns;
 
 use super::carrier::password;
 use super::keys::{SiteKey, fill};
@@ -236,9 +236,8 @@ impl Reading<'_> {
             }
         }
         let columns = spec.columns(&look_up.fields);
-        let columns = columns.iter().map(|(here, _)| here.as_bytes());
-        let headings = customer_kind(&self.read.site).headings();
-        CustomerColumns::of(columns, &headings)
+        let columns = columns.iter().map(|(here, _)| here);
+        CustomerColumns::of_names(columns, &customer_kind(&self.read.site))
             .map(drop)
             .map_err(|why| {
                 let what = format!("the lookup fields do not map to a customer: {why}");

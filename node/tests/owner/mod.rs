@@ -2,8 +2,9 @@
 //! the other, as a reader does, and then customers are where the page says.
 
 use serde_json::{Value, json};
-use strowger_api::{CustomerColumns, Kind, RecordColumns};
+use strowger_api::Kind;
 use strowger_crm::segmentation;
+use strowger_table::{Options, Table, crm};
 
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -27,20 +28,24 @@ fn table(beginning: &str) -> Vec<Vec<&'static str>> {
         .collect()
 }
 
-/// The rows of a table as the command for imports sends them.
+/// The rows of a table as the CLI uploads them.
 fn lines(kind: &Kind, table: &[Vec<&str>]) -> Vec<Value> {
-    let (heading, rows) = table.split_first().expect("a heading");
-    let heading = heading.iter().map(|name| name.as_bytes());
-    let rows = (2..).zip(rows);
-    let rows = rows.map(|(line, row)| (line, row.iter().map(|cell| cell.as_bytes())));
-    if kind.name == "customer" {
-        let columns = CustomerColumns::of(heading, &kind.headings()).expect("columns");
-        let rows = rows.map(|(line, row)| columns.line(line, row).expect("a row"));
-        return rows.map(|row| json!(row)).collect();
-    }
-    let columns = RecordColumns::of(heading, kind).expect("columns");
-    let rows = rows.map(|(line, row)| columns.line(line, row).expect("a row"));
-    rows.map(|row| json!(row)).collect()
+    let text: String = table.iter().map(|row| row.join("\t") + "\n").collect();
+    let is_customer = kind.name == "customer";
+    let schema = if is_customer {
+        crm::customer_schema(kind)
+    } else {
+        crm::record_schema(kind)
+    };
+    let options = Options::default();
+    let table = Table::open(&text.as_bytes().into(), &schema, &options).expect("a table");
+    let columns = crm::CustomerColumns::of_table(&table, &options.locale);
+    let rows = table.rows().map(|row| row.expect("readable"));
+    rows.map(|row| match is_customer {
+        true => json!(columns.line(&row).expect("a customer")),
+        false => json!(crm::record_line(&table, &row).expect("a record")),
+    })
+    .collect()
 }
 
 async fn import(bench: &Bench, kind: &str, path: &str, table: &[Vec<&str>]) {

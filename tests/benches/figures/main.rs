@@ -6,6 +6,7 @@ mod centre;
 mod compare;
 mod gap;
 mod idle;
+mod import;
 mod queue;
 mod takeover;
 
@@ -25,7 +26,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 7] = [
+const PARTS: [Part; 8] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("gap", gap::measure),
@@ -33,6 +34,7 @@ const PARTS: [Part; 7] = [
     ("queue", queue::measure),
     ("media", media),
     ("idle", idle::measure),
+    ("import", import::measure),
 ];
 
 fn main() {

@@ -39,6 +39,7 @@ mod first_day;
 mod flows;
 mod golden_interface;
 mod hours;
+mod imports;
 mod in_kernel;
 mod lamps;
 mod late_offer;

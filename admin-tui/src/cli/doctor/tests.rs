@@ -215,6 +215,7 @@ pub(super) fn cluster(backup_at: Option<&str>) -> Cluster {
         nodes_up: 1,
         feature_level: 1,
         timezone: "UTC".to_owned(),
+        country: String::new(),
         backup_at: backup_at.map(str::to_owned),
         key_saved: true,
         recordings_lost: 0,

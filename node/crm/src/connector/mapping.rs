@@ -3,15 +3,17 @@
 //! Fields are named as columns in a file of customers, unless the site says otherwise. What the exchange cannot use
 //! of an answer is left out and told, so that one odd value does not cost the card.
 
-use strowger_api::{CustomerColumns, CustomerLine};
+use strowger_api::CustomerLine;
 use strowger_core::crm::{Card, Profile, field};
 use strowger_core::ids::{ClientName, CrmName};
 use strowger_core::site::{CrmSpec, Site};
-use strowger_dialplan::numbering;
+use strowger_dialplan::phone;
 use strowger_lookup::answers::Fields;
 use strowger_service::customers::line_profile;
 use strowger_service::fields;
 use strowger_site::record_kind::customer_kind;
+use strowger_table::Row;
+use strowger_table::crm::CustomerColumns;
 
 /// A customer, and what somebody who sets this up should know about the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,15 +37,17 @@ pub fn mapped(
     let look_up = look_up.and_then(|look_up| site.look_ups.get(look_up));
     let look_up = look_up.ok_or("no lookup is configured for this CRM")?;
     let columns = spec.columns(&look_up.fields);
-    let headings = customer_kind(site).headings();
-    let names = columns.iter().map(|(here, _)| here.as_bytes());
-    let header = CustomerColumns::of(names, &headings)?;
+    let header =
+        CustomerColumns::of_names(columns.iter().map(|(here, _)| here), &customer_kind(site))?;
     let text = |there: &str| answer.get(there).map_or("", String::as_str);
-    let texts: Vec<&[u8]> = columns
+    let cells = columns
         .iter()
-        .map(|(_, there)| text(there).as_bytes())
+        .map(|(_, there)| text(there).to_owned())
         .collect();
-    let mut row = header.line(0, texts.into_iter())?;
+    let mut row = header.line(&Row {
+        cells,
+        ..Row::default()
+    })?;
     let missing = columns.iter().filter(|(_, there)| text(there).is_empty());
     let missing = missing.map(|(_, there)| format!("the response has no {there}"));
     let mut doubts: Vec<String> = missing.collect();
@@ -68,7 +72,7 @@ pub fn mapped(
 /// Leaves out the values that cannot be kept, and says which.
 fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
     row.numbers.retain(|number| {
-        let is_number = numbering::e164(&site.numbering, number).is_some();
+        let is_number = phone::parse(&site.numbering, number).is_ok();
         if !is_number {
             doubts.push(format!("invalid phone number \"{number}\""));
         }

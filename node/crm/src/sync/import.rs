@@ -11,11 +11,12 @@ use strowger_core::crm::merge::read_merged;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Profile, Reject};
 use strowger_core::limits::{IMPORT_COLUMNS, IMPORT_TEXT_BYTES};
+use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
-use strowger_service::NodeContext;
 use strowger_service::customers::line_profile;
 use strowger_service::quorum::leads;
+use strowger_service::{NodeContext, do_not_call};
 use tokio::runtime::Handle;
 
 use super::Job;
@@ -41,6 +42,8 @@ pub struct Taking<'o> {
     seen: HashSet<u64>,
     hasher: RandomState,
     refused: u64,
+    /// Numbers to put on the DNC list before the batch.
+    opt_outs: Vec<E164>,
     /// The rows that are not committed yet.
     batch: ImportBatch,
 }
@@ -57,6 +60,7 @@ impl<'o> Taking<'o> {
             seen: HashSet::new(),
             hasher: RandomState::new(),
             refused: 0,
+            opt_outs: Vec::new(),
             batch: ImportBatch {
                 import: job.name.import(),
                 offset: 0,
@@ -155,6 +159,11 @@ impl<'o> Taking<'o> {
             return Err(about("duplicate ID".to_owned()));
         }
         let profile = line_profile(&self.job.site, row).map_err(about)?;
+        self.opt_outs.extend(do_not_call::unlisted(
+            &*self.rows,
+            &self.job.tenant,
+            &profile,
+        ));
         let known = read_customer(&*self.rows, &self.job.tenant, &profile.id);
         if let Some(known) = known {
             if known.copied.get(&self.batch.import) == Some(&profile.digest()) {
@@ -212,10 +221,20 @@ impl<'o> Taking<'o> {
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = mark.is_some();
         batch.mark = mark.unwrap_or_default();
+        for change in
+            do_not_call::changes(&std::mem::take(&mut self.opt_outs), do_not_call::FLAGGED)
+        {
+            self.propose(change)?;
+        }
+        self.propose(CrmChange::Import(batch))
+    }
+
+    fn propose(&self, change: CrmChange) -> Result<(), Stop> {
+        let context = self.context;
         let command = Command::Crm {
             id: String::new(),
             tenant: self.job.tenant.clone(),
-            change: CrmChange::Import(batch),
+            change,
         };
         let committing = async {
             let _turn = context.imports.acquire().await;
@@ -228,11 +247,11 @@ impl<'o> Taking<'o> {
         };
         let committing = context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
-            Some(Ok(Reply::Import(_))) => Ok(()),
             Some(Ok(Reply::Refused(why))) => Err(Stop::Failed(why.to_string())),
             // The source is asked again after a pause, not at once: the cluster is busy.
             Some(Err(why)) => Err(Stop::Failed(why.to_string())),
-            Some(Ok(_)) | None => Err(Stop::Left),
+            Some(Ok(_)) => Ok(()),
+            None => Err(Stop::Left),
         }
     }
 }

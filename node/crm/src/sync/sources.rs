@@ -1,24 +1,27 @@
 //! Where tables come from: a CSV file, on this machine or at an HTTP address, or a program that speaks the line
 //! protocol.
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Error, Read};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use futures_util::SinkExt;
 use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value, json};
-use strowger_api::{CustomerColumns, CustomerLine, UnixLines};
+use strowger_api::CustomerLine;
 use strowger_core::ports::Table;
 use strowger_core::site::{CopyFrom, LookUpSpec};
 use strowger_core::state::engine::store::{look_up_secret, secret_key};
 use strowger_lookup::line::{Line, STRANGE, hear};
 use strowger_platform::http_client::{agent, authorities, words};
 use strowger_service::NodeContext;
-use strowger_service::fields::with_point;
+use strowger_service::fields::locale;
 use strowger_site::record_kind::customer_kind;
+use strowger_table::crm::{CustomerColumns, customer_schema};
+use strowger_table::number::canonical;
+use strowger_table::{Options, Row, Source};
 
 use super::Job;
 use super::import::{Stop, Taking};
@@ -105,7 +108,11 @@ fn from_url(
     };
     let mark = state("etag", "If-None-Match");
     let mark = mark.or_else(|| state("last-modified", "If-Modified-Since"));
-    rows_of(&mut taking, answer.into_body().into_reader())?;
+    let file = download(taking.context, answer.into_body().into_reader());
+    rows_of(
+        &mut taking,
+        file.map_err(|why| Stop::Failed(why.to_string()))?,
+    )?;
     taking.end(&mark.unwrap_or_default(), None)
 }
 
@@ -131,53 +138,45 @@ fn from_file(mut taking: Taking<'_>, name: &str) -> Result<(), Stop> {
     taking.end(&mark, None)
 }
 
-/// A table as it comes, with a bound for each row. Without that, a quote that nobody closes would take all the
-/// rest into memory.
-struct Bounded<R> {
-    table: R,
-    all: u64,
-    of_row: Cell<usize>,
-}
-
-impl<R: Read> Read for Bounded<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
-        if self.of_row.get() > limits::COPY_ROW_BYTES {
-            return Err(Error::other("a row is too long; a quote may be missing"));
+/// Spools a response to an unnamed file, because the reader makes several passes.
+fn download(context: &NodeContext, mut body: impl Read) -> Result<File, Error> {
+    let mut file = tempfile::tempfile_in(context.gauges.data().unwrap_or_else(std::env::temp_dir))?;
+    while std::io::copy(&mut body.by_ref().take(1 << 20), &mut file)? > 0
+        && file.metadata()?.len() <= limits::COPY_BYTES
+    {
+        if context.stop.is_cancelled() || !context.gauges.has_room() {
+            return Err(Error::other(
+                "the node is stopping, or the disks are nearly full",
+            ));
         }
-        if self.all > limits::COPY_BYTES {
-            return Err(Error::other("the source exceeds the size limit"));
-        }
-        let read = self.table.read(buffer)?;
-        self.all += u64::try_from(read).unwrap_or(u64::MAX);
-        *self.of_row.get_mut() += read;
-        Ok(read)
     }
+    Ok(file)
 }
 
-/// Takes in the rows of a CSV file.
-fn rows_of(taking: &mut Taking<'_>, table: impl Read) -> Result<(), Stop> {
-    let table = Bounded {
-        table,
-        all: 0,
-        of_row: Cell::new(0),
+/// Imports the rows of a CSV file or workbook.
+fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
+    if file
+        .metadata()
+        .is_ok_and(|file| file.len() > limits::COPY_BYTES)
+    {
+        return Err(Stop::Failed("the source exceeds the size limit".to_owned()));
+    }
+    let failed = |error: strowger_table::Error| Stop::Failed(error.to_string());
+    let options = Options {
+        locale: locale(&taking.job.site),
+        ..Options::default()
     };
-    let mut reader = csv::ReaderBuilder::new()
-        .has_headers(false)
-        .flexible(true)
-        .from_reader(UnixLines(table));
-    let mut next = |record: &mut csv::ByteRecord| {
-        let more = reader.read_byte_record(record);
-        reader.get_ref().0.of_row.set(0);
-        more.map_err(|why| Stop::Failed(why.to_string()))
-    };
-    let mut record = csv::ByteRecord::new();
-    next(&mut record)?;
-    let headings = customer_kind(&taking.job.site).headings();
-    let columns = CustomerColumns::of(&record, &headings).map_err(Stop::Failed)?;
+    let schema = customer_schema(&customer_kind(&taking.job.site));
+    let table = strowger_table::Table::open(&Source::File(Arc::new(file)), &schema, &options)
+        .map_err(failed)?;
+    table
+        .require(&["id"])
+        .map_err(|error| Stop::Failed(error.what))?;
+    let columns = CustomerColumns::of_table(&table, &options.locale);
     let names = columns.names();
-    while next(&mut record)? {
-        let line = record.position().map_or(0, csv::Position::line);
-        taking.row(&names, line, columns.line(line, record.iter()))?;
+    for row in table.rows() {
+        let row = row.map_err(failed)?;
+        taking.row(&names, row.line, columns.line(&row))?;
     }
     Ok(())
 }
@@ -193,7 +192,8 @@ fn from_line(mut taking: Taking<'_>, host: &Line) -> Result<(), Stop> {
         asked.map(|()| lines).map_err(|why| why.to_string())
     };
     let mut lines = taking.wait(limits::COPY_REACHED, asking)?;
-    let headings = customer_kind(&taking.job.site).headings();
+    let kind = customer_kind(&taking.job.site);
+    let mut layouts = BTreeMap::new();
     let mut names = BTreeSet::from(["id".to_owned()]);
     for number in 1.. {
         let said = taking.wait(limits::COPY_SILENCE, hear(&mut lines))?;
@@ -203,8 +203,13 @@ fn from_line(mut taking: Taking<'_>, host: &Line) -> Result<(), Stop> {
         let refused = said.get("refused").and_then(Value::as_str);
         let row = match (said.get("row").and_then(Value::as_object), refused) {
             (Some(row), _) => {
-                let columns = row.keys().map(String::as_bytes);
-                let columns = CustomerColumns::of(columns, &headings).map_err(Stop::Failed)?;
+                let keys: Vec<String> = row.keys().cloned().collect();
+                // Matching headings is slow, and most rows have the keys of the previous one.
+                layouts.retain(|known, _| *known == keys);
+                let columns = layouts
+                    .entry(keys)
+                    .or_insert_with(|| CustomerColumns::of_names(row.keys(), &kind));
+                let columns = columns.clone().map_err(Stop::Failed)?;
                 // A row may leave out what it has no value for. With other columns each time, every row would
                 // need a commit of its own.
                 names.extend(columns.names());
@@ -228,7 +233,11 @@ fn line_of(
         .iter()
         .map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
-    columns.line(number, texts.iter().map(String::as_bytes))
+    columns.line(&Row {
+        line: number,
+        cells: texts,
+        error: None,
+    })
 }
 
 /// A value in JSON as text, several of them with commas between.
@@ -236,7 +245,7 @@ fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null => Some(String::new()),
         Value::Bool(is_so) => Some(is_so.to_string()),
-        Value::Number(number) => Some(with_point(&number.to_string())),
+        Value::Number(number) => Some(canonical(&number.to_string())),
         Value::String(text) => Some(text.clone()),
         Value::Array(values) => {
             let texts = values.iter().map(text).collect::<Option<Vec<String>>>()?;

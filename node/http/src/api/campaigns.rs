@@ -8,6 +8,7 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
 use strowger_core::crm::rules::customers::customers_with;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;
 use strowger_core::number::E164;
@@ -16,7 +17,7 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, TaskReply};
 use strowger_core::time::TimeMs;
-use strowger_dialplan::numbering;
+use strowger_dialplan::phone;
 use strowger_platform::masking::HIDDEN;
 use strowger_service::campaign_rule::{Look, Most, Portion};
 use strowger_service::commit::{applied, unexpected};
@@ -279,10 +280,7 @@ pub(super) fn wish_of(
     line: api::TaskLine,
 ) -> Result<NewTask, String> {
     let told = |text: &str| text.chars().take(40).collect::<String>();
-    let number = filled(line.number).map(|text| {
-        let number = numbering::e164(&site.numbering, &text);
-        number.ok_or_else(|| format!("invalid phone number \"{}\"", told(&text)))
-    });
+    let number = filled(line.number).map(|text| phone::parse(&site.numbering, &text));
     let number = number.transpose()?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let due = filled(line.due).map(|text| {
@@ -290,10 +288,16 @@ pub(super) fn wish_of(
         due.ok_or_else(|| format!("invalid time \"{}\"", told(&text)))
     });
     let customer = filled(line.customer).map(CustomerId::from);
+    let id = filled(line.id).map(CustomerId::from).filter(|id| {
+        let owner = read_customer(rows, &site.tenant, id);
+        owner
+            .zip(number)
+            .is_some_and(|(owner, number)| owner.profile.numbers.contains(&number))
+    });
     let known = || only_customer(rows, site, campaign, number?);
     Ok(NewTask {
         campaign: campaign.clone(),
-        customer: customer.or_else(known),
+        customer: customer.or(id).or_else(known),
         number,
         due: due.transpose()?,
         case: None,

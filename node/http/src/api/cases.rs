@@ -21,7 +21,7 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::time::TimeMs;
-use strowger_dialplan::numbering;
+use strowger_dialplan::phone;
 use strowger_platform::masking::Mask;
 use strowger_service::access_scope::{AccessScope, CaseSight, Thing, customer_at_hand};
 use strowger_service::commit::{stored, unexpected};
@@ -445,12 +445,7 @@ impl Desk {
         fields.retain(|_, text| !text.is_empty());
         let customer = filled(wish.customer);
         let customer = customer.map(|text| crm::owner(rows, site, &text));
-        let number = filled(wish.number).map(|text| {
-            numbering::e164(&site.numbering, &text).ok_or_else(|| {
-                let example = numbering::example(&site.numbering);
-                format!("invalid phone number: include the country code, such as {example}")
-            })
-        });
+        let number = filled(wish.number).map(|text| phone::parse(&site.numbering, &text));
         let owner = filled(wish.owner).map(|text| owner_named(site, &text));
         Ok(NewCase {
             subject: filled(wish.subject).unwrap_or_default(),
@@ -561,7 +556,7 @@ async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refus
 }
 
 /// The change that a wish means. `before` is the case that it changes, if it opens none.
-async fn change(
+pub(super) async fn change(
     context: &NodeContext,
     mut wish: api::CaseWish,
     before: Option<Case>,

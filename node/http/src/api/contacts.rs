@@ -22,9 +22,10 @@ use strowger_service::customers::{desk, filled, reading};
 use strowger_service::error::Refused;
 use strowger_service::principal::Bearer;
 use strowger_service::{NodeContext, fields};
+use strowger_table::Form;
 
 use super::crm::owner;
-use super::uploads::{self, Portion, Row};
+use super::uploads::{self, Portion, Row, Upload};
 
 /// Letters of a wrong value that are told.
 const TOLD: usize = 40;
@@ -117,11 +118,8 @@ fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
     ))
 }
 
-/// Takes in the next rows of a file of contacts.
-pub(super) async fn import(
-    context: &NodeContext,
-    upload: api::RecordUpload,
-) -> Result<Json<api::CustomerImport>, Refused> {
+/// Prepares a batch of past contacts.
+pub(super) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Result<Upload, Refused> {
     let (tenant, site) = desk(context)?;
     let (lines, now) = (upload.rows, context.now());
     let portion = Portion {
@@ -157,7 +155,11 @@ pub(super) async fn import(
         });
         each.collect()
     };
-    uploads::take(context, tenant, portion, read).await
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
 }
 
 /// The contact in a row of a table. An error begins with the name of the column.
@@ -275,19 +277,7 @@ fn moment(site: &Site, text: &str) -> Option<TimeMs> {
     if let Some(at) = strowger_statistics::moment(text, &zone) {
         return Some(at);
     }
-    let day = fields::normal(site, &FieldForm::Date, text).ok()?;
-    // Some write `22. 11. 2026`.
-    let text = text.replace(". ", ".");
-    let clock = text.split_once([' ', 'T']).map(|(_, clock)| clock.trim());
-    let time = match clock {
-        None => Time::midnight(),
-        Some(clock) => {
-            let forms = ["%H:%M", "%H:%M:%S", "%I:%M %p", "%I:%M:%S %p"];
-            let mut times = forms.into_iter().map(|form| Time::strptime(form, clock));
-            times.find_map(Result::ok)?
-        }
-    };
-    strowger_statistics::moment(&format!("{day}T{time}"), &zone)
+    strowger_statistics::moment(&fields::locale(site).normalize(Form::Date, text)?, &zone)
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ use strowger_service::principal::Bearer;
 use strowger_service::{NodeContext, fields, view};
 
 use super::records::moment;
-use super::uploads::{self, Portion, Row};
+use super::uploads::{self, Portion, Row, Upload};
 use super::{contacts, merging};
 
 type Shared = State<Arc<NodeContext>>;
@@ -390,10 +390,19 @@ pub async fn import(
     Path(kind): Path<String>,
     Body(upload): Body<api::RecordUpload>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
+    uploads::take(&context, prepare(&context, &kind, upload)?).await
+}
+
+/// Prepares a batch of records.
+pub(super) fn prepare(
+    context: &NodeContext,
+    kind: &str,
+    upload: api::RecordUpload,
+) -> Result<Upload, Refused> {
     if kind == CONTACT {
-        return contacts::import(&context, upload).await;
+        return contacts::prepare(context, upload);
     }
-    let (tenant, site, kind) = known(&context, &kind)?;
+    let (tenant, site, kind) = known(context, kind)?;
     let (rows, mask) = (upload.rows, Bearer::present()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
@@ -429,7 +438,11 @@ pub async fn import(
         });
         rows.collect()
     };
-    uploads::take(&context, tenant, portion, read).await
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
 }
 
 /// True if a row of a file says nothing new about a record.

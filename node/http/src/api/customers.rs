@@ -24,11 +24,13 @@ use strowger_service::commit::stored;
 use strowger_service::customers::{
     Written, bad, by_name, desk, line_written, number_of, page_limit, profile, propose, reading,
 };
+use strowger_service::do_not_call;
 use strowger_service::error::{Body, Refused};
 use strowger_service::principal::Bearer;
 use strowger_service::{NodeContext, view};
+use strowger_table::crm::forbids_calls;
 
-use super::uploads::{self, Portion, Row};
+use super::uploads::{self, Portion, Row, Upload};
 use super::{finding, merging};
 use crate::limits;
 
@@ -229,7 +231,14 @@ async fn write(
     expected: Option<u64>,
 ) -> Result<Json<api::Customer>, Refused> {
     let (tenant, _) = desk(context)?;
+    let flagged = (tenant.clone(), profile.clone());
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
+    let unlisted = reading(context, move |rows| {
+        do_not_call::unlisted(rows, &flagged.0, &flagged.1)
+    });
+    for change in do_not_call::changes(&unlisted.await?, do_not_call::FLAGGED) {
+        propose(context, None, change).await?;
+    }
     let Reply::Customer { id, version } = reply else {
         return Err(Refused(Fault::new(
             code::OUTCOME_UNKNOWN,
@@ -374,7 +383,15 @@ pub async fn import(
     State(context): Shared,
     Body(upload): Body<api::CustomerUpload>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
-    let (tenant, site) = desk(&context)?;
+    uploads::take(&context, prepare(&context, upload)?).await
+}
+
+/// Prepares a batch of customers.
+pub(super) fn prepare(
+    context: &NodeContext,
+    upload: api::CustomerUpload,
+) -> Result<Upload, Refused> {
+    let (tenant, site) = desk(context)?;
     let (rows, mask) = (upload.rows, Bearer::present()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
@@ -411,7 +428,7 @@ pub async fn import(
                 return Ok(Row::Merged(row, merged.into));
             }
             let is_same = !file.names.is_empty() && says_nothing(file, known.as_ref(), &row)?;
-            if is_same && !changed.contains(&row.id) {
+            if is_same && !forbids_calls(&row.fields) && !changed.contains(&row.id) {
                 return Ok(Row::Same(None));
             }
             changed.insert(row.id.clone());
@@ -420,7 +437,11 @@ pub async fn import(
         let rows = rows.into_iter().map(|row| (row.line, profile_of(row)));
         rows.collect()
     };
-    uploads::take(&context, tenant, portion, read).await
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
 }
 
 /// True if a row of a file says nothing new about a customer.
@@ -433,8 +454,7 @@ fn says_nothing(
     row: &Profile,
 ) -> Result<bool, String> {
     if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
-        let what = "a new customer needs a name or a number. Recognised columns: name, first name, last \
-         name, phone, mobile; Vorname, Nachname, Telefon, Handy; 姓名, 电话, 手机";
+        let what = "a new customer needs a name or a number; assign columns with --map";
         return Err(what.to_owned());
     }
     let (whole, hashes) = file.customer(known, row.clone());

@@ -26,6 +26,7 @@ mod faq;
 mod finding;
 mod forwarding;
 mod health;
+mod import_check;
 mod imports;
 mod kept_files;
 mod ladder;
@@ -337,6 +338,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/site/check", post(site_check::check))
         .layer(DefaultBodyLimit::max(limits::UPLOAD_BYTES_MAX));
     let import = Router::new()
+        .route("/v1/imports/check", post(import_check::check))
         .route("/v1/customers/import", post(customers::import))
         .route("/v1/records/{kind}/import", post(crm::import))
         .route("/v1/campaigns/{name}/import", post(campaigns::import))

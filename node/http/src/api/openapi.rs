@@ -8,9 +8,9 @@ use utoipa::OpenApi;
 
 use super::{
     actors, audit, backup, board, campaigns, cards, cases, changes, copies, crm, customers,
-    dead_letters, faq, health, imports, ladder, leads, look_ups, mailboxes, merging, pages, phones,
-    reads, recordings, records, reports, rights, say, segments, site_check, sites, spending,
-    statements, tasks, tokens, unwritten, why, workplace,
+    dead_letters, faq, health, import_check, imports, ladder, leads, look_ups, mailboxes, merging,
+    pages, phones, reads, recordings, records, reports, rights, say, segments, site_check, sites,
+    spending, statements, tasks, tokens, unwritten, why, workplace,
 };
 
 #[derive(OpenApi)]
@@ -108,6 +108,7 @@ use super::{
         merging::merge,
         customers::import,
         customers::imports,
+        import_check::check,
         customers::progress,
         customers::rejects,
         cards::test,

@@ -91,17 +91,16 @@ fn is_in_force(context: &NodeContext, read: &SiteRead) -> bool {
 
 /// The version in force, and the extensions imported into it. A change is worked out from both,
 /// so it is refused if the version has changed by the time of the commit.
-pub(super) fn in_force(context: &NodeContext) -> (u64, BTreeSet<Extension>) {
-    let state = context.state.read();
-    let row = state.sites.values().next();
+pub(super) fn in_force(context: &NodeContext) -> (u64, site::import::Imported) {
+    let row = context.state.read().sites.values().next().cloned();
     row.map_or_else(Default::default, |row| {
-        (row.version, row.site.imported.clone())
+        (row.version, site::import::imported(&row.site, &row.text))
     })
 }
 
 fn read(
     upload: &api::SiteUpload,
-    imported: &BTreeSet<Extension>,
+    imported: &site::import::Imported,
     voice: &SiteVoice,
 ) -> Result<SiteRead, Fault> {
     let attachments = attachments(upload)?;

@@ -22,13 +22,16 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_dialplan::phone;
 use strowger_dialplan::{directory, numbering};
 use strowger_service::access_scope::AccessScope;
 use strowger_service::commit::{commit, stored, unexpected};
+use strowger_service::customers::number_of;
 use strowger_service::customers::{bad, desk, filled, page_limit, propose, reading};
 use strowger_service::error::{Body, Refused};
 use strowger_service::principal::{Bearer, scope};
 use strowger_service::{NodeContext, view};
+use strowger_service::{dnc_repair, do_not_call};
 
 use super::campaigns::{seen, wish_of};
 use super::changes::call_named;
@@ -203,6 +206,7 @@ pub async fn create(
     let (tenant, site) = desk(&context)?;
     let campaign = seen(&site, &wish.campaign)?;
     let line = api::TaskLine {
+        id: None,
         line: 0,
         customer: wish.customer,
         number: wish.number,
@@ -331,11 +335,7 @@ pub async fn opt_outs(
 }
 
 fn number_named(context: &NodeContext, text: &str) -> Result<E164, Refused> {
-    let (_, site) = desk(context)?;
-    numbering::e164(&site.numbering, text).ok_or_else(|| {
-        let text: String = text.chars().take(40).collect();
-        bad(format!("invalid phone number \"{text}\""))
-    })
+    number_of(&desk(context)?.1.numbering, text).map_err(bad)
 }
 
 /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
@@ -351,16 +351,14 @@ pub async fn opt_out(
     }
     let why = filled(wish.why).unwrap_or_default();
     let numbers = wish.numbers.iter();
-    let numbers = numbers.map(|text| number_named(&context, text));
+    let (_, site) = desk(&context)?;
+    let numbers = numbers.map(|text| {
+        phone::parse(&site.numbering, text)
+            .map_err(|why| Refused::bad_request(why, "correct the number; nothing was added"))
+    });
     let numbers = numbers.collect::<Result<Vec<E164>, Refused>>()?;
-    for part in numbers.chunks(OPT_OUTS_PER_COMMAND) {
-        let wishes = part.iter().map(|number| NewOptOut {
-            number: *number,
-            why: why.clone(),
-            call: None,
-        });
-        let change = TaskChange::OptOut(wishes.collect());
-        propose(&context, None, CrmChange::Task(change)).await?;
+    for change in do_not_call::changes(&numbers, &why) {
+        propose(&context, None, change).await?;
     }
     Ok(Json(serde_json::json!({ "numbers": numbers.len() })))
 }
@@ -373,8 +371,7 @@ pub async fn opt_in(
     Path(number): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let found = number_named(&context, &number)?;
-    let change = TaskChange::OptIn { number: found };
-    propose(&context, None, CrmChange::Task(change)).await?;
+    dnc_repair::remove(&context, found).await?;
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
 }
 
@@ -393,11 +390,14 @@ pub(super) async fn work_off(
     action: api::Action,
 ) -> Result<Option<CallId>, Refused> {
     let change = match action {
-        api::Action::TaskNext { agent, campaign } => TaskChange::Next {
-            agent: AgentId::from(agent),
-            campaign: filled(campaign).map(CampaignName::from),
-            is_paced: false,
-        },
+        api::Action::TaskNext { agent, campaign } => {
+            dnc_repair::until_checked(context).await?;
+            TaskChange::Next {
+                agent: AgentId::from(agent),
+                campaign: filled(campaign).map(CampaignName::from),
+                is_paced: false,
+            }
+        }
         api::Action::TaskAgain { call, at, anybody } => {
             let call = call_named(call)?;
             permit_talk(context, call).await?;

@@ -15,9 +15,9 @@ use strowger_core::limits as core_limits;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
 use strowger_service::commit::commit;
-use strowger_service::customers::{bad, reading};
+use strowger_service::customers::{bad, propose, reading};
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, view};
+use strowger_service::{NodeContext, do_not_call, view};
 
 use crate::limits;
 
@@ -59,13 +59,35 @@ pub(super) struct Portion {
 /// The rows of an upload with their lines, and why some cannot be taken.
 pub(super) type Rows = Vec<(u64, Result<Row, String>)>;
 
-/// Takes in the next rows of a file. `read` reads them on a thread that may block.
-pub(super) async fn take(
+/// Validates rows against the store, on a thread that may block.
+type Read = Box<dyn FnOnce(&dyn RowsRead) -> Rows + Send>;
+
+/// A batch of an import.
+pub(super) struct Upload {
+    pub(super) tenant: TenantId,
+    pub(super) portion: Portion,
+    pub(super) read: Read,
+}
+
+/// The rows that [`take`] would reject.
+pub(super) async fn check(
     context: &NodeContext,
-    tenant: TenantId,
-    portion: Portion,
-    read: impl FnOnce(&dyn RowsRead) -> Rows + Send + 'static,
-) -> Result<Json<api::CustomerImport>, Refused> {
+    upload: Upload,
+) -> Result<Vec<api::CustomerReject>, Refused> {
+    check_limits(&upload.portion)?;
+    Ok(rejects(&reading(context, upload.read).await?))
+}
+
+fn rejects(rows: &Rows) -> Vec<api::CustomerReject> {
+    let failed = rows
+        .iter()
+        .filter_map(|(line, row)| Some((*line, api::reword(row.as_ref().err()?))));
+    failed
+        .map(|(line, reason)| api::CustomerReject { line, reason })
+        .collect()
+}
+
+fn check_limits(portion: &Portion) -> Result<(), Refused> {
     let size = portion.rows + portion.rejects.len();
     if size > limits::IMPORT_UPLOAD_ROWS {
         let most = limits::IMPORT_UPLOAD_ROWS;
@@ -79,8 +101,25 @@ pub(super) async fn take(
     if portion.columns.len() > core_limits::IMPORT_COLUMNS {
         let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
         let what = format!("the file has {count} columns; the maximum is {most}");
-        return Err(Refused::bad_request(what, "remove unused columns"));
+        return Err(Refused::bad_request(
+            what,
+            "remove unused columns, or ignore them with --map COLUMN=-",
+        ));
     }
+    Ok(())
+}
+
+/// Imports a batch.
+pub(super) async fn take(
+    context: &NodeContext,
+    upload: Upload,
+) -> Result<Json<api::CustomerImport>, Refused> {
+    let Upload {
+        tenant,
+        portion,
+        read,
+    } = upload;
+    check_limits(&portion)?;
     let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
     let today = strowger_statistics::written(context.now(), &zone, "%Y-%m-%d");
     let _turn = context
@@ -88,11 +127,28 @@ pub(super) async fn take(
         .acquire()
         .await
         .map_err(|_| Refused::no_quorum())?;
-    let read = reading(context, move |rows| {
-        let rows = read(rows);
-        (doubts(&rows, &today), Rest::new(portion, rows))
+    let owner = tenant.clone();
+    let read = reading(context, move |stored| {
+        let rows = read(stored);
+        let unlisted = rows.iter().flat_map(|(_, row)| match row {
+            Ok(Row::Customer(profile) | Row::Merged(profile, _)) => {
+                do_not_call::unlisted(stored, &owner, profile)
+            }
+            _ => Vec::new(),
+        });
+        let opt_outs = do_not_call::changes(&unlisted.collect::<Vec<_>>(), do_not_call::FLAGGED);
+        (
+            opt_outs,
+            doubts(&rows, &today),
+            rejects(&rows),
+            Rest::new(portion, rows),
+        )
     });
-    let (doubts, mut left) = read.await?;
+    let (opt_outs, doubts, rejects, mut left) = read.await?;
+    // First, so that no campaign can pick these customers up.
+    for change in opt_outs {
+        propose(context, None, change).await?;
+    }
     let has_calls = || !context.state.read().calls.is_empty();
     let most = || match has_calls() {
         true => limits::IMPORT_COMMAND_ROWS,
@@ -116,6 +172,7 @@ pub(super) async fn take(
     match last {
         Some(Reply::Import(row)) => Ok(Json(api::CustomerImport {
             doubts,
+            rejects,
             ..view::import(&row)
         })),
         _ => Err(bad("the upload has no rows".to_owned())),

@@ -143,6 +143,7 @@ pub fn import(row: &ImportRow) -> api::CustomerImport {
         None => "running",
     };
     api::CustomerImport {
+        rejects: Vec::new(),
         id: row.id.clone(),
         state: state.to_owned(),
         rows: row.next,

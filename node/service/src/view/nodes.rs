@@ -208,6 +208,12 @@ pub fn cluster(
         nodes: count(state.nodes.len()),
         nodes_up: count(reach.up(state)),
         feature_level: state.meta.feature_level,
+        country: state
+            .sites
+            .values()
+            .next()
+            .map(|row| row.site.numbering.country.clone())
+            .unwrap_or_default(),
         timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),
         backup_at: backups::newest(state).map(TimeMs::rfc3339),
         key_saved: state.meta.key_saved,

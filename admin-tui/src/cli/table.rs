@@ -1,0 +1,201 @@
+//! What all imports share: their options, the column report, progress and validation.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use strowger_api::{Cluster, CustomerReject, ImportCheck, Problem};
+use strowger_table::date::DateOrder;
+use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
+
+use super::Session;
+use super::rejected::Rejects;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{Output, shape};
+use crate::text::clean;
+
+/// Bytes of text after which a batch is sent. With one more row and JSON escapes, it still fits a request.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// A table to import.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TableArgs {
+    /// CSV or text file, Excel workbook (.xlsx) or vCard file
+    pub file: PathBuf,
+    /// Validate the file and show how it is read, without storing anything
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Read a column, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = mapping)]
+    pub map: Vec<(String, String)>,
+    /// Sheet of the workbook; by default the visible one with matching columns
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+    /// Text encoding, such as gb18030; auto-detected by default
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<String>,
+}
+
+/// Options of imports that have dates or amounts.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct NotationArgs {
+    /// Order of day, month and year; auto-detected per column by default
+    #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy", "ymd"])]
+    pub date_order: Option<String>,
+    /// Decimal mark; auto-detected per column by default
+    #[arg(long, value_name = "MARK", value_parser = ["point", "comma"])]
+    pub decimal: Option<String>,
+}
+
+/// Parses the value of `--map`.
+pub fn mapping(text: &str) -> Result<(String, String), &'static str> {
+    let (column, field) = text.rsplit_once('=').ok_or("expected COLUMN=FIELD")?;
+    Ok((column.trim().to_owned(), field.trim().to_owned()))
+}
+
+impl TableArgs {
+    /// The reader's options, with the site's locale.
+    pub(super) fn options(
+        &self,
+        session: &Session,
+        notation: &NotationArgs,
+    ) -> Result<Options, Failure> {
+        let Cluster {
+            country, timezone, ..
+        } = session.client.get("/v1/cluster")?;
+        Ok(Options {
+            locale: Locale { country, timezone },
+            encoding: self.encoding.clone(),
+            sheet: self.sheet.clone(),
+            map: self.map.clone(),
+            date_order: notation.date_order.as_deref().map(|order| match order {
+                "dmy" => DateOrder::DayFirst,
+                "mdy" => DateOrder::MonthFirst,
+                _ => DateOrder::YearFirst,
+            }),
+            decimal_mark: notation
+                .decimal
+                .as_ref()
+                .map(|mark| if mark == "comma" { ',' } else { '.' }),
+        })
+    }
+
+    /// Opens the file.
+    pub fn source(&self) -> Result<Source, Failure> {
+        Source::open(&self.file).map_err(|error| self.failure(error))
+    }
+
+    /// Opens and scans the table.
+    pub fn open(&self, schema: &Schema, options: &Options) -> Result<Table, Failure> {
+        Table::open(&self.source()?, schema, options).map_err(|error| self.failure(error))
+    }
+
+    /// The failure for an unreadable table.
+    pub fn failure(&self, error: Error) -> Failure {
+        failure("SW0912", &self.file, error)
+    }
+
+    /// Passes the rows to `import` in batches that fit a request, and shows the progress. It is called at least once.
+    pub fn each_batch(
+        &self,
+        table: &Table,
+        mut import: impl FnMut(&[Row]) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let (began, mut shown) = (Instant::now(), Instant::now());
+        let (mut batch, mut bytes, mut done) = (Vec::new(), 0, 0_u64);
+        let headings: usize = table
+            .columns
+            .iter()
+            .map(|column| column.heading.len())
+            .sum();
+        for row in table.rows() {
+            let row = row.map_err(|error| self.failure(error))?;
+            if batch.len() == limits::IMPORT_ROWS || bytes > BATCH_BYTES {
+                import(&std::mem::take(&mut batch))?;
+                bytes = 0;
+                if shown.elapsed() > Duration::from_secs(1) {
+                    shown = Instant::now();
+                    let rate = u128::from(done) * 1_000 / began.elapsed().as_millis();
+                    eprintln!("{done} of {} rows, {rate} rows/s", table.row_count);
+                }
+            }
+            bytes += headings + row.filled().map(str::len).sum::<usize>();
+            done += 1;
+            batch.push(row);
+        }
+        if done != table.row_count {
+            return Err(self.failure(Error::new(
+                "the file changed during the import",
+                "import it again",
+            )));
+        }
+        import(&batch)
+    }
+}
+
+/// A reader's error as a failure with this code.
+pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
+    let problem = Problem {
+        code: code.to_owned(),
+        place: Some(error.place(file.display())),
+        what: error.what,
+        next: Some(error.next),
+    };
+    Failure::Answered {
+        exit: Exit::InvalidFile,
+        status: None,
+        problem,
+    }
+}
+
+/// Prints how the table was understood.
+pub fn report(table: &Table) {
+    for line in table.report() {
+        eprintln!("{}", clean(&line));
+    }
+}
+
+/// Sends an idempotent request, and retries through a failover.
+pub(super) fn send<T: DeserializeOwned>(
+    session: &Session,
+    path: &str,
+    body: &impl Serialize,
+) -> Result<T, Failure> {
+    let (client, until) = (&session.client, Instant::now() + limits::IMPORT_PATIENCE);
+    loop {
+        match client.post(path, body) {
+            Err(failure) if failure.exit() == Exit::Unreachable && Instant::now() < until => {
+                std::thread::sleep(limits::IMPORT_RETRY)
+            }
+            answer => {
+                return serde_json::from_value(answer?).map_err(|error| Failure::Garbled {
+                    url: client.endpoint(client.attached()).to_string(),
+                    why: error.to_string(),
+                });
+            }
+        }
+    }
+}
+
+/// The rows that a node finds invalid. Nothing is stored.
+pub(super) fn check(session: &Session, rows: &ImportCheck) -> Result<Vec<CustomerReject>, Failure> {
+    send(session, "/v1/imports/check", rows)
+}
+
+/// Prints the result of a dry run.
+pub(super) fn end_dry_run(session: &Session, rows: u64, rejects: Rejects) -> Result<Exit, Failure> {
+    let (valid, rejected) = (rows.saturating_sub(rejects.count()), rejects.count());
+    match session.output {
+        Output::Table => session.print(&format!(
+            "dry run, nothing changed: {rows} rows, {valid} valid, {rejected} rejected\n"
+        )),
+        Output::Json | Output::Csv => session.one(
+            &shape::DRY_RUN,
+            &json!({"dry_run": true, "rows": rows, "valid": valid, "rejected": rejected}),
+        ),
+    }?;
+    rejects.finish()
+}

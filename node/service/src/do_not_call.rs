@@ -1,0 +1,46 @@
+//! Puts the numbers of customers with a do-not-call field on the DNC list. Clearing the field removes nothing.
+
+use strowger_core::crm::Profile;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::TenantId;
+use strowger_core::limits::OPT_OUTS_PER_COMMAND;
+use strowger_core::number::E164;
+use strowger_core::outbound::task::keys;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_table::crm::forbids_calls;
+
+/// The reason of such an entry.
+pub const FLAGGED: &str = "customer is marked do-not-call";
+
+/// The numbers to add before this profile is written, including those that the customer already has.
+pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
+    if !forbids_calls(&profile.fields) {
+        return Vec::new();
+    }
+    let stored = read_customer(rows, tenant, &profile.id).map(|customer| customer.profile.numbers);
+    let numbers = profile
+        .numbers
+        .iter()
+        .copied()
+        .chain(stored.unwrap_or_default());
+    numbers
+        .filter(|number| {
+            rows.get(Table::OptOut, &keys::opt_out(tenant, *number))
+                .is_none()
+        })
+        .collect()
+}
+
+/// The commands that add these numbers.
+pub fn changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
+    let entry = |number: &E164| NewOptOut {
+        number: *number,
+        why: why.to_owned(),
+        call: None,
+    };
+    let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
+    parts
+        .map(|part| CrmChange::Task(TaskChange::OptOut(part.iter().map(entry).collect())))
+        .collect()
+}

@@ -1,0 +1,100 @@
+//! Dates and times as people and spreadsheets write them.
+
+use jiff::civil::{Date, Time};
+
+/// How `03/04/25` is read. A leading four-digit year or a month name needs no order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DateOrder {
+    /// 3 April 2025.
+    DayFirst,
+    /// 4 March 2025.
+    MonthFirst,
+    /// 25 April 2003.
+    YearFirst,
+}
+
+/// English and German; the first three or more letters suffice.
+const MONTHS: [&str; 12] = [
+    "january jänner",
+    "february",
+    "march märz mrz",
+    "april",
+    "may mai",
+    "june juni",
+    "july juli",
+    "august",
+    "september",
+    "october oktober",
+    "november",
+    "december dezember",
+];
+const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday montag dienstag mittwoch donnerstag freitag samstag sonntag";
+
+/// Two-digit years below this are in the 2000s.
+const CENTURY_PIVOT: i16 = 50;
+
+/// The date, and the time of day that follows it as written (possibly empty).
+pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
+    let hour = text
+        .split_once(':')
+        .map(|(before, _)| before.trim_end_matches(|char: char| char.is_ascii_digit()));
+    let (day, time) = text.split_at(hour.unwrap_or(text).len());
+    let mut named = None;
+    for word in day.to_lowercase().split(|char: char| !char.is_alphabetic()) {
+        let starts = |names: &str| names.split(' ').any(|name| name.starts_with(word));
+        let is_filler = [
+            "", "t", "at", "of", "st", "nd", "rd", "th", "年", "月", "日",
+        ]
+        .contains(&word);
+        if !is_filler && !starts(WEEKDAYS) {
+            named = Some(
+                (1..)
+                    .zip(MONTHS)
+                    .find(|(_, names)| word.len() >= 3 && starts(names))?
+                    .0,
+            );
+        }
+    }
+    let parts = day.split(|char: char| !char.is_ascii_digit());
+    let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).take(4).collect();
+    let order = if day.contains('年') {
+        DateOrder::YearFirst
+    } else {
+        order
+    };
+    let (year, month, day) = match (&parts[..], named, order) {
+        (&[year, day], Some(_), _) if year.len() == 4 => (year, "", day),
+        (&[day, year], Some(_), _) => (year, "", day),
+        (&[all], None, _) if all.len() == 8 => (&all[..4], &all[4..6], &all[6..]),
+        (&[year, month, day], None, _) if year.len() == 4 || order == DateOrder::YearFirst => {
+            (year, month, day)
+        }
+        (&[day, month, year], None, DateOrder::DayFirst)
+        | (&[month, day, year], None, DateOrder::MonthFirst) => (year, month, day),
+        _ => return None,
+    };
+    let year = match (year.len(), year.parse::<i16>().ok()?) {
+        (2, year @ ..CENTURY_PIVOT) => 2000 + year,
+        (2, year) => 1900 + year,
+        (4, year @ 1000..) if month.len() <= 2 && day.len() <= 2 => year,
+        _ => return None,
+    };
+    let month = named.or_else(|| month.parse().ok())?;
+    Some((Date::new(year, month, day.parse().ok()?).ok()?, time))
+}
+
+/// The date and any time in ISO 8601. A time in an unknown form, or with a UTC offset, is kept as written.
+pub fn normalize(text: &str, order: DateOrder) -> Option<String> {
+    let (date, time) = parse(text, order)?;
+    if time.is_empty() {
+        return Some(date.to_string());
+    }
+    let compact = time.replace(char::is_whitespace, "").replace("Uhr", "");
+    let mut forms = ["%H:%M", "%H:%M:%S", "%I:%M%p", "%I:%M:%S%p"].into_iter();
+    Some(
+        match forms.find_map(|form| Time::strptime(form, &compact).ok()) {
+            Some(time) => format!("{date} {time}"),
+            None => format!("{date} {time}"),
+        },
+    )
+}

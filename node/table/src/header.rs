@@ -1,0 +1,107 @@
+//! Finds a table's separator, and its header below any title rows.
+
+use std::cmp::Reverse;
+
+use encoding_rs::Encoding;
+
+use crate::source::{Grid, NUMERIC};
+use crate::{Options, Row, Schema, Source, cell, fold, limits};
+
+/// Bytes of a cell that can still be a heading.
+const HEADING_BYTES: usize = 256;
+
+#[derive(Default)]
+pub struct Header {
+    /// `None` if the data starts on the first line.
+    pub row: Option<Row>,
+    /// The rows above it.
+    pub titles: Vec<Row>,
+    /// How many of its headings the schema knows.
+    pub known: usize,
+}
+
+/// The text, split at the separator that yields the most known headings, or else the most regular rows.
+pub fn delimit(
+    source: &Source,
+    encoding: &'static Encoding,
+    schema: &Schema,
+    options: &Options,
+) -> Grid {
+    let grid = |separator| Grid::Text {
+        source: source.clone(),
+        encoding,
+        separator,
+    };
+    // The last of equally good separators wins.
+    let best = ['|', '\t', ';', ','].into_iter().max_by_key(|separator| {
+        let grid = grid(*separator);
+        let (header, rows) = (find(&grid, schema, options), sample(&grid));
+        let width = header
+            .row
+            .as_ref()
+            .or(rows.last())
+            .map_or(0, |row| row.cells.len());
+        let regular = rows
+            .iter()
+            .filter(|row| width > 1 && row.cells.len() == width);
+        (header.known, regular.count(), width)
+    });
+    grid(best.unwrap_or(','))
+}
+
+/// The first rows. The full scan reports any error.
+fn sample(grid: &Grid) -> Vec<Row> {
+    grid.rows()
+        .take(limits::HEADER_ROWS)
+        .map_while(Result::ok)
+        .collect()
+}
+
+pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
+    let is_known = |text: &&str| {
+        let is_mapped = |(column, _): &(String, String)| {
+            column.parse::<u32>().is_err() && fold(column) == fold(text)
+        };
+        text.len() <= HEADING_BYTES
+            && (schema.find(text).is_some() || options.map.iter().any(is_mapped))
+    };
+    let mut rows = sample(grid);
+    let mut best = None;
+    for (index, row) in rows.iter().enumerate() {
+        let (known, width) = (row.filled().filter(is_known).count(), row.filled().count());
+        let is_text = |text: &str| text.contains(char::is_alphabetic) && cell::digits(text) < 5;
+        // A data row may contain a word like "Mobile", but it has numbers too, and is no wider than the rows above.
+        let is_widest = rows[..index]
+            .iter()
+            .all(|above| above.filled().count() < width);
+        let is_header = match known {
+            0 => is_widest && row.filled().all(is_text),
+            1 => (is_widest || width == 1) && !row.filled().any(cell::is_phone),
+            _ => index == 0 || !row.filled().any(cell::is_phone),
+        };
+        if is_header && row.error.is_none() {
+            best = best.max(Some((
+                known,
+                if known == 0 { width } else { 0 },
+                Reverse(index),
+            )));
+            if known > 1 {
+                break;
+            }
+        } else if row.filled().any(cell::is_phone) {
+            break;
+        }
+    }
+    let Some((known, _, Reverse(index))) = best else {
+        return Header::default();
+    };
+    rows.truncate(index + 1);
+    for text in rows.iter_mut().flat_map(|row| &mut row.cells) {
+        *text = text.trim_start_matches(NUMERIC).replace('\n', " ");
+    }
+    Header {
+        row: rows.pop(),
+        titles: rows,
+        known,
+    }
+}

@@ -1,0 +1,244 @@
+//! Settles a column's date order or decimal mark: by option, else by its unambiguous cells, else by the site's locale.
+
+use crate::cell::excerpt;
+use crate::date::{self, DateOrder};
+use crate::{Error, Form, Options, number};
+
+/// Calling codes of countries that write a decimal comma, outside continental Europe.
+const DECIMAL_COMMA: [&str; 13] = [
+    "7", "27", "54", "55", "56", "57", "58", "62", "84", "90", "591", "595", "598",
+];
+const EUROPEAN_POINT: [&str; 4] = ["London", "Dublin", "Malta", "Zurich"];
+
+/// Calling codes of countries that write the year first.
+const YEAR_FIRST: [&str; 7] = ["36", "46", "81", "82", "86", "370", "886"];
+
+/// Calling codes of countries that write dates with dots, so that one with slashes is of unknown origin.
+const DOTTED_DATES: [&str; 13] = [
+    "7", "40", "41", "43", "47", "48", "49", "90", "358", "359", "380", "420", "421",
+];
+
+/// Where the site is.
+#[derive(Clone, Debug, Default)]
+pub struct Locale {
+    /// The calling code, such as `49`; empty if unknown.
+    pub country: String,
+    /// The IANA time zone.
+    pub timezone: String,
+}
+
+impl Locale {
+    /// Normalises one value that is not part of a column: in the local notation if it fits, else in the other.
+    pub fn normalize(&self, form: Form, text: &str) -> Option<String> {
+        let local = match form {
+            Form::Date => self.date_order(text).map(Notation::Date),
+            _ => Some(Notation::Decimal(self.decimal_mark())),
+        };
+        local
+            .into_iter()
+            .chain(Notation::candidates(form, self))
+            .find_map(|notation| notation.read(form, text))
+    }
+
+    fn decimal_mark(&self) -> char {
+        let is_continental = self
+            .timezone
+            .strip_prefix("Europe/")
+            .is_some_and(|city| !EUROPEAN_POINT.contains(&city));
+        if is_continental || DECIMAL_COMMA.contains(&self.country.as_str()) {
+            ','
+        } else {
+            '.'
+        }
+    }
+
+    /// The order of a date written like `sample`; `None` if that notation is not used here.
+    fn date_order(&self, sample: &str) -> Option<DateOrder> {
+        let country = self.country.as_str();
+        if YEAR_FIRST.contains(&country) && date::parse(sample, DateOrder::YearFirst).is_some() {
+            Some(DateOrder::YearFirst)
+        } else if sample.trim_start_matches(char::is_numeric).starts_with('.') {
+            Some(DateOrder::DayFirst)
+        } else if ["1", "63"].contains(&country) {
+            Some(DateOrder::MonthFirst)
+        } else if country.is_empty()
+            || YEAR_FIRST.contains(&country)
+            || DOTTED_DATES.contains(&country)
+        {
+            None
+        } else {
+            Some(DateOrder::DayFirst)
+        }
+    }
+
+    /// A hint for encoding detection, which is unreliable on a few short names.
+    pub(crate) fn top_level_domain(&self) -> Option<&'static [u8]> {
+        let domains = [
+            ("7", "ru"),
+            ("30", "gr"),
+            ("36", "hu"),
+            ("48", "pl"),
+            ("81", "jp"),
+            ("82", "kr"),
+            ("86", "cn"),
+            ("90", "tr"),
+            ("420", "cz"),
+            ("886", "tw"),
+        ];
+        let found = domains.into_iter().find(|(code, _)| *code == self.country);
+        found.map(|(_, domain)| domain.as_bytes())
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Notation {
+    Date(DateOrder),
+    Decimal(char),
+}
+
+impl Notation {
+    fn candidates(form: Form, locale: &Locale) -> Vec<Self> {
+        match form {
+            Form::Text => Vec::new(),
+            Form::Number | Form::Money => vec![Self::Decimal('.'), Self::Decimal(',')],
+            Form::Date => {
+                let year_first = YEAR_FIRST
+                    .contains(&locale.country.as_str())
+                    .then_some(DateOrder::YearFirst);
+                [DateOrder::DayFirst, DateOrder::MonthFirst]
+                    .into_iter()
+                    .chain(year_first)
+                    .map(Self::Date)
+                    .collect()
+            }
+        }
+    }
+
+    pub fn read(self, form: Form, text: &str) -> Option<String> {
+        match self {
+            Self::Date(order) => date::normalize(text, order),
+            Self::Decimal(mark) if form == Form::Money => number::amount(text, mark),
+            Self::Decimal(mark) => number::parse(text.trim_end_matches('%'), mark),
+        }
+    }
+
+    pub fn flag(self) -> &'static str {
+        match self {
+            Self::Date(DateOrder::DayFirst) => "--date-order dmy",
+            Self::Date(DateOrder::MonthFirst) => "--date-order mdy",
+            Self::Date(DateOrder::YearFirst) => "--date-order ymd",
+            Self::Decimal(',') => "--decimal comma",
+            Self::Decimal(_) => "--decimal point",
+        }
+    }
+}
+
+/// What the cells of one column say about its notation.
+pub(crate) struct Evidence {
+    form: Form,
+    /// Each notation, with the first line that rules it out.
+    candidates: Vec<(Notation, Option<u64>)>,
+    /// The first cell whose value depends on the notation.
+    ambiguous: Option<(u64, String)>,
+}
+
+impl Evidence {
+    pub fn new(form: Form, locale: &Locale) -> Self {
+        let candidates = Notation::candidates(form, locale).into_iter();
+        Self {
+            form,
+            candidates: candidates.map(|notation| (notation, None)).collect(),
+            ambiguous: None,
+        }
+    }
+
+    pub fn add(&mut self, line: u64, text: &str) {
+        let readings = self
+            .candidates
+            .iter()
+            .map(|(notation, _)| notation.read(self.form, text));
+        let readings: Vec<Option<String>> = readings.collect();
+        let Some(first) = readings.iter().flatten().next() else {
+            return;
+        };
+        if readings.iter().flatten().any(|other| other != first) {
+            self.ambiguous.get_or_insert_with(|| (line, excerpt(text)));
+        }
+        for ((_, excluded), reading) in self.candidates.iter_mut().zip(&readings) {
+            if reading.is_none() {
+                excluded.get_or_insert(line);
+            }
+        }
+    }
+
+    /// The column's notation; `None` if no cell depends on one. An assumption is added to `notes`.
+    pub fn settle(
+        &self,
+        heading: &str,
+        options: &Options,
+        separator: Option<char>,
+        notes: &mut Vec<String>,
+    ) -> Result<Option<Notation>, Error> {
+        let (chosen, subject) = match self.form {
+            Form::Text => return Ok(None),
+            Form::Date => (
+                options.date_order.map(Notation::Date),
+                "the order of day and month",
+            ),
+            Form::Number | Form::Money => (
+                options.decimal_mark.map(Notation::Decimal),
+                "the decimal mark",
+            ),
+        };
+        let (None, Some((line, sample))) = (chosen, &self.ambiguous) else {
+            return Ok(chosen);
+        };
+        let possible = self
+            .candidates
+            .iter()
+            .filter(|(_, excluded)| excluded.is_none());
+        let possible: Vec<Notation> = possible.map(|(notation, _)| *notation).collect();
+        if let [only] = possible[..] {
+            return Ok(Some(only));
+        }
+        let local = match (self.form, options.locale.decimal_mark(), separator) {
+            (Form::Date, ..) => options.locale.date_order(sample).map(Notation::Date),
+            // The separator shows that the file was saved in another locale.
+            (_, ',', Some(',')) | (_, '.', Some(';')) => None,
+            (_, mark, _) => Some(Notation::Decimal(mark)),
+        };
+        let mut what = format!("column \"{heading}\": {subject} in \"{sample}\" is ambiguous");
+        if let Some(local) = local.filter(|local| possible.contains(local)) {
+            notes.push(format!(
+                "line {line}, {what}; assuming {} from the site's country",
+                local.flag()
+            ));
+            return Ok(Some(local));
+        }
+        if let [(_, Some(one)), (_, Some(other)), ..] = self.candidates[..] {
+            what = format!(
+                "{what}, because lines {} and {} disagree",
+                one.min(other),
+                one.max(other)
+            );
+        }
+        let flags: Vec<&str> = self
+            .candidates
+            .iter()
+            .map(|(notation, _)| notation.flag())
+            .collect();
+        let example = if self.form == Form::Date {
+            "2026-03-04"
+        } else {
+            "1299.00"
+        };
+        Err(Error::new(
+            what,
+            format!(
+                "use {}, or write the column like {example}",
+                flags.join(" or ")
+            ),
+        )
+        .at(*line))
+    }
+}

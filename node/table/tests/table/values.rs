@@ -1,0 +1,123 @@
+//! Dates, amounts, phone lists and formulas.
+
+use strowger_table::date::DateOrder;
+use strowger_table::{Form, Options, cell};
+
+use super::{open, options, read, rows};
+
+#[test]
+fn one_cell_settles_its_column() {
+    assert_eq!(
+        read("date;price\n03/04/2025;1,299\n03/22/2025;12.50"),
+        ["2: 2025-03-04|1299", "3: 2025-03-22|12.50"]
+    );
+}
+
+#[test]
+fn ambiguous_column_names_line_and_flag() {
+    for (text, flag) in [
+        ("id,date\n1,03/04/2025", "--date-order"),
+        (
+            "id,date\n1,03.04.2025\n2,22.03.2025\n3,03/22/2025",
+            "--date-order",
+        ),
+        ("id,price\n1,1.299", "--decimal"),
+    ] {
+        let error = open(text, &options("49")).expect_err(text);
+        assert!(
+            error.line == Some(2) && error.next.contains(flag),
+            "{error}"
+        );
+    }
+    let chosen = Options {
+        date_order: Some(DateOrder::DayFirst),
+        ..options("49")
+    };
+    let found = rows(&open("date\n03/04/2025\n03/22/2025", &chosen).expect("settled"));
+    assert_eq!(found[0], "2: 2025-04-03");
+    assert!(found[1].ends_with("does not fit --date-order dmy"));
+}
+
+#[test]
+fn local_notation_is_assumed_and_reported() {
+    for (country, expected) in [
+        ("1", "2: 2025-03-04"),
+        ("44", "2: 2025-04-03"),
+        ("86", "2: 2003-04-25"),
+    ] {
+        let table = open("date\n03/04/25", &options(country)).expect(country);
+        assert_eq!(rows(&table), [expected]);
+        assert!(table.notes[0].contains("assuming --date-order"));
+    }
+}
+
+#[test]
+fn values_are_normalised_or_refused() {
+    let locale = options("49").locale;
+    for (form, text, expected) in [
+        (Form::Money, "–49,90", "-49.90"),
+        (Form::Money, "₹1,00,000.50", "100000.50"),
+        (Form::Money, "R$ 1.299", "1299"),
+        (Form::Money, "($12.50)", "-12.50"),
+        (Form::Date, "22.11.25", "2025-11-22"),
+        (
+            Form::Date,
+            "Tuesday, March 4th, 2025 1:05 PM",
+            "2025-03-04 13:05:00",
+        ),
+        (
+            Form::Date,
+            "2025-03-04T10:00:00+02:00",
+            "2025-03-04 10:00:00+02:00",
+        ),
+    ] {
+        assert_eq!(
+            locale.normalize(form, text).as_deref(),
+            Some(expected),
+            "{text}"
+        );
+    }
+    for text in [
+        "#DIV/0!", "1.2万", "5k", "$5M", "2 Mio", "12 ct", "10%", "<5", "10-20", "1 2", "1E+05",
+    ] {
+        assert_eq!(locale.normalize(Form::Money, text), None, "{text}");
+    }
+    for text in ["Mar-25", "45000", "2025-13-01", "before 4.3.2025"] {
+        assert_eq!(locale.normalize(Form::Date, text), None, "{text}");
+    }
+}
+
+#[test]
+fn cells_are_split_between_numbers_only() {
+    for separator in ["; ", ", ", " / ", "\n", "、", " ::: ", " "] {
+        assert_eq!(
+            cell::phones(&format!("030 / 5550101{separator}+49 40 5550102")),
+            ["030 / 5550101", "+49 40 5550102"]
+        );
+    }
+    assert_eq!(
+        cell::phones("030 5550101, ext. 12"),
+        ["030 5550101, ext. 12"]
+    );
+    assert!(cell::phones("n/a").is_empty());
+}
+
+#[test]
+fn numbers_and_amounts_are_not_formulas() {
+    assert!(
+        ["=1+1", "@SUM(A1)", "+cmd|x", "-2+3", " =A1"]
+            .into_iter()
+            .all(cell::is_formula)
+    );
+    assert!(
+        ![
+            "+49305550101",
+            "+49305550101 +49405550102",
+            "-49.90",
+            "-",
+            "Anna"
+        ]
+        .into_iter()
+        .any(cell::is_formula)
+    );
+}

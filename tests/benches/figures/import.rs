@@ -1,0 +1,66 @@
+//! How a customer import scales from 100,000 rows to a million.
+
+use std::fmt::Write as _;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use strowger_tests::cluster::Cluster;
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    text.push_str(
+        "## Customer import\n\nA CSV file with five columns, in no particular order, is imported into an empty cluster.\n\n\
+         | Customers | Seconds | µs per row | Peak memory of the CLI, MiB |\n|---|---|---|---|\n",
+    );
+    let [small, large] = [100_000, 1_000_000].map(|rows| run(text, rows));
+    let _ = writeln!(
+        text,
+        "\nA row takes {:.2} times as long in the larger file.\n",
+        large / small
+    );
+}
+
+/// Returns the microseconds per row.
+fn run(text: &mut String, rows: u64) -> f64 {
+    let cluster = Cluster::start("basic.toml");
+    let mut csv = "id,name,phone,email,city\n".to_owned();
+    for row in 0..rows {
+        let n = row * 7_654_321 % 10_000_000;
+        let _ = writeln!(
+            csv,
+            "C{n},Anna{} Meyer{},+49171{n:07},c{n}@example.com,Berlin",
+            n % 997,
+            n % 9_973
+        );
+    }
+    let path = cluster.dir().join("customers.csv");
+    std::fs::write(&path, csv).expect("a temporary directory");
+    let (mut command, began, mut peak_kib) = (cluster.client(), Instant::now(), 0_u64);
+    command
+        .args(["customer", "import"])
+        .arg(path)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let mut cli = command.spawn().expect("the CLI starts");
+    while cli.try_wait().expect("our child").is_none() {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", cli.id())).unwrap_or_default();
+        let peak = status
+            .split_once("VmHWM:")
+            .and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
+        peak_kib = peak.unwrap_or(peak_kib);
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    assert!(
+        cli.wait().expect("our child").success(),
+        "every row is stored"
+    );
+    let seconds = began.elapsed().as_secs_f64();
+    let per_row = seconds * 1e6 / rows as f64;
+    let _ = writeln!(
+        text,
+        "| {rows} | {seconds:.1} | {per_row:.0} | {} |",
+        peak_kib / 1_024
+    );
+    per_row
+}
