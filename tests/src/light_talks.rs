@@ -45,13 +45,16 @@ pub struct Pair {
     pub called: Login,
 }
 
+/// Makes the cipher of one stream.
+pub type NewCipher = fn() -> Encrypt;
+
 /// How the calls are made.
 #[derive(Clone, Copy, Default)]
 pub struct Options {
     /// The number that every caller dials, instead of the called phone's extension.
     pub number: Option<&'static str>,
     /// The phones' `AES_CM_128_HMAC_SHA1_80` key in base64, and a function that makes a cipher with it.
-    pub srtp: Option<(&'static str, fn() -> Encrypt)>,
+    pub srtp: Option<(&'static str, NewCipher)>,
 }
 
 /// Calls that talk. The phones fall silent when this is dropped.

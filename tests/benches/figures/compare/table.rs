@@ -80,7 +80,8 @@ pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[
          the eBPF relay's work to the sender, so compare the whole machine there.\n\n\
          Strowger's figures are medians of {} runs, the peers' are single runs. Parentheses give Strowger divided by \
          that column, in **bold** where Strowger is behind. Under load, Strowger batches commits for up to 30 ms, \
-         which trades setup time for CPU. At low load, heartbeats dominate its CPU.\n",
+         which trades setup time for CPU. At low load, heartbeats dominate its CPU. SIPp measures \
+         time in steps of 4 ms.\n",
         now.turns.len()
     );
     let others: Vec<&Column> = old.iter().chain(peers).collect();
