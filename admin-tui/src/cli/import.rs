@@ -59,7 +59,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     let columns = CustomerColumns::of_table(&table, &options.locale);
     let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
     let id = identity(&source, &file.file, &subject).map_err(failed)?;
-    let mut import = Import {
+    let import = Import {
         session,
         table: &table,
         upload: json!({"import": id, "offset": 0, "rows": [], "columns": columns.names(), "overwrite": args.overwrite}),

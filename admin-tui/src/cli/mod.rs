@@ -416,8 +416,6 @@ fn wants_json(line: &[OsString]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
 
     #[test]

@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, Profile, keys};
+use strowger_core::crm::Profile;
 use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::number::E164;
-use strowger_core::ports::{RowsRead, Table};
+use strowger_core::ports::RowsRead;
 use strowger_core::site::{Numbering, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_dialplan::{numbering, phone};

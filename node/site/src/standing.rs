@@ -367,7 +367,6 @@ pub(super) fn described(site: &Site) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
 
     use super::super::{diff, read, read_all};
     use super::*;

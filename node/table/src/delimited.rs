@@ -53,11 +53,12 @@ impl Delimited {
                 quoted => {
                     let plain = rest.split(self.separator).next().unwrap_or_default();
                     let plain = (plain.to_owned(), rest.len() - plain.len());
+                    let is_quoted = quoted.is_some();
                     if matches!(quoted, Some(Quoted::Open)) && self.join_until_closed(&mut text)? {
                         continue;
                     }
                     // `"Bob" Smith` is ordinary text.
-                    if quoted.is_some() && plain.0.matches('"').count() % 2 == 1 {
+                    if is_quoted && plain.0.matches('"').count() % 2 == 1 {
                         row.error = Some(format!(
                             "column {}: the quote is never closed",
                             row.cells.len() + 1

@@ -63,11 +63,12 @@ pub fn read(mut lines: Lines) -> Result<(Packed, BTreeSet<String>), Error> {
             (_, None) => return Err(invalid("a property is outside any vCard", line)),
             ("END", Some(done)) => {
                 let names = [&done.cells[0], &done.structured_name, &done.cells[1]];
-                done.cells[0] = names
+                let name = names
                     .into_iter()
                     .find(|name| !name.is_empty())
                     .cloned()
                     .unwrap_or_default();
+                done.cells[0] = name;
                 rows.push(done.line, &done.cells, &mut budget)?;
                 card = None;
             }

@@ -6,12 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
-use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_core::call::Disposition;
 use strowger_core::crm::facts::CONTACT;
-use strowger_core::crm::{Channel, Direction, FieldForm, Interaction, PastContact, keys};
+use strowger_core::crm::{Channel, Direction, Interaction, PastContact, keys};
 use strowger_core::ids::{AgentId, CustomerId, InteractionId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::ports::{RowsRead, Table};

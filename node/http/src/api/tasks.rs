@@ -13,7 +13,6 @@ use strowger_core::crm::case::{CaseChange, CaseEdit};
 use strowger_core::crm::merge::present_id;
 use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{AgentId, CallId, CampaignName, CustomerId, Extension, TaskId, TenantId};
-use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
 use strowger_core::outbound::task::{
     CallTask, NewTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
