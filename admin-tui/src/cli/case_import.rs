@@ -34,7 +34,7 @@ pub fn run(session: &Session, args: &CaseTable) -> Result<Exit, Failure> {
     let file = &args.table;
     let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
     table
-        .require(&["subject", "customer", "number", "kind", "note"])
+        .require(&["subject", "customer", "number", "note"])
         .map_err(|error| file.failure(error))?;
     table::report(&table);
     let (mut rejects, mut is_unreachable) = (Rejects::new(file, &table), false);

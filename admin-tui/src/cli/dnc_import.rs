@@ -21,6 +21,11 @@ const NOT_PHONES: [&str; 14] = [
     "date", "datum", "time", "编号",
 ];
 
+/// Parts of headings that outweigh those.
+const PHONE_HINTS: [&str; 8] = [
+    "phone", "tel", "mobil", "cell", "fax", "contact", "daytime", "ruf",
+];
+
 /// Imports the file, with `why` as the reason of every entry.
 pub fn run(session: &Session, args: &TableArgs, why: Option<&str>) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
@@ -127,8 +132,9 @@ fn store(
 
 fn is_other_number(heading: &str) -> bool {
     let heading = fold(heading);
+    let has_any = |words: &[&str]| words.iter().any(|word| heading.contains(word));
     (heading.ends_with("id") && heading != "callerid")
-        || NOT_PHONES.iter().any(|word| heading.contains(word))
+        || (has_any(&NOT_PHONES) && !has_any(&PHONE_HINTS))
 }
 
 /// Whether a number is written as only phone numbers are.
@@ -180,12 +186,14 @@ fn numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<St
         table.value(row, "country_code"),
         table.value(row, "area_code"),
     );
-    let (mut numbers, mut problem) = (Vec::new(), row.error.clone());
+    // Every cell is searched, so other defects of the row cannot hide a number.
+    let is_too_wide = row.cells.len() > table.columns.len();
+    let (mut numbers, mut problem) = (Vec::new(), row.error.clone().filter(|_| is_too_wide));
     for (column, text) in table.columns.iter().zip(&row.cells) {
         let is_excused =
             column.is_mapped || (is_other_number(&column.heading) && !is_formatted(text));
         // In a row that is too wide, cells may have shifted.
-        if column.field.as_deref() == Some("number") && row.cells.len() <= table.columns.len() {
+        if column.field.as_deref() == Some("number") && !is_too_wide {
             numbers.extend(
                 cell::phones(text)
                     .iter()

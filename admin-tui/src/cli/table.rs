@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use strowger_api::{Cluster, CustomerReject, ImportCheck, Problem};
+use strowger_api::{CustomerReject, ImportCheck, Problem};
 use strowger_table::date::DateOrder;
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
 
@@ -63,9 +63,15 @@ impl TableArgs {
         session: &Session,
         notation: &NotationArgs,
     ) -> Result<Options, Failure> {
-        let Cluster {
-            country, timezone, ..
-        } = session.client.get("/v1/cluster")?;
+        let cluster: serde_json::Value = match session.client.get("/v1/cluster") {
+            // An agent may import cases, but not read this.
+            Err(Failure::Answered {
+                status: Some(403), ..
+            }) => serde_json::Value::Null,
+            answer => answer?,
+        };
+        let [country, timezone] = ["country", "timezone"]
+            .map(|field| cluster[field].as_str().unwrap_or_default().to_owned());
         Ok(Options {
             locale: Locale { country, timezone },
             encoding: self.encoding.clone(),

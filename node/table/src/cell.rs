@@ -92,7 +92,7 @@ pub fn contains_phone(text: &str) -> bool {
     };
     let text = text
         .split(' ')
-        .filter(|word| !is_date(word))
+        .filter(|word| !is_date(word) && !word.contains('@'))
         .collect::<Vec<_>>()
         .join(" ");
     let mut runs = text.split(|char: char| char.is_alphabetic() || ",;:".contains(char));

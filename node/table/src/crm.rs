@@ -315,7 +315,7 @@ impl CustomerColumns {
                 Some(name) => drop(line.fields.insert(name.to_owned(), text.to_owned())),
             }
         }
-        line.name = full_name(first, middle, &line.name);
+        line.name = full_name(first, middle, &line.name).replace(['\n', '\t', '\u{a0}'], " ");
         Ok(line)
     }
 }

@@ -57,6 +57,13 @@ impl Delimited {
                     if matches!(quoted, Some(Quoted::Open)) && self.join_until_closed(&mut text)? {
                         continue;
                     }
+                    if !is_quoted
+                        && text[..start].ends_with(',')
+                        && text[start..].starts_with(' ')
+                        && row.cells.len() < limits::COLUMNS
+                    {
+                        row.continuations.push(row.cells.len());
+                    }
                     // `"Bob" Smith` is ordinary text.
                     if is_quoted && plain.0.matches('"').count() % 2 == 1 {
                         row.error = Some(format!(

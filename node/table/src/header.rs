@@ -66,7 +66,7 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
             && (schema.find(text).is_some() || options.map.iter().any(is_mapped))
     };
     let mut rows = sample(grid);
-    let mut best = None;
+    let (mut best, mut is_below_data) = (None, false);
     for (index, row) in rows.iter().enumerate() {
         let (known, width) = (row.filled().filter(is_known).count(), row.filled().count());
         let is_text = |text: &str| text.contains(char::is_alphabetic) && cell::digits(text) < 5;
@@ -75,6 +75,8 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
             .iter()
             .all(|above| above.filled().count() < width);
         let is_header = match known {
+            0 | 1 if is_below_data => false,
+            _ if is_below_data && !is_widest => false,
             0 => is_widest && row.filled().all(is_text),
             1 => (is_widest || width == 1) && !row.filled().any(cell::is_phone),
             _ => index == 0 || !row.filled().any(cell::is_phone),
@@ -89,7 +91,7 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
                 break;
             }
         } else if row.filled().any(cell::is_phone) {
-            break;
+            is_below_data = true;
         }
     }
     let Some((known, _, Reverse(index))) = best else {
@@ -104,4 +106,18 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
         titles: rows,
         known,
     }
+}
+
+/// The header's cells, plus one if the data rows end with a separator and the header does not.
+pub fn written_width(grid: &Grid, header: Option<&Row>) -> usize {
+    let Some(header) = header else {
+        return 0;
+    };
+    let is_terminated =
+        |row: &Row| row.cells.get(header.cells.len()..) == Some(&[String::new()][..]);
+    let rows: Vec<Row> = sample(grid)
+        .into_iter()
+        .filter(|row| row.line > header.line)
+        .collect();
+    header.cells.len() + usize::from(rows.len() > 1 && rows.iter().all(is_terminated))
 }

@@ -115,6 +115,12 @@ impl Notation {
     }
 
     pub fn read(self, form: Form, text: &str) -> Option<String> {
+        // Full-width digits and punctuation, as typed with a Chinese or Japanese input method.
+        let narrow = |wide: char| match wide {
+            '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(wide) - 0xfee0).unwrap_or(wide),
+            _ => wide,
+        };
+        let text = &text.chars().map(narrow).collect::<String>();
         match self {
             Self::Date(order) => date::normalize(text, order),
             Self::Decimal(mark) if form == Form::Money => number::amount(text, mark),

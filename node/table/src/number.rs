@@ -15,6 +15,12 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
         None => ("", text.strip_prefix('+').unwrap_or(text)),
     };
     let text = text.trim();
+    if let Some((mantissa, exponent)) = text.split_once(['e', 'E']) {
+        return Some(format!(
+            "{sign}{}",
+            scientific(&mantissa.replace(mark, "."), exponent.parse().ok()?)?
+        ));
+    }
     let (whole, fraction) = text.split_once(mark).unwrap_or((text, ""));
     let mut groups = whole.split(|char: char| char.is_whitespace() || ".,'’".contains(char));
     let digits: String = groups.clone().collect();
@@ -34,7 +40,21 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
     Some(canonical(&format!("{sign}{digits:0>1}{point}{fraction}")))
 }
 
-/// The same for an amount with an optional currency, such as `€ 12,-` or `(12.50 USD)`.
+/// `None` unless the mantissa has all whole digits: `1.38E+10` is a spreadsheet's rounding.
+fn scientific(mantissa: &str, exponent: i8) -> Option<String> {
+    let decimals = mantissa
+        .split_once('.')
+        .map_or(0, |(_, fraction)| fraction.len());
+    let decimals = decimals
+        .checked_add_signed(-isize::from(exponent))
+        .filter(|decimals| *decimals <= 15)?;
+    let value: f64 = format!("{mantissa}e{exponent}").parse().ok()?;
+    value
+        .is_sign_positive()
+        .then(|| canonical(&format!("{value:.decimals$}")))
+}
+
+/// Like [`parse`], for an amount with an optional currency, such as `€ 12,-` or `(12.50 USD)`.
 pub fn amount(text: &str, mark: char) -> Option<String> {
     let is_digit = |char: char| char.is_ascii_digit();
     let (first, last) = (text.find(is_digit)?, text.rfind(is_digit)?);

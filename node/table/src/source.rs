@@ -142,7 +142,7 @@ impl Grid {
                 Ok(Row {
                     line: *line,
                     cells: text.split('\0').map(str::to_owned).collect(),
-                    error: None,
+                    ..Row::default()
                 })
             })),
         };

@@ -68,6 +68,8 @@ pub struct Row {
     pub cells: Vec<String>,
     /// Why the row must be rejected.
     pub error: Option<String>,
+    /// The cells that follow a comma and a space, and so may continue the previous cell.
+    pub continuations: Vec<usize>,
 }
 
 impl Row {
@@ -98,6 +100,8 @@ pub struct Table {
     grid: Grid,
     locale: Locale,
     is_reject_file: bool,
+    /// The cells of a regular row, including trailing empty ones.
+    written_width: usize,
     last_line: u64,
 }
 
@@ -187,35 +191,37 @@ impl Table {
         let fields = schema
             .resolve(&headings, &options.map)
             .map_err(|error| error.at(line))?;
-        let columns = (1_usize..)
-            .zip(headings)
-            .zip(fields)
-            .map(|((number, heading), field)| Column {
-                is_mapped: options.map.iter().any(|(column, _)| {
-                    fold(column) == fold(&heading) || column.parse() == Ok(number)
-                }),
-                heading: if heading.is_empty() {
-                    format!("column {number}")
-                } else {
-                    heading
-                },
-                is_verbatim: schema
-                    .fields
-                    .iter()
-                    .any(|one| one.is_verbatim && Some(&one.name) == field.as_ref()),
-                form: schema
-                    .fields
-                    .iter()
-                    .find(|one| Some(&one.name) == field.as_ref())
-                    .map_or(Form::Text, |one| one.form),
-                field,
-                ..Column::default()
-            });
+        let columns =
+            (1..headings.len() + 1)
+                .zip(headings)
+                .zip(fields)
+                .map(|((number, heading), field)| Column {
+                    is_mapped: options.map.iter().any(|(column, _)| {
+                        fold(column) == fold(&heading) || column.parse() == Ok(number)
+                    }),
+                    heading: if heading.is_empty() {
+                        format!("column {number}")
+                    } else {
+                        heading
+                    },
+                    is_verbatim: schema
+                        .fields
+                        .iter()
+                        .any(|one| one.is_verbatim && Some(&one.name) == field.as_ref()),
+                    form: schema
+                        .fields
+                        .iter()
+                        .find(|one| Some(&one.name) == field.as_ref())
+                        .map_or(Form::Text, |one| one.form),
+                    field,
+                    ..Column::default()
+                });
         if !titles.is_empty() {
             notes.push(format!(
                 "the header is on line {line}; the lines above it were skipped"
             ));
         }
+        let written_width = header::written_width(&sheet.grid, header.as_ref()).max(columns.len());
         let mut table = Self {
             columns: columns.collect(),
             notes,
@@ -227,6 +233,7 @@ impl Table {
             locale: options.locale.clone(),
             is_reject_file,
             last_line: 0,
+            written_width,
         };
         table.settle_columns(options)?;
         Ok(table)
@@ -238,10 +245,13 @@ impl Table {
             .iter()
             .map(|column| (Evidence::new(column.form, &self.locale), false));
         let mut evidence: Vec<(Evidence, bool)> = evidence.collect();
-        let (mut count, mut last_line) = (0, 0);
+        let (mut count, mut last_line, mut joined) = (0, 0, None);
         for row in self.data_rows() {
             let row = row?;
             (count, last_line) = (count + 1, row.line);
+            if !row.continuations.is_empty() {
+                joined.get_or_insert((row.line, 0)).1 += 1;
+            }
             for ((evidence, has_data), text) in evidence.iter_mut().zip(&row.cells) {
                 *has_data |= !text.is_empty();
                 if row.error.is_none() && !text.starts_with(NUMERIC) {
@@ -250,6 +260,9 @@ impl Table {
             }
         }
         (self.row_count, self.last_line) = (count, last_line);
+        self.notes.extend(joined.map(|(line, rows)| {
+            format!("line {line}: an unquoted comma was read as text (such rows: {rows})")
+        }));
         for (column, (evidence, has_data)) in self.columns.iter_mut().zip(evidence) {
             column.has_data = has_data;
             column.notation = evidence.settle(
@@ -281,22 +294,44 @@ impl Table {
             .grid
             .rows_with(is_verbatim)
             .filter(move |row| !row.as_ref().is_ok_and(is_header));
-        rows.map(|row| {
-            let (mut row, width) = (row?, self.columns.len());
-            // A correction may have shifted the two appended cells.
-            if self.is_reject_file && row.cells.len() > width {
-                while row.cells.len() > width + 2 && row.cells.pop_if(|text| text.is_empty()).is_some() {}
-                row.cells.truncate(width.max(row.cells.len().saturating_sub(2)));
-            }
+        rows.map(|row| Ok(self.fit(row?)))
+    }
+
+    /// Fits a row to the columns. Its `continuations` remain only if they were joined.
+    fn fit(&self, mut row: Row) -> Row {
+        let width = self.columns.len();
+        let trim = |row: &mut Row, width| {
             while row.cells.len() > width && row.cells.pop_if(|text| text.is_empty()).is_some() {}
-            if row.cells.len() > width {
-                let count = row.cells.len();
-                row.error.get_or_insert(format!("{count} fields, but the header has {width}; quote cells that contain the separator"));
-            } else if self.grid.separator().is_none() {
-                row.cells.resize(width, String::new());
+        };
+        // A correction may have shifted the two appended cells.
+        if self.is_reject_file && row.cells.len() > width {
+            trim(&mut row, width + 2);
+            row.cells
+                .truncate(width.max(row.cells.len().saturating_sub(2)));
+        }
+        // Unquoted commas, as in `Meyer, Anna`, are joined only if they explain the surplus exactly.
+        if !self.is_reject_file && row.cells.len() == self.written_width + row.continuations.len() {
+            for index in row.continuations.iter().rev() {
+                let rest = row.cells.remove(*index);
+                row.cells[index - 1].extend([", ", &rest]);
             }
-            Ok(row)
-        })
+        } else {
+            row.continuations.clear();
+        }
+        // In a row longer than the others, an empty last cell may hide a shift.
+        if row.cells.len() <= self.written_width && !self.is_reject_file {
+            trim(&mut row, width);
+        }
+        if row.cells.len() > width {
+            let count = row.cells.len();
+            let advice = "quote cells that contain the separator";
+            row.error.get_or_insert(format!(
+                "{count} fields, but the header has {width}; {advice}"
+            ));
+        } else if self.grid.separator().is_none() {
+            row.cells.resize(width, String::new());
+        }
+        row
     }
 
     /// The data rows. The caller must reject those that have an [`error`](Row::error), and stop at an `Err`.
@@ -403,7 +438,7 @@ impl Table {
                 column
                     .field
                     .iter()
-                    .map(|field| format!("  {} → {field}{notation}", column.heading)),
+                    .map(|field| format!("  {} -> {field}{notation}", column.heading)),
             );
         }
         let ignored = self.ignored();

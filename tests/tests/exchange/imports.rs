@@ -39,9 +39,10 @@ fn dnc_import_stores_every_number_or_fails() {
         ("030 5550101; 040 5550102", both, 0),
         ("Who,Reach at\nIda,030 5550101\nBob,040 5550102", both, 0),
         ("030,5550101\n040,5550102", both, 0),
-        ("number,why\n030 5550101,\"letter\n040 5550102,x", both, 1),
+        ("number,why\n030 5550101,\"letter\n040 5550102,x", both, 0),
         ("number\n030 5550101\nsoon\n040 5550102", both, 1),
         ("number,note\n030 5550101,also on 040 5550102", first, 1),
+        ("Phone,Account Phone\n030 5550101,405550102", first, 1),
         ("Sent by 040 5550102\nnumber\n030 5550101", first, 1),
     ] {
         assert_eq!(
@@ -104,12 +105,12 @@ fn only_phone_columns_become_tasks() {
 #[test]
 fn customers_are_stored_or_rejected_and_their_flag_blocks_calls() {
     let cluster = Cluster::start("actors.toml");
-    let text = "Name,Phone,DoNotCall\n=1+1,030 5550101,true\nRoth, Ida,030 5550102,false\nBob,3.05E+08,\n=1+1,0305550101,\n";
+    let text = "Name,Phone,DoNotCall\n=1+1,030 5550101,true\nRoth,Ida,030 5550102,false\nBob,3.05E+08,\n=1+1,0305550101,\n";
     let (code, said) = import(&cluster, "customer import --dry-run", text);
     assert!(
         code == 1
             && said.contains("4 rows, 1 valid, 3 rejected")
-            && said.contains("Phone → number"),
+            && said.contains("Phone -> number"),
         "{said}"
     );
     assert_eq!(

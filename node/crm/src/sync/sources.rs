@@ -171,7 +171,7 @@ fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
         .map_err(failed)?;
     table
         .require(&["id"])
-        .map_err(|error| Stop::Failed(error.what))?;
+        .map_err(|_| Stop::Failed("missing column id".to_owned()))?;
     let columns = CustomerColumns::of_table(&table, &options.locale);
     let names = columns.names();
     for row in table.rows() {
@@ -236,7 +236,7 @@ fn line_of(
     columns.line(&Row {
         line: number,
         cells: texts,
-        error: None,
+        ..Row::default()
     })
 }
 

@@ -237,3 +237,18 @@ fn oversized_rows_are_refused_with_their_line() {
         assert_eq!(error.line, Some(3), "{error}");
     }
 }
+
+#[test]
+fn surplus_cells_never_shift_a_row() {
+    let rows =
+        read("id,name,price,date\n1,Meyer, Anna,5,\n2,Roth,12,50,\n3, Lee, Amy, 7,\n4, Bo, 8,");
+    assert_eq!([&rows[0], &rows[3]], ["2: 1|Meyer, Anna|5|", "5: 4|Bo|8|"]);
+    assert!(
+        rows[1].starts_with("3! 5 fields") && rows[2].starts_with("4! 5 fields"),
+        "{rows:?}"
+    );
+    assert_eq!(
+        read("030 5550100\nid,name\n1,a,\n2,b,"),
+        ["3: 1|a", "4: 2|b"]
+    );
+}

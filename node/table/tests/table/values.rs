@@ -57,6 +57,8 @@ fn values_are_normalised_or_refused() {
     for (form, text, expected) in [
         (Form::Money, "–49,90", "-49.90"),
         (Form::Money, "₹1,00,000.50", "100000.50"),
+        (Form::Money, "1.29990E+03", "1299.90"),
+        (Form::Money, "１２．５０元", "12.50"),
         (Form::Money, "R$ 1.299", "1299"),
         (Form::Money, "($12.50)", "-12.50"),
         (Form::Date, "22.11.25", "2025-11-22"),
