@@ -756,6 +756,15 @@ pub fn level_words(formula: Formula, target_ms: u64) -> String {
     })
 }
 
+/// Like [`moment`], and also the start of `today` or `yesterday`.
+pub fn relative_moment(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
+    match text {
+        "today" => Some(day_of(now, zone)),
+        "yesterday" => Some(day_of(TimeMs(day_of(now, zone).0.checked_sub(1)?), zone)),
+        _ => moment(text, zone),
+    }
+}
+
 /// A time as requested: RFC 3339, or in the time zone, a day such as `2026-11-22` or a time such as
 /// `2026-11-22T09:00` or `2026-11-22 09:00`.
 pub fn moment(text: &str, zone: &TimeZone) -> Option<TimeMs> {

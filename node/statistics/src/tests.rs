@@ -130,3 +130,13 @@ fn a_moment_is_a_time_or_a_day_of_the_zone() {
     assert_eq!(moment("yesterday", &zone), None);
     assert_eq!(moment("1950-01-01", &zone), None);
 }
+
+#[test]
+fn yesterday_starts_at_local_midnight() {
+    let zone = TimeZone::get("Europe/Berlin").expect("a zone");
+    let now = moment("2026-03-30 00:30", &zone).expect("a time");
+    assert_eq!(
+        relative_moment("yesterday", now, &zone),
+        moment("2026-03-29", &zone)
+    );
+}

@@ -81,9 +81,8 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
     let zone = zone.unwrap_or(TimeZone::UTC);
     let moment = |text: Option<&String>, default: TimeMs| match text.map(String::as_str) {
         None => Ok(default),
-        Some("today") => Ok(strowger_statistics::day_of(now, &zone)),
-        Some(text) => strowger_statistics::moment(text, &zone).ok_or_else(|| {
-            let next = "use a time such as today, 2026-11-22 or 2026-11-22T09:00:00Z";
+        Some(text) => strowger_statistics::relative_moment(text, now, &zone).ok_or_else(|| {
+            let next = "use a time such as today, yesterday, 2026-11-22 or 2026-11-22T09:00:00Z";
             Refused::bad_request(format!("invalid time \"{text}\""), next)
         }),
     };
