@@ -174,7 +174,7 @@ check: lint standalone doc licenses test
 # Retakes the pictures in docs/images from a running demo.
 screenshots:
 	@packaging/setup.sh debug
-	@packaging/setup.sh apt chromium tmux python3-pil python3-pyte fonts-dejavu-core
+	@packaging/setup.sh apt chromium tmux python3-pil python3-pyte fonts-dejavu-core fonts-wqy-microhei
 	$(BUILD_DEBUG)
 	packaging/screenshots.py "$(OUT)/debug" docs/images
 

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 import pyte
-from PIL import Image, ImageDraw, ImageFont
+from PIL import Image, ImageDraw, ImageFont, ImageOps
 
 COLUMNS, ROWS = 120, 24
 API = "http://127.0.0.1:8080"
@@ -72,7 +72,11 @@ def capture_page(name: str, token: str, scratch: Path, path: Path) -> None:
     flags += [f"--user-data-dir={scratch}/browser", f"--screenshot={path}"]
     url = f"{API}/{name}#token={token}"
     subprocess.run(["chromium", *flags, url], check=True, capture_output=True, timeout=60)
-    Image.open(path).quantize(128).save(path, optimize=True)
+    image = Image.open(path).convert("RGB")
+    content = ImageOps.invert(image).getbbox()
+    if content:
+        image = image.crop((0, 0, image.width, min(content[3] + MARGIN, image.height)))
+    image.quantize(128).save(path, optimize=True)
 
 
 def capture_views(programs: Path, scratch: Path, out: Path) -> None:

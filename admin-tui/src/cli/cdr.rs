@@ -522,7 +522,7 @@ mod tests {
         ] {
             assert!(has(wanted), "{wanted:?}: {text}");
         }
-        let [ring, talk] = ["\nring  1002", "\ntalk  1001"].map(|part| text.find(part));
+        let [ring, talk] = ["\nring     1002", "\ntalk     1001"].map(|part| text.find(part));
         assert!(ring < talk, "{text}");
     }
 

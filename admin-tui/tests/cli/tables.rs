@@ -10,12 +10,13 @@ fn exported_records_can_be_imported_again() {
         {"name":"serial","title":"Serial number","form":"text"}]}]"#;
     let records = r#"[{"kind":"purchase","id":"P1","customer":"C1","client":null,
         "fields":{"price":"499.5","product":"007","serial":"A\n-1"},"version":1}]"#;
-    let taken = r#"{"id":"x","state":"ended","rows":1,"created":1,"updated":0,"unchanged":0,
+    let taken = r#"{"id":"x","state":"running","rows":0,"created":1,"updated":0,"unchanged":0,
         "rejected":0,"began_at":"","updated_at":"","ended_at":null}"#;
     let node = TinyNode::start(&[
         ("GET /v1/kinds", 200, kinds),
         ("GET /v1/records/purchase?limit=1000", 200, records),
         ("GET /v1/records/purchase?after=P1&limit=1000", 200, "[]"),
+        ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/records/purchase/import", 200, taken),
     ]);
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -161,10 +162,12 @@ fn refused_cases_are_kept_with_the_reason_and_sent_again() {
     let refusal = r#"{"error":{"code":"SW0600","what":"there is no customer C9","next":"-"}}"#;
     let refuses = TinyNode::start(&[
         ("GET /v1/cases/kinds", 200, kinds),
+        ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/cases", 400, refusal),
     ]);
     let takes = TinyNode::start(&[
         ("GET /v1/cases/kinds", 200, kinds),
+        ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/cases", 200, "{}"),
     ]);
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -174,7 +177,7 @@ fn refused_cases_are_kept_with_the_reason_and_sent_again() {
     assert_eq!(code(&refused), 1, "{}", stderr(&refused));
     let path = format!("{path}.rejected.csv");
     let text = std::fs::read_to_string(&path).expect("written");
-    assert!(text.contains("Kind,Customer,Device,reason"), "{text}");
+    assert!(text.contains("Kind,Customer,Device,line,reason"), "{text}");
     assert!(text.contains("there is no customer C9"), "{text}");
     let taken = takes.run(&["case", "import", &path]);
     assert_eq!(code(&taken), 0, "{}", stderr(&taken));

@@ -359,7 +359,7 @@ mod tests {
 
         let surround = b"OpusHead\x01\x06\x38\x01\x80\xbb\x00\x00\x00\x00\x01";
         let refused = begin(surround).map(|_| ());
-        let wanted = "unsupported: channels is 6 at byte 37";
+        let wanted = "unsupported Opus stream: channels is 6 at byte 37";
         assert_eq!(refused.expect_err("six").to_string(), wanted);
     }
 }

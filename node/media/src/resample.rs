@@ -140,11 +140,14 @@ impl Filter {
         let before = (self.half - 1).saturating_sub(at);
         let from = at.saturating_sub(self.half - 1);
         let rest = samples.get(from..).unwrap_or_default();
-        taps.iter()
-            .skip(before)
-            .zip(rest)
-            .map(|(tap, sample)| tap * sample)
-            .sum()
+        let taps = taps.get(before..).unwrap_or_default();
+        // An iterator is several times slower in the demo's unoptimised build.
+        let (count, mut index, mut sum) = (taps.len().min(rest.len()), 0, 0.0);
+        while index < count {
+            sum += taps[index] * rest[index];
+            index += 1;
+        }
+        sum
     }
 }
 

@@ -322,7 +322,7 @@ mod tests {
             ("", "neither a lookup nor write-back"),
             ("card = \"poeple\"", "did you mean `people`"),
             ("card = \"here\"", "the built-in CRM"),
-            ("card = \"people\"", "missing id column"),
+            ("card = \"people\"", "missing column id"),
             (
                 "card = \"people\"\nfields = {id = \"numbr\"}",
                 "did you mean `number`",

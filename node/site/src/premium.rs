@@ -154,7 +154,9 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
         }
         for wider in rules() {
             all.retain(|rule| {
-                let is_within = wider.longest == 0 || (1..=wider.longest).contains(&rule.longest);
+                let is_within = rule.prefix == wider.prefix
+                    || wider.longest == 0
+                    || (1..=wider.longest).contains(&rule.longest);
                 !(is_within && rule.prefix.starts_with(&wider.prefix))
             });
         }

@@ -471,7 +471,7 @@ mod tests {
         let fault = read(
             "site.toml",
             &text,
-            &files("Question,Answer\nOpen?,Yes, until noon\n"),
+            &files("Question,Answer\nOpen?,Yes,until noon\n"),
         )
         .expect_err("too wide");
         assert_eq!(fault.place.as_deref(), Some("faq.csv:2"));

@@ -167,7 +167,7 @@ async fn a_table_that_cannot_be_copied_harms_nothing_and_is_told() {
     assert_eq!(counts(&bench.copied(0, told).await), [1, 1, 0, 0]);
     for (days, status, file, words) in [
         (1, 500, "", "HTTP 500"),
-        (2, 200, "<html>Please log in</html>", "missing id column"),
+        (2, 200, "<html>Please log in</html>", "missing column id"),
         (3, 302, "", "redirect not followed"),
     ] {
         web.has(status, "b", file);

@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use strowger_core::operations::event_types;
 use strowger_core::ports::{Machine, Meta, Proposal, Row, Rows, RowsRead, Table};
+use strowger_core::state::decode_row;
 use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
 
 /// Committed rows.
@@ -80,6 +82,14 @@ impl RowsRead for Overlay<'_> {
 
 impl Rows for Overlay<'_> {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        if table == Table::Event
+            && let Some(event) = decode_row(&value)
+        {
+            assert!(
+                event_types::describes(&event),
+                "update EVENT_TYPES: {event:?}"
+            );
+        }
         self.writes.insert((table, key.to_vec()), Some(value));
     }
 

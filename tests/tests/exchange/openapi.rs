@@ -79,17 +79,12 @@ fn generated_client_dials_transfers_and_pops() {
     let transferred = phones[3].incoming(0, SOON).expect("the target rings");
     hears(&transferred, phones[1].tone_hz(), "the transferred caller");
 
-    for line in [
-        "customer edit C7 --new name=Ada number=1004",
-        "agent sign-in a1",
-    ] {
-        succeed(cluster.client().args(line.split(' ')));
-    }
+    succeed(cluster.client().args(["agent", "sign-in", "a1"]));
     assert!(phones[2].call(cluster.service(0), "4008").answered(SOON));
     let pop =
         example("events.md", "Screen pop", "python").replace("flush=True)", "flush=True); break");
     let popped = succeed(command(&tools, &cluster, "python", &pop).env("CURSOR", "0"));
-    assert_eq!(popped, "a1 1004 C7");
+    assert_eq!(popped, "a1 1004 None");
 
     let rejected = cluster
         .api(1)

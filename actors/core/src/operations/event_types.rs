@@ -1,6 +1,6 @@
 //! The catalogue of event types, from which the OpenAPI document and the event reference are generated.
 //!
-//! Debug builds check every event against it as the event is written.
+//! The core's tests check every event that they produce against it.
 
 use super::event::{EventRow, Value};
 
@@ -24,7 +24,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.bridged", "the parties are connected", "leg agent"),
     ("call.closed", "the call arrived outside business hours", ""),
     ("call.consulted", "the consulted party answered", "leg"),
-    ("call.customer", "the call was matched to a customer", "customer tier preferred #others"),
+    ("call.customer", "the call was matched to a customer", "customer tier preferred others"),
     ("call.dialled", "click-to-dial started a call", "from to"),
     ("call.emergency", "an emergency number was dialled", "service"),
     ("call.ended", "the call ended", "disposition cdr #talk_ms"),
@@ -50,7 +50,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.picked_up", "the call was picked up", "by"),
     ("call.pin_refused", "a wrong PIN was entered", ""),
     ("call.place_resumed", "a returning caller regained their queue position", "queue #since"),
-    ("call.preempted", "the call was dropped for an emergency call", "by"),
+    ("call.preempted", "the call was dropped for an emergency call", "by trunk address"),
     ("call.preferred", "a preferred agent was set", "agent"),
     ("call.prioritized", "the call's priority changed", "weight"),
     ("call.queued", "the call entered a queue", "queue"),
@@ -69,7 +69,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.transfer_ended", "a transfer finished with this SIP status", "by to #status"),
     ("call.transferred", "a transfer started", "by to"),
     ("callback.dialled", "a callback attempt started", "call agent #attempt"),
-    ("callback.given_up", "the callback was abandoned", ""),
+    ("callback.given_up", "the callback was abandoned", "call #attempt"),
     ("callback.missed", "the attempt failed", "call #attempt"),
     ("callback.reached", "the customer answered", "call"),
     ("callback.suspended", "the callback was suspended", ""),
@@ -164,7 +164,7 @@ pub fn fields(list: &str) -> impl Iterator<Item = (&str, bool)> {
 }
 
 /// True if the catalogue has the event's type and all its fields.
-pub(crate) fn describes(event: &EventRow) -> bool {
+pub fn describes(event: &EventRow) -> bool {
     let Ok(index) = EVENT_TYPES.binary_search_by_key(&event.kind.as_str(), |entry| entry.0) else {
         return false;
     };

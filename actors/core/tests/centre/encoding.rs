@@ -164,7 +164,10 @@ fn damaged_records_are_refused_with_a_reason() {
     }
     let why = |bytes: &[u8]| decode::<Record>(bytes).map_err(|why| why.to_string());
     let longer = [&whole[..], b"\0\0"].concat();
-    assert_eq!(why(&longer), Err("2 bytes follow the record".to_owned()));
+    assert_eq!(
+        why(&longer),
+        Err("2 trailing bytes after the record".to_owned())
+    );
     // The beginning of a list.
     assert!(decode::<Record>(&[&whole[..], b"\x91"].concat()).is_err());
     let short = b"\x81\xa4name\xa3amy";
@@ -195,7 +198,7 @@ fn deep_records_are_refused() {
     // As deep as can be read: what follows is counted there too.
     let longer = [all(90), vec![0]].concat();
     let why = decode::<SkillRule>(&longer).map_err(|why| why.to_string());
-    assert_eq!(why, Err("1 bytes follow the record".to_owned()));
+    assert_eq!(why, Err("1 trailing bytes after the record".to_owned()));
     let mut unknown = b"\x83\xa4name\xa3amy\xa3new".to_vec();
     unknown.extend([0x91; 100_000]);
     unknown.extend(b"\xc0\xa5doing\xa7Waiting");

@@ -111,7 +111,7 @@ fn unsupported_content_is_refused_with_its_line() {
         "RRULE:FREQ=WEEKLY",
         "RRULE:FREQ=YEARLY;BYWEEKNO=3",
         "EXRULE:FREQ=YEARLY",
-        "BEGIN:VTODO",
+        "BEGIN:VJOURNAL",
         "text",
     ] {
         let error =

@@ -166,7 +166,13 @@ mod tests {
             ("1000", "1001", wss, &browser, None),
             ("1001", "1000", udp, &plain, None),
             ("1001", "1000", udp, &only, None),
-            ("1001", "1000", udp, &unknown, Some((clear, "no key"))),
+            (
+                "1001",
+                "1000",
+                udp,
+                &unknown,
+                Some((clear, "no supported SRTP crypto suite")),
+            ),
             ("1001", "1000", wss, &browser, None),
             ("1002", "1000", udp, &only, Some((open, "use TLS"))),
             (

@@ -120,6 +120,8 @@ impl Fixture {
             std::fs::read_to_string(self.committed("responses.json")).expect("a fixture");
         // Since level 1, a CDR shows the dialled number without its outside-line prefix.
         let recorded = recorded.replace(r#""to": "962340001""#, r#""to": "62340001""#);
+        // `sl_words` is prose for people.
+        let recorded = recorded.replace("without those who gave up", "except those abandoned");
         let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
         let mut found = Vec::new();
         // A node that has just started may still be catching up.

@@ -224,7 +224,8 @@ fn run(line: &str) -> (i32, String, String) {
 
 /// True if the argument parser knows this command and flag. Nothing is executed.
 fn accepts(command: &str, flag: &str) -> bool {
-    let (code, _, err) = run(&format!("{command} {flag} --help"));
+    // A flag may take the first `--help` as its value.
+    let (code, _, err) = run(&format!("{command} {flag} --help --help"));
     code == 0 || err.contains("a value is required")
 }
 

@@ -38,7 +38,6 @@ use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
 use crate::operations::dead_letter::DeadLetterRow;
 use crate::operations::event::{EventRow, Value, event_position};
-use crate::operations::event_types;
 use crate::operations::progress::ProgressRow;
 use crate::operations::removed::RemovedRow;
 use crate::outbound::campaign::CampaignRow;
@@ -353,7 +352,7 @@ impl State {
     ) {
         let author = self.batch.author.as_deref().map(Value::from);
         let author = author.map(|author| ("author", author));
-        let event = EventRow {
+        self.batch.events.push(EventRow {
             at: self.meta.now,
             kind: kind.to_owned(),
             entity: entity.to_string(),
@@ -362,12 +361,7 @@ impl State {
                 .chain(author)
                 .map(|(name, value)| (name.to_owned(), value))
                 .collect(),
-        };
-        debug_assert!(
-            event_types::describes(&event),
-            "update EVENT_TYPES: {event:?}"
-        );
-        self.batch.events.push(event);
+        });
     }
 
     /// Writes rows at once, not at the end of the entry.
