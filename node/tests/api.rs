@@ -440,7 +440,7 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
             200,
         ),
         ("/v1/figures/intervals?by=month&of=agent", 200),
-        ("/v1/figures/intervals?from=yesterday", 400),
+        ("/v1/figures/intervals?from=yestreday", 400),
     ] {
         let (found, body, _) = bench.ask("GET", path, None).await;
         assert_eq!(found, status, "{path}: {body}");

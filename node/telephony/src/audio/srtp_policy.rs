@@ -183,7 +183,7 @@ mod tests {
                 Some((open, "use TLS")),
             ),
             ("1002", "1000", tls, &only, None),
-            ("1002", "1000", tls, &plain, Some((clear, "encrypted"))),
+            ("1002", "1000", tls, &plain, Some((clear, "SRTP"))),
             ("1002", "1000", wss, &browser, None),
             ("1002", "112", udp, &plain, None),
             ("1000", "112", udp, &only, None),
