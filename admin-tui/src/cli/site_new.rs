@@ -9,6 +9,7 @@ mod countries;
 mod people;
 mod presets;
 mod service;
+mod template;
 mod text;
 
 use std::fs::OpenOptions;
@@ -24,6 +25,7 @@ use self::carrier::Carrier;
 use self::countries::Country;
 use self::people::People;
 use self::service::ServiceLevel;
+use self::template::Template;
 use super::{Session, print};
 use crate::error::{self, Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -66,6 +68,9 @@ pub struct NewSite {
     /// Queue for inbound calls
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
+    /// Add the IVR, outcomes, agent script, case type and report of a line of business
+    #[arg(long, value_enum, value_name = "NAME")]
+    pub template: Option<Template>,
     /// Service level formula: the denominator for calls answered within target
     #[arg(long, value_enum, value_name = "CALLS")]
     pub service_level: Option<ServiceLevel>,
@@ -99,6 +104,7 @@ struct Plan {
     number: String,
     queue: String,
     service_level: ServiceLevel,
+    template: Option<Template>,
     /// Carriers, the first choice first.
     trunks: Vec<Carrier>,
     place: Place,
@@ -256,6 +262,7 @@ impl NewSite {
             && self.extensions.is_empty()
             && self.extensions_file.is_none()
             && self.service_level.is_none()
+            && self.template.is_none()
             && self.trunk.is_empty()
             && self.address.is_empty()
     }
@@ -414,6 +421,7 @@ impl Plan {
             number,
             queue: named("queue", wanted.queue.as_deref().unwrap_or(USUAL_QUEUE))?,
             service_level: wanted.service_level.unwrap_or_default(),
+            template: wanted.template,
             trunks: Carrier::all(&wanted.trunk)?,
             place: place(&wanted.address, known)?,
             people,

@@ -15,7 +15,11 @@ pub(super) fn of(plan: &Plan) -> String {
         tenant(plan),
         extensions(plan),
         number(plan) + &dids(plan),
-        queue(plan),
+        queue(plan)
+            + &plan
+                .template
+                .map(|template| template.text(&plan.queue))
+                .unwrap_or_default(),
         agents(plan),
         hours(),
         trunk(plan),
@@ -120,15 +124,18 @@ fn extensions(plan: &Plan) -> String {
 
 fn number(plan: &Plan) -> String {
     let Plan { number, queue, .. } = plan;
+    let (target, greeting) = match plan.template {
+        Some(_) => ("menu:welcome".to_owned(), ""),
+        None => (format!("queue:{queue}"), "# greeting = \"hello.wav\"\n"),
+    };
     format!(
         "\
 # Main DID. It must match the number the carrier sends; with `country` set, any format works.
 [[number]]
 number = \"{number}\"
-target = \"queue:{queue}\"
+target = \"{target}\"
 public = true
-# greeting = \"hello.wav\"
-# hours = \"office\"  # see below
+{greeting}# hours = \"office\"  # see below
 "
     )
 }

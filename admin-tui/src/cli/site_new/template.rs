@@ -1,0 +1,36 @@
+//! Site templates for common lines of business.
+//!
+//! Each is a TOML fragment that continues the `[[queue]]` section and defines the menu `welcome`. `$queue` stands
+//! for the queue's name.
+
+/// A line of business.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum Template {
+    /// Customer and technical support
+    Support,
+    /// Order taking and returns
+    Orders,
+    /// Appointments and reservations
+    Bookings,
+    /// Billing enquiries and disputes
+    #[value(alias = "billing-enquiries")]
+    Billing,
+    /// Debt collection, inbound and outbound
+    Collections,
+    /// Market research and satisfaction surveys
+    Surveys,
+}
+
+impl Template {
+    pub(super) fn text(self, queue: &str) -> String {
+        let own = match self {
+            Self::Support => include_str!("templates/support.toml"),
+            Self::Orders => include_str!("templates/orders.toml"),
+            Self::Bookings => include_str!("templates/bookings.toml"),
+            Self::Billing => include_str!("templates/billing.toml"),
+            Self::Collections => include_str!("templates/collections.toml"),
+            Self::Surveys => include_str!("templates/surveys.toml"),
+        };
+        format!("{own}\n{}", include_str!("templates/common.toml")).replace("$queue", queue)
+    }
+}
