@@ -8,6 +8,7 @@
 
 pub mod acd;
 pub mod call;
+pub mod clients;
 pub mod cluster;
 pub mod crm;
 pub mod desktop;

@@ -1,11 +1,13 @@
 //! Every limit of this crate, with its reason and what happens when it is reached.
 
 mod campaigns;
+mod clients;
 mod crm;
 mod erasure;
 mod pbx;
 
 pub use self::campaigns::*;
+pub use self::clients::*;
 pub use self::crm::*;
 pub use self::erasure::*;
 pub use self::pbx::*;

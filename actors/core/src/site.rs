@@ -39,7 +39,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::callback::{Callback, RungFirst};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
-pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit};
+pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit, Quotas};
 pub use self::conference::{RoomSpec, own_room};
 pub use self::crm_connector::{CallsTo, CrmSpec};
 pub use self::crm_sync::{CopyFrom, CopySpec};

@@ -211,6 +211,7 @@ async fn desktop_presence_follows_the_reports() {
         queues: [].into(),
         hash: [1; 32],
         client: None,
+        is_client_admin: false,
     };
     bench.node.change(|world| {
         world.propose(Command::TokenCreate {

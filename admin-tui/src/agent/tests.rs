@@ -571,6 +571,7 @@ fn answers_to_a_question_stay_until_they_are_closed() {
         "{effects:?}"
     );
     let found = Faq {
+        client: None,
         question: "保修期多长？".to_owned(),
         answer: "两年。".to_owned(),
         keywords: Vec::new(),

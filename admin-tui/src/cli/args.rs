@@ -214,6 +214,9 @@ pub enum Verb {
         /// The subcommand.
         #[command(subcommand)]
         verb: OptOutVerb,
+        /// Use this client's list instead of the global one
+        #[arg(long, global = true, value_name = "NAME")]
+        client: Option<String>,
     },
     /// CRM records: products, purchases, leads and custom record types
     Record {
@@ -232,6 +235,9 @@ pub enum Verb {
         /// The subcommand.
         #[command(subcommand)]
         verb: FaqVerb,
+        /// Only this client's entries
+        #[arg(long, global = true, value_name = "NAME")]
+        client: Option<String>,
     },
     /// Active alarms
     Alarm {
@@ -806,7 +812,7 @@ pub enum TokenVerb {
         /// Scope a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
-        /// Scope a supervisor or reader to this client
+        /// Scope the token to this client; with the role admin, it administers only that client
         #[arg(long, value_name = "NAME", conflicts_with = "queues")]
         client: Option<String>,
         /// Lifetime in days; by default the token is valid until revoked

@@ -26,8 +26,13 @@ const PHONE_HINTS: [&str; 8] = [
     "phone", "tel", "mobil", "cell", "fax", "contact", "daytime", "ruf",
 ];
 
-/// Imports the file, with `why` as the reason of every entry.
-pub fn run(session: &Session, args: &TableArgs, why: Option<&str>) -> Result<Exit, Failure> {
+/// Imports the file into the list at `path`, with `why` as the reason of every entry.
+pub fn run(
+    session: &Session,
+    args: &TableArgs,
+    path: &str,
+    why: Option<&str>,
+) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
     let number = Field {
         synonyms: vec!["fax".to_owned()],
@@ -60,7 +65,7 @@ pub fn run(session: &Session, args: &TableArgs, why: Option<&str>) -> Result<Exi
                 }));
             }
             for part in found.chunks(limits::IMPORT_ROWS) {
-                stored += store(session, part, why, args.dry_run, &mut failed)?;
+                stored += store(session, part, path, why, args.dry_run, &mut failed)?;
             }
             rejects.add_listed(batch, &failed);
             Ok(())
@@ -89,6 +94,7 @@ pub fn run(session: &Session, args: &TableArgs, why: Option<&str>) -> Result<Exi
 fn store(
     session: &Session,
     found: &[(u64, String)],
+    path: &str,
     why: Option<&str>,
     is_dry_run: bool,
     failed: &mut Vec<CustomerReject>,
@@ -120,7 +126,7 @@ fn store(
     if !is_dry_run && count > 0 {
         table::send::<Value>(
             session,
-            "/v1/optouts",
+            path,
             &OptOutWish {
                 numbers,
                 why: why.map(str::to_owned),

@@ -38,28 +38,29 @@ pub enum FaqVerb {
 }
 
 /// Runs a verb of usual questions.
-pub fn run(session: &Session, verb: FaqVerb) -> Result<Exit, Failure> {
+pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<Exit, Failure> {
     match verb {
         FaqVerb::List { words } => {
             let found = match words.is_empty() {
-                true => all(session)?,
+                true => all(session, client.as_ref())?,
                 false => {
-                    let query = [("q", Some(words.join(" ")))];
+                    let query = [("q", Some(words.join(" "))), ("client", client)];
                     session.client.get(&with_query("/v1/faq", &query))?
                 }
             };
             let rows: Vec<Value> = found.iter().map(|one| json!(one)).collect();
             session.print(&render::list(session.output, &shape::FAQ, &rows))
         }
-        FaqVerb::Export { file } => export(session, file),
+        FaqVerb::Export { file } => export(session, file, client.as_ref()),
     }
 }
 
 /// All questions of the site, in its order.
-fn all(session: &Session) -> Result<Vec<Faq>, Failure> {
+fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> {
     let mut all: Vec<Faq> = Vec::new();
     loop {
         let query = [
+            ("client", client.cloned()),
             ("skip", Some(all.len().to_string())),
             ("limit", Some(limits::RECORDS_PAGE.to_string())),
         ];
@@ -83,8 +84,14 @@ fn row(one: &Faq) -> Value {
     })
 }
 
-fn export(session: &Session, file: PathBuf) -> Result<Exit, Failure> {
+fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<Exit, Failure> {
     check(&file)?;
+    let mut all = all(session, client)?;
+    // A file has one owner: loading a mixed one would share every client's entries.
+    if all.windows(2).any(|pair| pair[0].client != pair[1].client) {
+        all.retain(|entry| entry.client.is_none());
+        eprintln!("exporting only the shared entries; use --client for a client's");
+    }
     let zone = session.zone();
     let columns = COLUMNS.map(|(name, width, kind)| Column {
         heading: name.to_owned(),
@@ -97,7 +104,6 @@ fn export(session: &Session, file: PathBuf) -> Result<Exit, Failure> {
         columns: columns.into(),
     };
     let mut sheet = Sheet::of(&file, None, &zone, layout)?;
-    let all = all(session)?;
     for one in &all {
         sheet.add(&row(one))?;
     }

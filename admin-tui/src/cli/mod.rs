@@ -172,11 +172,11 @@ fn carry_out(
         Verb::Segment { verb } => segments::run(&session()?, verb),
         Verb::Campaign { verb } => campaign::run(&session()?, verb),
         Verb::Task { verb } => task::run(&session()?, verb),
-        Verb::Optout { verb } => task::opt_out(&session()?, verb),
+        Verb::Optout { verb, client } => task::opt_out(&session()?, verb, client),
         Verb::Statement { verb } => statement::run(&session()?, &verb),
         Verb::Record { verb } => record::run(&session()?, verb),
         Verb::Case { verb } => case::run(&session()?, verb),
-        Verb::Faq { verb } => faq::run(&session()?, verb),
+        Verb::Faq { verb, client } => faq::run(&session()?, verb, client),
         Verb::Why { call } => why::run(&session()?, &call),
         Verb::Extension { verb } => extension::run(&session()?, verb),
         Verb::Phone { verb } => phone::run(&session()?, verb),
@@ -243,6 +243,7 @@ fn patience(verb: &Verb) -> Duration {
         }
         | Verb::Optout {
             verb: OptOutVerb::Import { .. },
+            ..
         } => limits::APPLY_TIMEOUT,
         Verb::Recording {
             verb: RecordingVerb::Export { .. },

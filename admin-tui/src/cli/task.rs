@@ -206,7 +206,13 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
 }
 
 /// Runs a verb of opt-outs.
-pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
+pub fn opt_out(
+    session: &Session,
+    verb: OptOutVerb,
+    client: Option<String>,
+) -> Result<Exit, Failure> {
+    let selection = [("client", client.clone())];
+    let path = with_query("/v1/optouts", &selection);
     match verb {
         OptOutVerb::List {
             number,
@@ -215,7 +221,7 @@ pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
         } => {
             let list = Paged {
                 path: "/v1/optouts",
-                query: &[("number", number)],
+                query: &[("number", number), ("client", client)],
                 cursor: "number",
                 after,
                 limit,
@@ -223,17 +229,17 @@ pub fn opt_out(session: &Session, verb: OptOutVerb) -> Result<Exit, Failure> {
             paged(session, list, &shape::OPT_OUT)
         }
         OptOutVerb::Add { numbers, why } => {
-            session
-                .client
-                .post("/v1/optouts", &OptOutWish { numbers, why })?;
+            session.client.post(&path, &OptOutWish { numbers, why })?;
             session.print("done\n")
         }
         OptOutVerb::Remove { number } => {
-            let path = format!("/v1/optouts/{}", segment(&number));
+            let path = with_query(&format!("/v1/optouts/{}", segment(&number)), &selection);
             session.client.send(Verb::Delete, &path, None::<&()>)?;
             session.print("done\n")
         }
-        OptOutVerb::Import { table, why } => dnc_import::run(session, &table, why.as_deref()),
+        OptOutVerb::Import { table, why } => {
+            dnc_import::run(session, &table, &path, why.as_deref())
+        }
     }
 }
 

@@ -29,7 +29,7 @@ pub enum UserVerb {
         /// Limit a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
-        /// Limit a supervisor or reader to this client
+        /// Limit the user to this client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
     },

@@ -388,7 +388,7 @@ shapes! {
     OPT_OUT: ["NUMBER" "number", "SINCE" "at", "BY" "by", "REASON" "why", "CALL" "call"],
         csv ["number" "at" "by" "why" "call"];
     /// A usual question with its answer.
-    FAQ: ["VIEWS" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords"],
+    FAQ: ["VIEWS" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords", "CLIENT" "client"],
         csv ["question" "answer" "keywords" "opened"];
     /// Two customers who become one.
     MERGE: ["CUSTOMER" "customer", "INTO" "into", "DONE" "done", "NUMBERS" "numbers",

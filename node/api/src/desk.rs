@@ -463,6 +463,8 @@ pub struct DeskHelp {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Faq {
+    /// The client that it belongs to; `null` if it is shared.
+    pub client: Option<String>,
     /// The question.
     pub question: String,
     /// The answer.

@@ -261,6 +261,8 @@ pub struct TasksTaken {
 /// An entry in the do-not-call (DNC) list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct OptOut {
+    /// The client whose list it is on; `null` for the global list.
+    pub client: Option<String>,
     /// The number.
     pub number: String,
     /// Start time.

@@ -19,7 +19,7 @@ use strowger_core::crm::record::records_of;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Case, HistoryOf, Interaction, Person, Record, keys};
 use strowger_core::ids::{CallId, CustomerId, RecordingId, TenantId};
-use strowger_core::outbound::task::read_opt_out;
+use strowger_core::outbound::task::dnc_entries;
 use strowger_core::pbx::blocklist::BlockRow;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
@@ -424,7 +424,7 @@ impl<'a> Dossier<'a> {
             "opt_outs" => {
                 let person = &self.subject.person;
                 let numbers = person.numbers.iter().chain(&person.shared);
-                let own = numbers.filter_map(|number| read_opt_out(rows, tenant, *number));
+                let own = numbers.flat_map(|number| dnc_entries(rows, tenant, *number));
                 return own
                     .map(|row| value(&view::tasks::opt_out(&row)))
                     .try_for_each(give);

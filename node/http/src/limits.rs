@@ -91,6 +91,10 @@ pub const EVENT_READERS_PER_TOKEN: usize = 64;
 /// Places among them that only administrators get.
 pub const EVENT_READERS_KEPT: usize = 16;
 
+/// Tokens and non-agent users up to which a client administrator may add more, so that one client cannot exhaust
+/// the cluster's.
+pub const CLIENT_CREDENTIALS_MAX: usize = 50;
+
 /// How often a node looks whether its file with the admin token is right, beside every renewal.
 pub const TOKEN_FILE_LOOK: Duration = Duration::from_secs(10);
 

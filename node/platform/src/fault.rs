@@ -251,6 +251,12 @@ pub mod code {
     pub const ARCHIVE: &str = "SW0648";
     /// A webhook or CRM has rejected messages.
     pub const DEAD_LETTERS: &str = "SW0666";
+    /// A client has exceeded its API quota.
+    pub const API_QUOTA: &str = "SW0870";
+    /// A client is at or near its storage quota.
+    pub const STORAGE_QUOTA: &str = "SW0871";
+    /// All inbound channels of a client are in use.
+    pub const CHANNEL_QUOTA: &str = "SW0872";
     /// Outage mode is on.
     pub const OUTAGE_MODE: &str = "SW0730";
     /// Another machine uses a service address that a node holds.

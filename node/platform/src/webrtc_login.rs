@@ -116,6 +116,7 @@ mod tests {
             queues: Default::default(),
             hash: [0; 32],
             client: None,
+            is_client_admin: false,
         };
         let mut site = Site {
             tenant: "t".into(),

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use strowger_api::Figures;
-use strowger_core::ids::AgentId;
+use strowger_core::ids::{AgentId, ClientName};
+use strowger_core::site::{AgentSpec, Site};
 use strowger_core::statistics::tally::permille;
 use strowger_service::NodeContext;
 use strowger_statistics::{Of, Wanted};
@@ -30,6 +31,15 @@ pub(crate) fn each_interval(
     Ok(())
 }
 
+/// False if a client's report must omit the agent, whose time includes work for others.
+pub(crate) fn counts_for(site: &Site, client: Option<&ClientName>, agent: &AgentSpec) -> bool {
+    client.is_none()
+        || agent
+            .queues
+            .iter()
+            .all(|queue| site.client_of_queue(queue) == client)
+}
+
 /// Adds an agent's time to `sum`.
 pub(crate) fn add(sum: &mut Figures, agent: &Figures) {
     sum.staffed_ms += agent.staffed_ms;
@@ -42,6 +52,7 @@ pub(crate) fn add(sum: &mut Figures, agent: &Figures) {
 pub(crate) fn fill_queues(
     context: &NodeContext,
     wanted: &Wanted,
+    client: Option<&ClientName>,
     list: &mut [Figures],
 ) -> Result<(), String> {
     let site = context
@@ -67,6 +78,7 @@ pub(crate) fn fill_queues(
         |_| true,
         |agent| {
             let spec = site.agents.get(&AgentId::from(agent.name.as_str()));
+            let spec = spec.filter(|spec| counts_for(&site, client, spec));
             for queue in spec.into_iter().flat_map(|spec| &spec.queues) {
                 if let Some(sum) = queues.get_mut(&(queue.to_string(), agent.from_at.clone())) {
                     add(sum, &agent);

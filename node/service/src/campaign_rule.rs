@@ -8,7 +8,7 @@ use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CampaignName, ClientName, CustomerId};
 use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::outbound::rules::call_list::is_listed_since;
-use strowger_core::outbound::task::{keys as task_keys, read_opt_out, tasks_at};
+use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_at};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::decode_row;
@@ -165,7 +165,7 @@ impl<'s> Look<'s> {
         let Some(number) = profile.numbers.first() else {
             return Some("no phone number");
         };
-        if read_opt_out(rows, tenant, *number).is_some() {
+        if is_do_not_call(rows, self.site, self.name, *number) {
             return Some("on the do-not-call list");
         }
         let listed = task_keys::listed(tenant, &profile.id, self.name);

@@ -119,6 +119,7 @@ mod tests {
 
     fn add(rows: &mut MemRows, site: &Site, number: E164) {
         let entry = OptOut {
+            client: None,
             tenant: site.tenant.clone(),
             number,
             at: TimeMs(1),

@@ -2,7 +2,7 @@
 
 use strowger_core::crm::Profile;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::TenantId;
+use strowger_core::ids::{ClientName, TenantId};
 use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
 use strowger_core::outbound::task::keys;
@@ -32,8 +32,21 @@ pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Ve
         .collect()
 }
 
-/// The commands that add these numbers.
+/// The command that adds entries to a client's list, or to the global one.
+pub fn addition(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskChange {
+    match client {
+        Some(client) => TaskChange::ClientOptOut { client, entries },
+        None => TaskChange::OptOut(entries),
+    }
+}
+
+/// The commands that add these numbers to the global list.
 pub fn changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
+    list_changes(None, numbers, why)
+}
+
+/// The commands that add these numbers to a client's list, or to the global one.
+pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], why: &str) -> Vec<CrmChange> {
     let entry = |number: &E164| NewOptOut {
         number: *number,
         why: why.to_owned(),
@@ -41,6 +54,6 @@ pub fn changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
     };
     let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
     parts
-        .map(|part| CrmChange::Task(TaskChange::OptOut(part.iter().map(entry).collect())))
+        .map(|part| CrmChange::Task(addition(client.cloned(), part.iter().map(entry).collect())))
         .collect()
 }

@@ -106,7 +106,7 @@ impl Refused {
 
     fn status(&self) -> StatusCode {
         match &*self.0.code {
-            code::LOGIN_THROTTLED => StatusCode::TOO_MANY_REQUESTS,
+            code::LOGIN_THROTTLED | code::API_QUOTA => StatusCode::TOO_MANY_REQUESTS,
             code::SSO_FAILED => StatusCode::BAD_GATEWAY,
             code::UNAUTHORIZED | code::LOGIN_FAILED | code::TOTP_REQUIRED => {
                 StatusCode::UNAUTHORIZED
@@ -135,10 +135,10 @@ impl IntoResponse for Refused {
         let status = self.status();
         let mut response = (status, Json(self.0.body())).into_response();
         let headers = response.headers_mut();
-        if status == StatusCode::SERVICE_UNAVAILABLE {
+        if status == StatusCode::SERVICE_UNAVAILABLE || self.0.code == code::API_QUOTA {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
-        if status == StatusCode::TOO_MANY_REQUESTS {
+        if self.0.code == code::LOGIN_THROTTLED {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("120"));
         }
         if status == StatusCode::UNAUTHORIZED {

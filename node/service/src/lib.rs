@@ -7,6 +7,7 @@ pub mod billing;
 pub mod boards;
 pub mod campaign_rule;
 pub mod cdr_search;
+pub mod clients;
 pub mod commit;
 pub mod customer_names;
 pub mod customers;

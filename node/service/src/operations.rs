@@ -3,7 +3,7 @@
 //!
 //! An operation that is missing here can be used by administrators only.
 
-use Grant::{All, Client, House, No, Own, Queues, Yes};
+use Grant::{All, Client, ClientAdmin, House, No, OrClient, Own, Queues, Yes};
 use strowger_core::security::access::Role;
 
 use crate::access_scope::AccessScope;
@@ -23,6 +23,10 @@ pub enum Grant {
     House,
     /// Only with a token that is limited to a client company, for what belongs to it.
     Client,
+    /// Unscoped tokens for everything, and client-scoped ones for their client.
+    OrClient,
+    /// Only a client's administrator, for that client.
+    ClientAdmin,
     /// For the agent's own state, calls and customer.
     Own,
 }
@@ -37,6 +41,8 @@ impl Grant {
             Self::Queues => "queues",
             Self::House => "internal",
             Self::Client => "client",
+            Self::OrClient => "all or client",
+            Self::ClientAdmin => "client admin",
             Self::Own => "own",
         }
     }
@@ -76,6 +82,8 @@ impl Operation {
             Grant::All => scope.is_everything(),
             Grant::House => !scope.is_clients(),
             Grant::Client => scope.is_clients(),
+            Grant::OrClient => scope.is_everything() || scope.is_clients(),
+            Grant::ClientAdmin => scope.is_client_admin(),
             Grant::Yes | Grant::Queues | Grant::Own => true,
         }
     }
@@ -144,7 +152,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("agent history", "GET", "/v1/desk/history", [No, No, Own]),
     op("customer search", "GET", "/v1/desk/customers", [No, No, Own]),
     op("agent phone", "POST", "/v1/desk/phone", [No, No, Own]),
-    op("faq list", "GET", "/v1/faq", [House, House, Yes]),
+    op("faq list", "GET", "/v1/faq", [Queues, Queues, Yes]),
     act("faq opened", "faq_opened", [House, No, Yes]),
     op("call list", "GET", "/v1/calls", [Queues, Queues, Own]),
     op("call show", "GET", "/v1/calls/{id}", [Queues, Queues, Own]),
@@ -227,7 +235,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("customer remove", "DELETE", "/v1/customers/{id}", [All, No, No]),
     op("customer merge", "POST", "/v1/customers/{id}/merge", [All, No, No]),
     op("customer import", "POST", "/v1/customers/import", [All, No, No]),
-    op("import check", "POST", "/v1/imports/check", [All, No, No]),
+    op("import check", "POST", "/v1/imports/check", [OrClient, No, No]),
     op("imports of customers", "GET", "/v1/imports", [All, No, No]),
     op("imports of customers", "GET", "/v1/imports/{id}", [All, No, No]),
     op("imports of customers", "GET", "/v1/imports/{id}/rejects", [All, No, No]),
@@ -269,9 +277,9 @@ pub static OPERATIONS: &[Operation] = &[
     act("task next", "task_next", [Queues, No, Own]),
     act("task again", "task_again", [Queues, No, Own]),
     act("call opt-out", "opt_out", [Queues, No, Own]),
-    op("optout list", "GET", "/v1/optouts", [All, No, No]),
-    op("optout add", "POST", "/v1/optouts", [All, No, No]),
-    op("optout remove", "DELETE", "/v1/optouts/{number}", [All, No, No]),
+    op("optout list", "GET", "/v1/optouts", [OrClient, No, No]),
+    op("optout add", "POST", "/v1/optouts", [OrClient, No, No]),
+    op("optout remove", "DELETE", "/v1/optouts/{number}", [OrClient, No, No]),
     op("customer data", "GET", "/v1/person/data", [All, No, No]),
     op("customer erase", "POST", "/v1/erasures", [No, No, No]),
     op("customer erasures", "GET", "/v1/erasures", [All, No, No]),
@@ -291,7 +299,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("outage list", "GET", "/v1/outages", [Queues, Queues, No]),
     op("outage start", "POST", "/v1/outages", [Queues, No, No]),
     op("outage end", "DELETE", "/v1/outages/{id}", [Queues, No, No]),
-    op("limit list", "GET", "/v1/limits", [All, All, No]),
+    op("limit list", "GET", "/v1/limits", [OrClient, OrClient, No]),
     op("limit show", "GET", "/v1/limits/{of}", [All, All, No]),
     op("alarm acknowledge", "POST", "/v1/alarms/{code}/acknowledge", [All, No, No]),
     op("certificate show", "GET", "/v1/certificate", [No, No, No]),
@@ -333,12 +341,12 @@ pub static OPERATIONS: &[Operation] = &[
     op("site apply", "POST", "/v1/site", [No, No, No]),
     op("site show", "GET", "/v1/site", [No, No, No]),
     op("site check", "POST", "/v1/site/check", [No, No, No]),
-    op("user list", "GET", "/v1/users", [House, No, No]),
-    op("user add", "POST", "/v1/users", [House, No, No]),
-    op("user reset", "POST", "/v1/users/{name}/reset", [House, No, No]),
-    op("user pin", "PUT", "/v1/users/{name}/pin", [House, No, No]),
-    op("user logout", "POST", "/v1/users/{name}/logout", [House, No, No]),
-    op("user remove", "DELETE", "/v1/users/{name}", [House, No, No]),
+    op("user list", "GET", "/v1/users", [Queues, No, No]),
+    op("user add", "POST", "/v1/users", [Queues, No, No]),
+    op("user reset", "POST", "/v1/users/{name}/reset", [Queues, No, No]),
+    op("user pin", "PUT", "/v1/users/{name}/pin", [Queues, No, No]),
+    op("user logout", "POST", "/v1/users/{name}/logout", [Queues, No, No]),
+    op("user remove", "DELETE", "/v1/users/{name}", [Queues, No, No]),
     op("session show", "GET", "/v1/session", [Yes, Yes, Yes]),
     op("session token", "POST", "/v1/session/token", [Yes, Yes, Yes]),
     op("account password", "PUT", "/v1/session/password", [Yes, Yes, Yes]),
@@ -354,9 +362,9 @@ pub static OPERATIONS: &[Operation] = &[
     op("site set", "POST", "/v1/site/edits", [Queues, No, No]),
     op("site history", "GET", "/v1/site/history", [Yes, No, No]),
     op("site rollback", "POST", "/v1/site/rollback", [Queues, No, No]),
-    op("token create", "POST", "/v1/tokens", [No, No, No]),
-    op("token list", "GET", "/v1/tokens", [No, No, No]),
-    op("token revoke", "DELETE", "/v1/tokens/{id}", [No, No, No]),
+    op("token create", "POST", "/v1/tokens", [ClientAdmin, No, No]),
+    op("token list", "GET", "/v1/tokens", [ClientAdmin, No, No]),
+    op("token revoke", "DELETE", "/v1/tokens/{id}", [ClientAdmin, No, No]),
     op("token renew-admin", "POST", "/v1/tokens/renew-admin", [No, No, No]),
     op("audit", "GET", "/v1/audit", [No, No, No]),
     op("backup", "GET", "/v1/backup", [No, No, No]),

@@ -23,6 +23,7 @@ use strowger_platform::secrets::is_secret;
 use super::operations::{self, Operation};
 use crate::NodeContext;
 use crate::access_scope::{AccessScope, Thing};
+use crate::clients::is_suspended;
 use crate::error::Refused;
 
 /// Fields of commands that name the thing concerned, in the order in which the audit trail shows
@@ -87,6 +88,16 @@ impl Bearer {
     pub fn present() -> Result<Self, Refused> {
         let present = PRESENT.try_with(|present| present.bearer.clone());
         present.map_err(|_| unauthorized("missing access token"))
+    }
+
+    /// The role as users see it.
+    pub fn role_name(&self) -> &'static str {
+        let role = if self.scope.is_client_admin() {
+            Role::Admin
+        } else {
+            self.role
+        };
+        role.as_str()
     }
 
     /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
@@ -211,7 +222,7 @@ impl NodeContext {
                 state
                     .tokens
                     .get(&id)
-                    .filter(|row| row.is_valid(now))?
+                    .filter(|row| row.is_valid(now) && !is_suspended(&state, &row.spec))?
                     .ends_at
             }
         };
@@ -230,6 +241,10 @@ impl NodeContext {
         (method, path): (&str, &str),
         named: &[(String, String)],
     ) -> Result<Deed, Refused> {
+        if path != "/v1/logout" {
+            self.count_request(bearer)?;
+            self.check_suspension(bearer)?;
+        }
         let mut operations = operations::of_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
@@ -356,7 +371,7 @@ impl NodeContext {
         let what = format!(
             "token {} with role {} {why}",
             bearer.name,
-            bearer.role.as_str()
+            bearer.role_name()
         );
         let next =
             "use a token with the required role and scope; see docs/reference/permissions.md";

@@ -1,10 +1,13 @@
 //! How many commands a token may give. Each is committed and noted in the audit trail, so that a
-//! stolen token could fill the disks of all nodes. Administrators may give any number.
+//! stolen token could fill the disks of all nodes. Administrators may give any number. Clients also have a quota
+//! for requests of any kind.
 
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_api::Action;
+use strowger_core::ids::ClientName;
 use strowger_core::limits::TOKENS;
 use strowger_core::security::access::Role;
 use strowger_platform::fault::{Fault, code};
@@ -28,6 +31,8 @@ const OTHERS: (u32, Duration) = (500, Duration::from_millis(20));
 pub struct Allowance {
     agents: Mutex<Buckets<String>>,
     others: Mutex<Buckets<String>>,
+    /// Each client's quota, with a bucket that leaks at that rate.
+    clients: Mutex<HashMap<ClientName, (u32, Buckets<()>)>>,
 }
 
 impl Default for Allowance {
@@ -35,11 +40,43 @@ impl Default for Allowance {
         Self {
             agents: Mutex::new(Buckets::new(TOKENS, AGENT.1)),
             others: Mutex::new(Buckets::new(TOKENS, OTHERS.1)),
+            clients: Mutex::default(),
         }
     }
 }
 
 impl NodeContext {
+    /// Counts a request against the API quota of the bearer's client.
+    pub(crate) fn count_request(&self, bearer: &Bearer) -> Result<(), Refused> {
+        let Some(client) = bearer.scope.client() else {
+            return Ok(());
+        };
+        let quota = self
+            .state
+            .read()
+            .sites
+            .values()
+            .find_map(|row| row.site.clients.get(client)?.quotas.api_per_minute);
+        let Some(quota) = quota else { return Ok(()) };
+        let fresh = || {
+            (
+                quota,
+                Buckets::new(1, Duration::from_secs(60) / quota.max(1)),
+            )
+        };
+        let mut clients = self.allowance.clients.lock();
+        let entry = clients.entry(client.clone()).or_insert_with(fresh);
+        if entry.0 != quota {
+            *entry = fresh();
+        }
+        if entry.1.take((), quota, Instant::now()) {
+            return Ok(());
+        }
+        let what = format!("client {client} exceeded its quota of {quota} API requests per minute");
+        let next = "retry in a second; use the event stream or a webhook instead of polling";
+        Err(Refused(Fault::new(code::API_QUOTA, what, next)))
+    }
+
     /// Counts a command of the present bearer.
     ///
     /// # Errors

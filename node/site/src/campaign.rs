@@ -150,7 +150,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          default, a connected call completes the task",
         |reading, campaign, part| {
             for (outcome, next) in part.named_texts("retry")? {
-                reading.outcome_or_group(&outcome)?;
+                reading.outcome_or_group(campaign, &outcome)?;
                 campaign.retry.insert(outcome.value, retry(&next)?);
             }
             Ok(())
@@ -358,8 +358,9 @@ impl Reading<'_> {
     }
 
     /// Refuses an outcome that the site does not have, nor any below it.
-    fn outcome_or_group(&self, name: &At<String>) -> Result<(), Fault> {
-        let outcomes = self.read.site.workplace.outcomes.iter();
+    fn outcome_or_group(&self, campaign: &CampaignSpec, name: &At<String>) -> Result<(), Fault> {
+        let site = &self.read.site;
+        let outcomes = site.outcomes_for(site.client_of_campaign(campaign));
         let known = outcomes.flat_map(|outcome| {
             let ends = outcome.match_indices('/').map(|(end, _)| end);
             let ends = ends.chain([outcome.len()]);

@@ -1,7 +1,7 @@
 //! Client companies of a site file, for which its agents answer calls.
 
 use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::site::{ClientSpec, NumberSpec, QueueSpec, Target};
+use strowger_core::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
 
@@ -63,6 +63,47 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .shown(|client| words::optional(client.pop.as_ref())),
+    ClientKey::flag(
+        "own_dnc",
+        "true",
+        "whether opt-outs during the client's calls go to its own do-not-call list instead of the global one",
+        |client| &mut client.own_dnc,
+    ),
+    ClientKey::number(
+        "records_days",
+        "90",
+        1..=limits::RECORDS_DAYS_MAX,
+        "CDR retention, at most the tenant's",
+        |client| &mut client.records_days,
+    ),
+    ClientKey::number(
+        "recordings_days",
+        "30",
+        1..=limits::RECORDS_DAYS_MAX,
+        "recording retention, at most the tenant's",
+        |client| &mut client.recordings_days,
+    ),
+    ClientKey::number(
+        "channels_in",
+        "30",
+        1..=100_000,
+        "quota of concurrent inbound calls; further callers get busy",
+        |client| &mut client.quotas.channels_in,
+    ),
+    ClientKey::number(
+        "storage_mb",
+        "50000",
+        1..=1_000_000_000,
+        "storage quota in MB; when it is used up, new calls are not recorded",
+        |client| &mut client.quotas.storage_mb,
+    ),
+    ClientKey::number(
+        "api_per_minute",
+        "600",
+        60..=1_000_000,
+        "quota of API requests per minute and node, shared by the client's tokens and users except agents",
+        |client| &mut client.quotas.api_per_minute,
+    ),
 ];
 
 pub(super) const QUEUE: QueueKey = QueueKey::apart(
@@ -83,6 +124,23 @@ impl Reading<'_> {
         let mut spec = ClientSpec::default();
         fill(tables::CLIENT, self, &mut part, &mut spec)?;
         let name = named(&mut part, "name")?;
+        let site = &self.read.site;
+        for (key, own, limit) in [
+            ("records_days", spec.records_days, site.records_days),
+            (
+                "recordings_days",
+                spec.recordings_days,
+                site.recordings.days,
+            ),
+        ] {
+            if own > Some(limit) {
+                let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
+                let next =
+                    "set the longest period in [tenant], and shorter ones for the other clients";
+                return Err(Fault::new(code::SITE_VALUE, what, next)
+                    .at(part.written(key).unwrap_or(name.place)));
+            }
+        }
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
@@ -123,10 +181,19 @@ impl Reading<'_> {
         queue: &str,
         spec: &mut QueueSpec,
     ) -> Result<(), Fault> {
-        let Some(text) = part.text("client")? else {
+        let owner = self.owning_client(part)?;
+        if spec.outcome == OutcomeRule::Forced
+            && self.read.site.outcomes_for(owner.as_ref()).next().is_none()
+        {
+            let what = format!(
+                "queue {queue} requires an outcome, but all outcomes belong to other clients"
+            );
+            let next = "add a shared [[outcome]], or one for the queue's client";
+            return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+        }
+        let Some(name) = owner else {
             return Ok(());
         };
-        let name = self.client_named(&text)?;
         if let Some(client) = self.read.site.clients.get_mut(&name) {
             client.queues.insert(QueueName::from(queue));
             spec.record = spec.record.or(client.record);

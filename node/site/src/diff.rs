@@ -127,6 +127,15 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         let mut fields = fields(tables::CLIENT, spec);
         fields.push(("queues", words::list(&spec.queues)));
         fields.push(("numbers", words::list(&spec.numbers)));
+        let outcomes = spec
+            .outcomes
+            .iter()
+            .map(|name| match spec.outcome_cases.get(name) {
+                Some(kind) => format!("{name} (opens {kind})"),
+                None => name.clone(),
+            });
+        fields.push(("outcomes", words::list(outcomes)));
+        fields.push(("scripts", words::list(&spec.scripts)));
         fields
     });
     map(all, "report", &before.reports, &new.reports, |spec| {
@@ -219,6 +228,10 @@ fn of_lists(all: &mut Vec<String>, before: &Site, new: &Site) {
         let rates = site.tariff.rates.iter();
         rates.map(|one| (numbers_of(one), one.clone())).collect()
     };
+    let [old_costs, new_costs] = [before, new].map(super::carrier_cost::listed);
+    map(all, "cost", &old_costs, &new_costs, |price| {
+        vec![("amount", limit::amount(*price))]
+    });
     map(all, "rate", &rates(before), &rates(new), |rate| {
         fields(&[limit::RATE], rate)
     });

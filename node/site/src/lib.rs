@@ -6,9 +6,11 @@
 
 mod campaign;
 mod carrier;
+mod carrier_cost;
 mod cases;
 mod centre;
 mod client;
+mod client_content;
 mod codes;
 mod copy;
 mod credential;

@@ -123,7 +123,7 @@ pub const HOLIDAY_YEARS_AHEAD: i16 = 10;
 /// Bytes of an iCalendar file; a larger one is refused unparsed.
 pub const CALENDAR_BYTES_MAX: usize = 2 << 20;
 
-/// Outcomes of a site; more are refused. Nobody finds the right one among more.
+/// Shared outcomes, and those of one client; more are refused. Nobody finds the right one among more.
 pub const OUTCOMES_MAX: usize = 200;
 
 /// Levels of an outcome, with `/` between them.
@@ -168,6 +168,9 @@ pub const STATEMENT_RECORDS_DAYS: u32 = 35;
 
 /// Addresses to which a site may have its events sent; more are refused.
 pub const WEBHOOKS_MAX: usize = 32;
+
+/// Objects that a client administrator may have in a section, so that one client cannot exhaust the site's limit.
+pub const CLIENT_OBJECTS_MAX: [(&str, usize); 2] = [("webhook", 2), ("script", 50)];
 
 /// Types of events that one of them may name; more are refused.
 pub const WEBHOOK_EVENTS_MAX: usize = 64;

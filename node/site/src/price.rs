@@ -227,7 +227,7 @@ impl Reading<'_> {
 
     /// Checks the outcomes that prices name, after all were read.
     pub(super) fn priced_outcomes(&self) -> Result<(), Fault> {
-        let known = self.read.site.workplace.outcomes.iter();
+        let known = self.read.site.all_outcomes();
         let known = known.map(String::as_str);
         self.priced.iter().try_for_each(|outcome| {
             referred("outcome", &outcome.value, &outcome.place, known.clone())

@@ -257,6 +257,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
     hours::CLOSED,
     recording::NUMBER,
     client::NUMBER,
+    super::carrier_cost::NUMBER,
 ];
 
 /// A site being read.
@@ -292,6 +293,8 @@ pub(super) struct Reading<'a> {
     pub(super) pop_urls: Vec<At<String>>,
     /// Outcomes for which client companies pay.
     pub(super) priced: Vec<At<String>>,
+    /// Scripts with the client that each names.
+    pub(super) script_owners: Vec<(String, At<String>)>,
 }
 
 /// Reads a whole site, to its end even if there are mistakes. A misspelt section is reported alone,
@@ -357,6 +360,7 @@ pub(super) fn site(
         shown: Vec::new(),
         pop_urls: Vec::new(),
         priced: Vec::new(),
+        script_owners: Vec::new(),
     };
     let read = reading.whole(cluster, tenant, &place);
     reading.noted.section("tenant", None, read);
@@ -418,10 +422,12 @@ pub(super) fn site(
         reading.owners_are_there(),
         reading.campaigns_are_there(),
     ];
-    let names = names
-        .into_iter()
-        .chain(more)
-        .chain([reading.check_scripts(), reading.priced_outcomes()]);
+    let names = names.into_iter().chain(more).chain([
+        reading.check_scripts(),
+        reading
+            .priced_outcomes()
+            .and_then(|()| reading.client_content()),
+    ]);
     let unknown = names.filter_map(Result::err);
     unknown.for_each(|fault| reading.noted.add(fault));
     let provisioning = provisioning.into_iter().collect();
@@ -645,6 +651,8 @@ impl<'a> Reading<'a> {
             record: None,
         };
         fill(&[NUMBER], self, &mut part, &mut spec)?;
+        let cost = part.text("cost_per_minute")?;
+        let cost = cost.as_ref().map(limit::money).transpose()?;
         let client = part.text("client")?;
         let place = part.written("number").unwrap_or_else(|| part.place());
         for (number, target) in numbers.into_iter().zip(targets) {
@@ -653,6 +661,8 @@ impl<'a> Reading<'a> {
                 ..spec.clone()
             };
             self.client_of_number(client.as_ref(), &number, &mut own)?;
+            let inbound = &mut self.read.site.tariff.inbound;
+            inbound.extend(cost.map(|cost| (number.clone(), cost)));
             let place = place.clone();
             self.add_number(
                 &At {

@@ -154,9 +154,9 @@ impl Reading<'_> {
                 next,
             );
         }
-        if self.read.site.records_days < limits::STATEMENT_RECORDS_DAYS {
+        if self.read.site.records_days_of(spec.client.as_ref()) < limits::STATEMENT_RECORDS_DAYS {
             let next = format!(
-                "set records_days in [tenant] to {} or more",
+                "set records_days in [tenant] to {} or more, and no lower for the client",
                 limits::STATEMENT_RECORDS_DAYS
             );
             return fault("CDR retention is too short for monthly statements", &next);

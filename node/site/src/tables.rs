@@ -4,7 +4,7 @@
 use strowger_core::site::ClientSpec;
 
 use super::keys::{ExtensionKey, QueueKey, SiteKey, TrunkKey, WholeKey};
-use super::{carrier, centre, client, limit, price, read, secure, treatment, trunk};
+use super::{carrier, carrier_cost, centre, client, limit, price, read, secure, treatment, trunk};
 
 /// `[tenant]`.
 pub(super) const TENANT: &[&[WholeKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
@@ -20,5 +20,10 @@ pub(super) const CLIENT: &[&[SiteKey<ClientSpec>]] =
     &[client::CLIENT, price::CLIENT, limit::CLIENT];
 
 /// `[[trunk]]`.
-pub(super) const TRUNK: &[&[TrunkKey]] =
-    &[trunk::TRUNK, carrier::ACCOUNT, secure::TRUNK, limit::TRUNK];
+pub(super) const TRUNK: &[&[TrunkKey]] = &[
+    trunk::TRUNK,
+    carrier::ACCOUNT,
+    secure::TRUNK,
+    limit::TRUNK,
+    carrier_cost::TRUNK,
+];

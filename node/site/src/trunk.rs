@@ -184,6 +184,7 @@ impl Reading<'_> {
         self.account(&mut part, &name, &mut spec)?;
         secure::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
+        self.trunk_rental(&mut part, &name.value)?;
         let trunks = &mut self.read.site.trunks;
         let known = trunks.insert(TrunkName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("trunk", &name)))

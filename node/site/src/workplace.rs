@@ -36,6 +36,11 @@ pub(super) const OUTCOME: &[NameKey] = &[
         "case type to open, unless the call already has a case. Lets phone-only agents open a \
          case with the outcome's feature code",
     ),
+    NameKey::apart(
+        "client",
+        "\"acme\"",
+        "[client](../supervisors/clients.md) that the outcome belongs to; shared by default",
+    ),
 ];
 
 pub(super) const GUIDE: &[GuideKey] = &[
@@ -45,6 +50,11 @@ pub(super) const GUIDE: &[GuideKey] = &[
         "script name, referenced by `script` in queues",
     )
     .needed(),
+    GuideKey::apart(
+        "client",
+        "\"acme\"",
+        "the only client that may use the script; shared by default",
+    ),
     GuideKey::own(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
@@ -111,7 +121,7 @@ pub(super) const FAQ: &[NameKey] = &[NameKey::apart(
     "\"faq.csv\"",
     "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
 )
-.needed()];
+.needed(), NameKey::apart("client", "\"acme\"", "client that the entries belong to; shared by default")];
 
 pub(super) const CITY: &[NameKey] = &[
     NameKey::apart(
@@ -136,7 +146,7 @@ pub(super) const RULE: QueueKey = QueueKey::text(
             &OutcomeRule::ALL,
             OutcomeRule::as_str,
         )?;
-        let has_some = !reading.read.site.workplace.outcomes.is_empty();
+        let has_some = reading.read.site.all_outcomes().next().is_some();
         if queue.outcome == OutcomeRule::Forced && !has_some {
             let next = "add an [[outcome]] with a name";
             return Err(wrong(&text, "allowed without outcomes", next));
@@ -223,12 +233,17 @@ impl Reading<'_> {
             let known = known.map(KindName::as_str).collect::<Vec<_>>();
             referred("case", &kind.value, &kind.place, known.into_iter())?;
         }
-        let workplace = &mut self.read.site.workplace;
-        let outcomes = &mut workplace.outcomes;
-        if outcomes.contains(&name.value) {
+        let client = self.owning_client(&mut part)?;
+        let site = &mut self.read.site;
+        // Different clients may use the same name.
+        let outcomes: Vec<&String> = match &client {
+            Some(client) => site.outcomes_for(Some(client)).collect(),
+            None => site.all_outcomes().collect(),
+        };
+        if outcomes.contains(&&name.value) {
             return Err(duplicate("outcome", &name));
         }
-        let mut others = outcomes.iter().map(String::as_str);
+        let mut others = outcomes.iter();
         if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
             let next = "remove the parent outcome";
             return Err(wrong(
@@ -237,9 +252,13 @@ impl Reading<'_> {
                 next,
             ));
         }
+        let (outcomes, cases) = match client.and_then(|client| site.clients.get_mut(&client)) {
+            Some(spec) => (&mut spec.outcomes, &mut spec.outcome_cases),
+            None => (&mut site.workplace.outcomes, &mut site.workplace.cases),
+        };
         if let Some(kind) = case {
             let kind = KindName::from(kind.value);
-            workplace.cases.insert(name.value.clone(), kind);
+            cases.insert(name.value.clone(), kind);
         }
         outcomes.push(name.value);
         few(
@@ -255,6 +274,9 @@ impl Reading<'_> {
         let mut guide = GuideSpec::default();
         fill(&[GUIDE], self, &mut part, &mut guide)?;
         let name = named(&mut part, "name")?;
+        if let Some(client) = part.text("client")? {
+            self.script_owners.push((name.value.clone(), client));
+        }
         let guides = &mut self.read.site.workplace.guides;
         let known = guides.insert(name.value.clone(), guide);
         known.map_or(Ok(()), |_| Err(duplicate("script", &name)))
@@ -319,8 +341,18 @@ impl Reading<'_> {
             faq_entry,
         )?;
         self.read.ineffective.extend(warnings);
+        let client = self.owning_client(&mut part)?;
+        if let Some(spec) = client
+            .as_ref()
+            .and_then(|client| self.read.site.clients.get_mut(client))
+        {
+            spec.has_faq = true;
+        }
         let faq = &mut self.read.site.workplace.faq;
-        faq.extend(entries);
+        faq.extend(entries.into_iter().map(|entry| FaqEntry {
+            client: client.clone(),
+            ..entry
+        }));
         few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.place())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
@@ -392,6 +424,7 @@ fn faq_entry(table: &Table, row: &Row) -> Result<FaqEntry, Error> {
         .unwrap_or_default()
         .split(is_separator);
     Ok(FaqEntry {
+        client: None,
         question: question.to_owned(),
         answer: answer.to_owned(),
         keywords: keywords
@@ -441,7 +474,7 @@ mod tests {
         let read = read("site.toml", &text, &files(faq)).expect("valid");
         let (site, faq) = (&read.site, questions(&read));
         let own = &site.workplace;
-        assert_eq!(own.outcome_at(2), Some("complaint/late delivery"));
+        assert_eq!(own.outcomes, ["order", "complaint/late delivery"]);
         assert_eq!(own.guides["order"].steps[0].choices[0].go, "end");
         assert_eq!(own.cities["493361"], "Fürstenwalde");
         assert_eq!(faq[0].answer, "Two\nyears");

@@ -439,7 +439,7 @@ impl CdrRow {
         earlier.find_map(|one| one.queue.as_ref())
     }
 
-    fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
+    pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
         let talks = || self.talks().filter(|talk| talk.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);

@@ -1,7 +1,10 @@
 //! The singleton row of the state: log position, time, feature level and hash.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
+use crate::ids::ClientName;
 use crate::time::TimeMs;
 
 /// Key of the singletons.
@@ -36,6 +39,9 @@ pub struct MetaRow {
     /// Somebody has saved the key that opens the backups of this exchange.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
+    /// The clients at or near their storage quota, with the percentage used.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub storage_alerts: BTreeMap<ClientName, u64>,
     /// When the last emergency call ended that another PBX placed through a trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub relayed_emergency_at: Option<TimeMs>,
@@ -52,6 +58,7 @@ impl Default for MetaRow {
             spoken_ms: 0,
             records_deleted_to: TimeMs(0),
             key_saved: false,
+            storage_alerts: BTreeMap::new(),
             relayed_emergency_at: None,
         }
     }

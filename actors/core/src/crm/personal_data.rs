@@ -75,6 +75,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Interval
         | Table::IntervalOutcome
         | Table::Statement
+        | Table::ClientStorage
         | Table::CaseSum
         | Table::Explanation
         | Table::Faq

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::Cause;
 use crate::crm::case::CaseChange;
-use crate::ids::{CallId, CustomerId, QueueName, RecordingId};
+use crate::ids::{CallId, ClientName, CustomerId, QueueName, RecordingId};
 use crate::limits;
 use crate::outbound::task::{CallTask, NewTask};
 use crate::time::TimeMs;
@@ -97,6 +97,9 @@ pub struct LastTalk {
     /// The other end has proved the number, or was called there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_proven: bool,
+    /// The client served, if it has its own outcomes, scripts or FAQ.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
 }
 
 impl LastTalk {

@@ -11,10 +11,11 @@ use serde::{Deserialize, Serialize};
 use crate::call::Disposition;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
-use crate::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, TaskId, TenantId};
+use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, TaskId, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
+use crate::site::Site;
 use crate::time::TimeMs;
 
 /// How far a task has come.
@@ -208,6 +209,9 @@ pub struct NewTask {
 /// A number that nobody may dial for a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OptOut {
+    /// The client whose list it is on; `None` for the global list.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
     /// The tenant.
     pub tenant: TenantId,
     /// The number.
@@ -246,7 +250,44 @@ pub fn read_task(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: TaskId)
     decode_row(&rows.get(Table::Task, &keys::task(tenant, id))?)
 }
 
-/// The entry for a number that nobody may dial for campaigns; `None` if it may be dialled.
+/// True if the number is on the global DNC list, or on that of the campaign's client.
+pub fn is_do_not_call(
+    rows: &(impl RowsRead + ?Sized),
+    site: &Site,
+    campaign: &CampaignName,
+    number: E164,
+) -> bool {
+    let client = site
+        .campaign(campaign)
+        .and_then(|spec| site.client_of_campaign(spec));
+    let is_on = |list: Option<&ClientName>| {
+        rows.get(Table::OptOut, &keys::dnc_entry(&site.tenant, list, number))
+            .is_some()
+    };
+    is_on(None) || client.is_some() && is_on(client)
+}
+
+/// A number's entries in all DNC lists, including those of removed clients.
+pub fn dnc_entries(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+) -> Vec<OptOut> {
+    let mut entries = Vec::from_iter(read_opt_out(rows, tenant, number));
+    let (prefix, mut after) = (keys::client_dnc_lists(tenant), None::<Vec<u8>>);
+    while let Some((mut key, _)) = rows.scan(Table::OptOut, &prefix, after.as_deref(), 1).pop() {
+        let suffix = number.to_be_bytes();
+        key.truncate(key.len().saturating_sub(suffix.len()));
+        let row = rows.get(Table::OptOut, &[key.as_slice(), &suffix].concat());
+        entries.extend(row.and_then(|row| decode_row::<OptOut>(&row)));
+        // Skips the rest of this list.
+        key.extend(u64::MAX.to_be_bytes());
+        after = Some(key);
+    }
+    entries
+}
+
+/// A number's entry in the global DNC list.
 pub fn read_opt_out(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

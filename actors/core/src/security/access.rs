@@ -98,12 +98,30 @@ pub struct TokenSpec {
     pub queues: BTreeSet<QueueName>,
     /// BLAKE3 of its secret.
     pub hash: [u8; 32],
-    /// The client company it is limited to; `None` means no limit. For supervisors and readers.
+    /// The client that it is scoped to, or that employs its agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
+    /// A client administrator. Its `role` is supervisor, so that no check for administrators passes.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_client_admin: bool,
 }
 
 impl TokenSpec {
+    /// The role as users see it.
+    pub fn role_name(&self) -> &'static str {
+        let role = if self.is_client_admin {
+            Role::Admin
+        } else {
+            self.role
+        };
+        role.as_str()
+    }
+
+    /// True for an agent login that a client controls.
+    pub fn is_client_agent(&self) -> bool {
+        self.agent.is_some() && self.client.is_some()
+    }
+
     /// True if `site` has its agent and client.
     pub fn has_owner_in(&self, site: &Site) -> bool {
         self.agent
@@ -149,7 +167,7 @@ impl TokenSpec {
             };
             return Err(what.into());
         }
-        let is_limited = !self.queues.is_empty() || self.client.is_some();
+        let is_limited = !self.queues.is_empty() || self.client.is_some() && !with_agent;
         if is_limited && !matches!(role, Role::Supervisor | Role::Reader) {
             let what =
                 "only tokens of supervisors and readers can be limited to queues or a client";

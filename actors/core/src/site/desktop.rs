@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::SecretSpec;
-use crate::ids::{BlobId, KindName};
+use crate::ids::{BlobId, ClientName, KindName};
 
 /// The parts of a site for the screens of agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WorkplaceSpec {
-    /// The outcomes of talks, in the order written: up to three levels with `/` between them. Phones
+    /// The shared outcomes, in the order written: up to three levels with `/` between them. Phones
     /// choose one by its place, from 1.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<String>,
@@ -35,14 +35,6 @@ pub struct WorkplaceSpec {
     /// Secret digits for which agents can ask in a talk, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub secrets: BTreeMap<String, SecretSpec>,
-}
-
-impl WorkplaceSpec {
-    /// The outcome that a phone chooses by its place, from 1.
-    pub fn outcome_at(&self, place: usize) -> Option<&str> {
-        let outcome = self.outcomes.get(place.checked_sub(1)?)?;
-        Some(outcome)
-    }
 }
 
 /// Whether agents have to choose an outcome after the talks of a queue.
@@ -127,4 +119,7 @@ pub struct FaqEntry {
     pub answer: String,
     /// Other words under which people look for it.
     pub keywords: Vec<String>,
+    /// The client that it belongs to; `None` if it is shared.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
 }

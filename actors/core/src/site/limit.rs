@@ -4,10 +4,12 @@
 //! are dialled, as numbers of services are. Everything that depends on the country is worked out when the
 //! site is read, so that nodes with another table of countries decide alike.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Numbering, Site};
-use crate::ids::HoursName;
+use crate::ids::{HoursName, TrunkName};
 use crate::time::TimeMs;
 
 /// Milliseconds of a day.
@@ -152,6 +154,12 @@ pub struct Tariff {
     /// How far the tenant's clock is ahead of UTC, s, from each of these times on.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub offsets: Vec<(TimeMs, i32)>,
+    /// The price per started inbound minute, by toll-free number.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub inbound: BTreeMap<String, u64>,
+    /// The monthly rental of each trunk.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rentals: BTreeMap<TrunkName, u64>,
 }
 
 /// A day and a month of the tenant's clock, as numbers that rise.

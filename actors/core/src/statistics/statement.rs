@@ -8,13 +8,14 @@
 //! Each call is counted once, however many queues it was in, by what was agreed on when it ended. Money is
 //! whole units times a price in millionths of the tenant's currency. Nothing is rounded here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::call::cdr::CdrRow;
 use crate::call::{LegRole, LegRow};
-use crate::ids::{ClientName, NodeId, TenantId};
+use crate::desktop::notes::ChosenOutcome;
+use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
 use crate::site::{Agreed, ClientSpec, Numbering, PricedUnit, Site, Tariff};
 use crate::statistics::counted::Counted;
 use crate::statistics::tally::{Fact, Tally};
@@ -99,6 +100,10 @@ pub struct Terms {
     pub client: ClientSpec,
     /// The rest of the site, as far as prices need it.
     house: Site,
+    /// The queues of other clients.
+    foreign_queues: BTreeSet<QueueName>,
+    /// The outcomes that only other clients have.
+    foreign_outcomes: BTreeSet<String>,
 }
 
 impl Terms {
@@ -113,7 +118,32 @@ impl Terms {
             from,
             client,
             house,
+            foreign_queues: BTreeSet::new(),
+            foreign_outcomes: BTreeSet::new(),
         }
+    }
+
+    /// Excludes the outcomes of the site's other clients.
+    #[must_use]
+    pub fn excluding(mut self, others: impl IntoIterator<Item = ClientSpec>) -> Self {
+        for other in others {
+            self.foreign_queues.extend(other.queues);
+            self.foreign_outcomes.extend(other.outcomes);
+        }
+        self.foreign_outcomes
+            .retain(|name| !self.client.outcomes.contains(name));
+        self
+    }
+
+    /// The final outcomes of a call, without those chosen for another client after a transfer.
+    pub fn outcomes<'r>(&self, row: &'r CdrRow) -> Vec<&'r ChosenOutcome> {
+        let mut outcomes = row.final_outcomes();
+        outcomes.retain(|chosen| {
+            let queue = row.counted_outcome(chosen).and_then(|one| one.queue);
+            !self.foreign_outcomes.contains(&chosen.name)
+                && queue.is_none_or(|queue| !self.foreign_queues.contains(&queue))
+        });
+        outcomes
     }
 
     /// The terms that hold for a call that has ended then: the last that had come, or else the first.
@@ -124,7 +154,10 @@ impl Terms {
 
     /// True if nothing that a statement shows differs.
     pub fn is_like(&self, other: &Self) -> bool {
-        self.client == other.client && self.house == other.house
+        self.client == other.client
+            && self.house == other.house
+            && self.foreign_queues == other.foreign_queues
+            && self.foreign_outcomes == other.foreign_outcomes
     }
 
     /// The currency of the prices; empty if the site names none.
@@ -132,7 +165,12 @@ impl Terms {
         &self.house.tariff.currency
     }
 
-    /// The billable minutes of a leg, if it is an answered outbound leg on a trunk.
+    /// The monthly rental of each trunk.
+    pub fn rentals(&self) -> &BTreeMap<TrunkName, u64> {
+        &self.house.tariff.rentals
+    }
+
+    /// The billable minutes of a leg, if it is an answered trunk leg: outbound, or to a toll-free number.
     pub fn trunk_charge(&self, row: &CdrRow, leg: &LegRow) -> Option<Charge> {
         let number = match &leg.role {
             LegRole::Trunk(_, number) => number.as_str(),
@@ -140,11 +178,18 @@ impl Terms {
             LegRole::Caller if row.trunk.is_some() => row.from.as_str(),
             _ => return None,
         };
+        let answered_at = leg.answered_at?;
         // A leg without a target is inbound.
-        let answered_at = leg.answered_at.filter(|_| leg.target.is_some())?;
+        let (per, price) = match leg.target {
+            Some(_) => (PricedUnit::TrunkMinute, self.outside(number)),
+            None => (
+                PricedUnit::InboundMinute,
+                *self.house.tariff.inbound.get(&row.to)?,
+            ),
+        };
         Some(Charge {
-            per: PricedUnit::TrunkMinute,
-            price: self.outside(number),
+            per,
+            price,
             units: begun_minutes(leg.ended_at.unwrap_or(row.ended_at).since(answered_at)),
         })
     }
@@ -195,7 +240,7 @@ impl Entry {
         let mut talks = row.talks();
         let mut entry = Self {
             has_talked: row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some()),
-            has_outcome: row.summary.outcome().is_some(),
+            has_outcome: !terms.outcomes(row).is_empty(),
             is_shared: row
                 .queues()
                 .any(|queue| !terms.client.queues.contains(queue)),
@@ -433,7 +478,7 @@ impl Reckoning {
     }
 
     fn add_contact(&mut self, row: &CdrRow, terms: &Terms) {
-        let outcomes = row.final_outcomes();
+        let outcomes = terms.outcomes(row);
         for outcome in &outcomes {
             *self.outcomes.entry(outcome.name.clone()).or_default() += 1;
         }
@@ -448,7 +493,10 @@ impl Reckoning {
                 // It is charged once, at the end.
                 PricedUnit::Month => 0,
                 // These are costs, and no price of a client company.
-                PricedUnit::AgentMinute | PricedUnit::TrunkMinute => 0,
+                PricedUnit::AgentMinute
+                | PricedUnit::TrunkMinute
+                | PricedUnit::InboundMinute
+                | PricedUnit::TrunkRental(_) => 0,
             };
             // A price of the past for which nothing was done has no line.
             if units > 0 {
@@ -457,7 +505,7 @@ impl Reckoning {
         }
     }
 
-    /// The minutes of trunks that the exchange has called over.
+    /// The carrier's per-minute charges.
     fn add_outside(&mut self, row: &CdrRow, terms: &Terms) {
         // A party that has talked on in another call is paid for there.
         let legs = row.legs.iter().filter(|_| row.joined.is_none());
@@ -476,6 +524,9 @@ impl Reckoning {
         for price in &last.client.prices {
             let months = u64::from(price.per == PricedUnit::Month);
             self.charge(&price.per, price.amount, months);
+        }
+        for (trunk, share) in &last.client.trunk_rental {
+            self.charge(&PricedUnit::TrunkRental(trunk.clone()), *share, 1);
         }
         for (price, ms) in std::mem::take(&mut self.agents_ms) {
             self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));

@@ -20,6 +20,7 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
         queues: [].into(),
         hash: [7; 32],
         client: None,
+        is_client_admin: false,
     }
 }
 

@@ -95,6 +95,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Campaign => rows!(CampaignRow),
         Table::Task => rows!(Task),
         Table::OptOut => rows!(OptOut),
+        Table::ClientStorage => rows!(strowger_core::clients::storage::ClientStorageRow),
         Table::Progress => rows!(Duty, ProgressRow),
         Table::Erasure => rows!(ErasureRow),
         Table::Contact => rows!(ContactRow),

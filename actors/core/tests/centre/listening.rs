@@ -56,6 +56,7 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
         queues: [QueueName::from(queue)].into(),
         hash: [7; 32],
         client: None,
+        is_client_admin: false,
     };
     let lasts_ms = None;
     let made = world.propose(Command::TokenCreate { spec, lasts_ms });

@@ -16,6 +16,7 @@ mod carrier;
 mod case_calls;
 mod cases;
 mod claims;
+mod clients;
 mod cluster;
 mod codes;
 mod compare;

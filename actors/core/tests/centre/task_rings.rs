@@ -65,6 +65,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             queues: [].into(),
             hash: [7; 32],
             client: None,
+            is_client_admin: false,
         };
         let made = world.propose(Command::TokenCreate {
             spec,

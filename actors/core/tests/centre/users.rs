@@ -23,6 +23,7 @@ fn world() -> World {
         queues: [].into(),
         hash: [1; 32],
         client: None,
+        is_client_admin: false,
     };
     let new = Box::new(NewUser {
         access,

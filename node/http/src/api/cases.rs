@@ -668,6 +668,7 @@ mod tests {
     #[test]
     fn client_company_learns_no_names_of_customers() {
         let acme = AccessScope::Client(ClientPart {
+            is_admin: false,
             name: "acme".into(),
             queues: BTreeSet::new(),
         });

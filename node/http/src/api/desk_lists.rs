@@ -61,8 +61,9 @@ pub async fn directory(
 ) -> Result<Json<api::DeskDirectory>, Refused> {
     let (agent, text) = (agent()?, query.text()?);
     let (_, site) = desk(&context)?;
+    let client = context.client_of_bearer(&Bearer::present()?);
     let state = context.state.read();
-    Ok(Json(search(&state, &site, &agent, text)))
+    Ok(Json(search(&state, &site, (&agent, client.as_ref()), text)))
 }
 
 /// Lists the agent's calls of the last seven days, including missed direct calls.
@@ -88,8 +89,8 @@ pub async fn call_history(
 }
 
 /// Searches customers by name, number or id, for a signed-in agent. During a call the search covers the call's
-/// client, otherwise the clients of the agent's queues; customers without a client are always included. The audit
-/// log records the customers returned.
+/// client, otherwise the clients of the agent's queues; customers without a client are included, unless the login
+/// belongs to a client. The audit log records the customers returned.
 #[utoipa::path(get, path = "/v1/desk/customers", params(SearchQuery),
     responses((status = 200, body = api::DeskMatches), (status = 400, body = api::ErrorBody),
         (status = 403, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
@@ -155,11 +156,14 @@ struct SearchScope {
     clients: BTreeSet<ClientName>,
     /// The call that the agent has answered.
     connected: Option<CallId>,
+    /// The client that controls the login, which then finds only that client's customers.
+    employer: Option<ClientName>,
 }
 
 impl SearchScope {
     /// `None` for an agent who is signed out.
     fn of(context: &NodeContext, site: &Site, id: &AgentId) -> Option<Self> {
+        let employer = context.client_of_bearer(&Bearer::present().ok()?);
         let state = context.state.read();
         let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
         if let Some(call) = state.call_at(agent) {
@@ -167,6 +171,7 @@ impl SearchScope {
             return Some(Self {
                 clients: call.client.iter().cloned().collect(),
                 connected: answered_at.map(|_| call.id),
+                employer,
             });
         }
         let own = site.agents.get(id).filter(|_| agent.signed_in)?;
@@ -178,12 +183,14 @@ impl SearchScope {
         Some(Self {
             clients: served.map(|(name, _)| name.clone()).collect(),
             connected: None,
+            employer,
         })
     }
 
     fn contains(&self, customer: &Customer) -> bool {
         let client = customer.profile.client.as_ref();
         client.is_none_or(|client| self.clients.contains(client))
+            && (self.employer.is_none() || self.employer.as_ref() == client)
     }
 }
 

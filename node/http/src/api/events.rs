@@ -113,7 +113,12 @@ impl Place {
     fn take(context: &Arc<NodeContext>, bearer: &Bearer) -> Option<Self> {
         let mut readers = context.readers.0.lock();
         let all: usize = readers.values().sum();
-        let own = readers.get(&bearer.name).copied().unwrap_or(0);
+        // A client's tokens share one allowance, because its administrator can create more.
+        let name = bearer
+            .scope
+            .client()
+            .map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
+        let own = readers.get(&name).copied().unwrap_or(0);
         let (most, kept) = match bearer.role {
             Role::Admin => (limits::EVENT_READERS_MAX, 0),
             // One token cannot keep the others out.
@@ -124,10 +129,10 @@ impl Place {
         if all + kept >= limits::EVENT_READERS_MAX || own >= most {
             return None;
         }
-        readers.insert(bearer.name.clone(), own + 1);
+        readers.insert(name.clone(), own + 1);
         Some(Self {
             context: Arc::clone(context),
-            name: bearer.name.clone(),
+            name,
         })
     }
 }

@@ -13,9 +13,11 @@ use strowger_core::site::{FaqEntry, Site};
 use strowger_core::state::command::CrmChange;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::masking::Impersonal;
+use strowger_service::clients::visible_clients;
 use strowger_service::customers::{bad, desk, page_limit, propose, reading};
 use strowger_service::desktop::faq::Index;
 use strowger_service::error::Refused;
+use strowger_service::principal::scope;
 use strowger_service::{NodeContext, tenant};
 
 use crate::limits;
@@ -56,6 +58,8 @@ pub struct Search {
     limit: Option<usize>,
     /// Number of entries to skip. Only without `q`.
     skip: Option<usize>,
+    /// Only this client's entries. By default, the shared entries and those of the clients in scope.
+    client: Option<String>,
 }
 
 /// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
@@ -77,13 +81,21 @@ pub async fn faq(
     let question: String = question.chars().take(QUESTION_MAX).collect();
     let (limit, skip) = (search.limit.unwrap_or(ANSWERS), search.skip.unwrap_or(0));
     let index = questions(&context, &site).await?;
+    let only = context.requested_client(&site, search.client.as_deref())?;
+    let is_visible = visibility(&context, &site);
+    let is_wanted =
+        move |entry: &&FaqEntry| is_visible(entry) && (only.is_none() || entry.client == only);
     // Other requests do not wait for the search.
     let found = reading(&context, move |rows| {
         let found: Vec<&FaqEntry> = if question.trim().is_empty() {
-            let all = index.entries().iter();
+            let all = index.entries().iter().filter(is_wanted);
             all.skip(skip).take(page_limit(Some(limit))).collect()
         } else {
-            index.find(&question, limit.min(limits::FAQ_FOUND_MAX))
+            let matches = index
+                .find(&question, usize::MAX)
+                .into_iter()
+                .filter(is_wanted);
+            matches.take(limit.min(limits::FAQ_FOUND_MAX)).collect()
         };
         let found = found.into_iter();
         found
@@ -93,12 +105,32 @@ pub async fn faq(
     Ok((Extension(Impersonal), Json(found.await?)))
 }
 
+/// Selects the shared entries, and those of the clients in the bearer's scope.
+fn visibility(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
+    let clients = visible_clients(&context.state.read(), site, &scope());
+    move |entry: &FaqEntry| {
+        entry
+            .client
+            .as_ref()
+            .is_none_or(|client| clients.contains(client))
+    }
+}
+
+/// The key of an entry's view count. Clients may have the same question.
+fn counter(entry: &FaqEntry) -> String {
+    match &entry.client {
+        Some(client) => format!("{client}\0{}", entry.question),
+        None => entry.question.clone(),
+    }
+}
+
 fn shown(rows: &dyn RowsRead, tenant: &TenantId, entry: &FaqEntry) -> api::Faq {
     api::Faq {
         question: entry.question.clone(),
         answer: entry.answer.clone(),
         keywords: entry.keywords.clone(),
-        opened: faq_use(rows, tenant, &entry.question).opened,
+        opened: faq_use(rows, tenant, &counter(entry)).opened,
+        client: entry.client.as_ref().map(ToString::to_string),
     }
 }
 
@@ -111,10 +143,11 @@ pub(super) async fn opened(
     let (_, site) = desk(context)?;
     let index = questions(context, &site).await?;
     let mut known = index.entries().iter();
-    if !known.any(|entry| entry.question == question) {
+    let is_visible = visibility(context, &site);
+    let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry)) else {
         // A text of any length would otherwise go through the log, and be kept.
         return Err(bad("no such FAQ entry".to_owned()));
-    }
-    let counted = propose(context, Some(id), CrmChange::FaqOpened(question));
+    };
+    let counted = propose(context, Some(id), CrmChange::FaqOpened(counter(entry)));
     counted.await.map(drop)
 }

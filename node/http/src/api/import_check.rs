@@ -13,6 +13,7 @@ use strowger_dialplan::phone;
 use strowger_service::NodeContext;
 use strowger_service::customers::{bad, desk, reading};
 use strowger_service::error::{Body, Refused};
+use strowger_service::principal::Bearer;
 
 use super::{campaigns, cases, crm, customers, uploads};
 use crate::limits::IMPORT_UPLOAD_ROWS;
@@ -28,6 +29,14 @@ pub async fn check(
         return Err(bad(format!(
             "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
         )));
+    }
+    let bearer = Bearer::present()?;
+    let is_dnc = rows.customers.is_none()
+        && rows.records.is_none()
+        && rows.cases.is_empty()
+        && rows.tasks.is_empty();
+    if bearer.scope.is_clients() && !is_dnc {
+        return Err(context.forbid(&bearer, "may import only do-not-call numbers"));
     }
     let (_, site) = desk(&context)?;
     let mut rejects = Vec::new();

@@ -203,7 +203,8 @@ async fn attempt(
         dry_run: request.dry_run,
         base: None,
     };
-    let edits = request.edits.clone();
+    let mut edits = request.edits.clone();
+    editor.confine_uploads(&mut edits, &mut upload.attachments);
     let (mut draft, mut upload) = blocking(context, move || {
         editor.edit(&mut draft, &edits, &sites::attachments(&upload)?)?;
         // Any other upload could pose as a secret file.
@@ -393,6 +394,7 @@ async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Dra
 
 fn editor(context: &NodeContext) -> Result<Editor, Refused> {
     let bearer = Bearer::present()?;
+    let is_client_admin = bearer.scope.is_client_admin();
     let (queues, client) = match bearer.scope {
         AccessScope::Everything => (None, None),
         AccessScope::Queues(queues) => (Some(queues), None),
@@ -412,6 +414,7 @@ fn editor(context: &NodeContext) -> Result<Editor, Refused> {
         is_admin: bearer.role == Role::Admin,
         queues,
         client,
+        is_client_admin,
         registered,
         logins: context
             .state

@@ -14,7 +14,7 @@ use strowger_core::security::spending::Payer;
 use strowger_core::state::command::{Command, Refusal};
 use strowger_service::commit::{applied, commit};
 use strowger_service::error::{Body, Refused};
-use strowger_service::principal::about;
+use strowger_service::principal::{about, scope};
 use strowger_service::{NodeContext, tenant, view};
 
 use super::listen::Peer;
@@ -22,11 +22,22 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Lists outbound call limits that are configured or in use.
+/// Lists outbound call limits that are configured or in use, and client quotas. A client sees only its quotas.
 #[utoipa::path(get, path = "/v1/limits", responses((status = 200, body = [api::Limit])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Limit>> {
     let now = context.now();
-    Json(view::limits::limits(&context.state.read(), now))
+    let (scope, state) = (scope(), context.state.read());
+    let mut list = if scope.is_everything() {
+        view::limits::limits(&state, now)
+    } else {
+        Vec::new()
+    };
+    list.extend(view::quotas::usage(
+        &state,
+        &*context.cluster.rows(),
+        scope.client(),
+    ));
+    Json(list)
 }
 
 /// Returns the limits of an extension (`extension:1001` or `1001`), client (`client:acme`) or trunk

@@ -12,7 +12,9 @@ use strowger_core::crm::Direction;
 use strowger_core::crm::case::{CaseChange, CaseEdit};
 use strowger_core::crm::merge::present_id;
 use strowger_core::desktop::rules::outcomes::record_of;
-use strowger_core::ids::{AgentId, CallId, CampaignName, CustomerId, Extension, TaskId, TenantId};
+use strowger_core::ids::{
+    AgentId, CallId, CampaignName, ClientName, CustomerId, Extension, TaskId, TenantId,
+};
 use strowger_core::number::E164;
 use strowger_core::outbound::task::{
     CallTask, NewTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
@@ -23,6 +25,7 @@ use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_dialplan::{directory, numbering};
+use strowger_platform::fault::{Fault, code};
 use strowger_service::access_scope::AccessScope;
 use strowger_service::commit::{commit, stored, unexpected};
 use strowger_service::customers::number_of;
@@ -300,13 +303,37 @@ pub struct Numbers {
     limit: Option<usize>,
 }
 
+/// Selects a do-not-call (DNC) list.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct DncList {
+    /// The client whose list to use. Defaults to a client-scoped token's client, otherwise to the global list.
+    client: Option<String>,
+}
+
+impl DncList {
+    fn resolve(&self, context: &NodeContext) -> Result<Option<ClientName>, Refused> {
+        let client = context.requested_client(&desk(context)?.1, self.client.as_deref())?;
+        if client.is_some() && !context.state.read().has_level(2) {
+            let what = "client do-not-call lists need feature level 2";
+            return Err(Refused(Fault::new(
+                code::REFUSED,
+                what,
+                "finish upgrading all nodes",
+            )));
+        }
+        Ok(client)
+    }
+}
+
 /// Returns the do-not-call (DNC) list for campaigns.
-#[utoipa::path(get, path = "/v1/optouts", params(Numbers),
+#[utoipa::path(get, path = "/v1/optouts", params(Numbers, DncList),
     responses((status = 200, body = [api::OptOut]), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_outs(
     State(context): Shared,
     Query(wanted): Query<Numbers>,
+    Query(list): Query<DncList>,
 ) -> Result<Json<Vec<api::OptOut>>, Refused> {
+    let client = list.resolve(&context)?;
     let (tenant, _) = desk(&context)?;
     let number = filled(wanted.number);
     let number = number
@@ -322,10 +349,10 @@ pub async fn opt_outs(
     let limit = page_limit(wanted.limit);
     let finding = reading(&context, move |rows| {
         let prefix = match number {
-            Some(number) => keys::opt_out(&tenant, number),
-            None => keys::opt_outs(&tenant),
+            Some(number) => keys::dnc_entry(&tenant, client.as_ref(), number),
+            None => keys::dnc_list(&tenant, client.as_ref()),
         };
-        let after = after.map(|after| keys::opt_out(&tenant, after));
+        let after = after.map(|after| keys::dnc_entry(&tenant, client.as_ref(), after));
         let page = rows.scan(Table::OptOut, &prefix, after.as_deref(), limit);
         let found = page.iter().filter_map(|(_, row)| decode_row::<OptOut>(row));
         found.map(|one| view::tasks::opt_out(&one)).collect()
@@ -338,10 +365,11 @@ fn number_named(context: &NodeContext, text: &str) -> Result<E164, Refused> {
 }
 
 /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
-#[utoipa::path(post, path = "/v1/optouts", request_body = api::OptOutWish,
+#[utoipa::path(post, path = "/v1/optouts", params(DncList), request_body = api::OptOutWish,
     responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_out(
     State(context): Shared,
+    Query(list): Query<DncList>,
     Body(wish): Body<api::OptOutWish>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     if wish.numbers.len() > limits::PAGE_MAX {
@@ -356,21 +384,34 @@ pub async fn opt_out(
             .map_err(|why| Refused::bad_request(why, "correct the number; nothing was added"))
     });
     let numbers = numbers.collect::<Result<Vec<E164>, Refused>>()?;
-    for change in do_not_call::changes(&numbers, &why) {
+    let client = list.resolve(&context)?;
+    if client.is_some() {
+        context.count_change(&Bearer::present()?)?;
+    }
+    for change in do_not_call::list_changes(client.as_ref(), &numbers, &why) {
         propose(&context, None, change).await?;
     }
     Ok(Json(serde_json::json!({ "numbers": numbers.len() })))
 }
 
 /// Removes a number from the do-not-call (DNC) list.
-#[utoipa::path(delete, path = "/v1/optouts/{number}", params(("number" = String, Path)),
+#[utoipa::path(delete, path = "/v1/optouts/{number}", params(("number" = String, Path), DncList),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn opt_in(
     State(context): Shared,
     Path(number): Path<String>,
+    Query(list): Query<DncList>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let found = number_named(&context, &number)?;
-    dnc_repair::remove(&context, found).await?;
+    if let Some(client) = list.resolve(&context)? {
+        let change = TaskChange::ClientOptIn {
+            client,
+            number: found,
+        };
+        propose(&context, None, CrmChange::Task(change)).await?;
+    } else {
+        dnc_repair::remove(&context, found).await?;
+    }
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
 }
 
@@ -418,11 +459,19 @@ pub(super) async fn work_off(
             let call = call_named(call)?;
             permit_talk(context, call).await?;
             let number = party_of(context, call).await?;
-            TaskChange::OptOut(vec![NewOptOut {
-                number,
-                why: "said so in a call".to_owned(),
-                call: Some(call),
-            }])
+            let list =
+                context
+                    .state
+                    .read()
+                    .dnc_list_of_call(&*context.cluster.rows(), &tenant, call);
+            do_not_call::addition(
+                list,
+                vec![NewOptOut {
+                    number,
+                    why: "said so in a call".to_owned(),
+                    call: Some(call),
+                }],
+            )
         }
         _ => return Ok(None),
     };

@@ -13,10 +13,11 @@ use strowger_core::state::State as Centre;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
+use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{secret_hash, token_secret};
 use strowger_service::commit::{applied, commit, unexpected};
 use strowger_service::error::{Body, Refused};
-use strowger_service::principal::Bearer;
+use strowger_service::principal::{Bearer, scope};
 use strowger_service::{NodeContext, tenant};
 use tokio::time::sleep;
 
@@ -39,6 +40,15 @@ pub async fn create(
     let secret = token_secret();
     let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
     let spec = spec(wish, tenant, &secret, "see `strowger token create --help`")?;
+    super::login::users::authorise_new(&context, &Bearer::present()?, &spec)?;
+    if (spec.is_client_admin || spec.is_client_agent()) && !context.state.read().has_level(2) {
+        let what = "a client's administrators and agents need feature level 2";
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            what,
+            "finish upgrading all nodes",
+        )));
+    }
     let command = Command::TokenCreate { spec, lasts_ms };
     match commit(&context, &command, limits::COMMIT_DEADLINE).await? {
         Reply::Token { token, ends_at } => {
@@ -91,14 +101,24 @@ pub(super) fn spec(
         let what = format!("invalid role \"{}\"", wish.role);
         Refused::bad_request(what, "use admin, supervisor, agent or reader")
     })?;
+    let client = wish
+        .client
+        .map(ClientName::from)
+        .or_else(|| scope().client().cloned());
+    let is_client_admin = role == Role::Admin && client.is_some();
     let spec = TokenSpec {
         tenant,
         name: wish.name,
-        role,
+        role: if is_client_admin {
+            Role::Supervisor
+        } else {
+            role
+        },
         agent: wish.agent.map(AgentId::from),
         queues: wish.queues.into_iter().map(QueueName::from).collect(),
         hash: secret_hash(secret),
-        client: wish.client.map(ClientName::from),
+        client,
+        is_client_admin,
     };
     spec.check()
         .map_err(|what| Refused::bad_request(strowger_api::reword(&what), next))?;
@@ -113,10 +133,17 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Token>> {
         state
             .tokens
             .values()
-            .filter(|row| !row.is_session)
+            .filter(|row| !row.is_session && is_in_scope(row))
             .map(shown)
             .collect(),
     )
+}
+
+/// A client administrator sees only the client's tokens.
+fn is_in_scope(row: &TokenRow) -> bool {
+    scope()
+        .client()
+        .is_none_or(|client| row.spec.client.as_ref() == Some(client))
 }
 
 fn shown(row: &TokenRow) -> api::Token {
@@ -124,7 +151,7 @@ fn shown(row: &TokenRow) -> api::Token {
     api::Token {
         id: row.id.to_string(),
         name: spec.name.clone(),
-        role: spec.role.as_str().to_owned(),
+        role: spec.role_name().to_owned(),
         tenant: spec.tenant.to_string(),
         agent: spec.agent.as_ref().map(ToString::to_string),
         queues: spec.queues.iter().map(ToString::to_string).collect(),
@@ -149,7 +176,7 @@ pub async fn revoke(
         let mut tokens = state.tokens.values();
         tokens
             .find(named)
-            .filter(|_| !id.is_empty())
+            .filter(|row| !id.is_empty() && is_in_scope(row))
             .map(|row| row.id)
     };
     let token = token.ok_or_else(|| Refused::not_found(format!("token {id}")))?;

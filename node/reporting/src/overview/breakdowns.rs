@@ -154,7 +154,14 @@ impl Report<'_> {
             t("Outbound time", "呼出时长"),
             t("Billable minutes", "计费分钟"),
         ];
-        heads.extend(self.request.sees_costs.then_some(cost.trim_end()));
+        if self.request.sees_costs {
+            heads.extend([
+                t("Outbound cost", "呼出费用"),
+                t("Toll-free cost", "被叫付费"),
+                t("Rental", "月租"),
+                cost.trim_end(),
+            ]);
+        }
         let rows = totals.trunks.iter().map(|(name, trunk)| {
             let spec = self.site.trunks.get(name);
             let mut row = vec![
@@ -174,16 +181,17 @@ impl Report<'_> {
                 duration(trunk.outbound_ms),
                 Cell::new(trunk.billed_minutes),
             ];
-            row.extend(
-                self.request
-                    .sees_costs
-                    .then(|| Cell::new(amount(trunk.cost))),
-            );
+            if self.request.sees_costs {
+                let costs = [trunk.outbound_cost, trunk.inbound_cost, trunk.rental];
+                let total = costs.into_iter().fold(0, u64::saturating_add);
+                row.extend(costs.map(amount).map(Cell::new));
+                row.push(Cell::new(amount(total)));
+            }
             row
         });
         let note = t(
-            "Finished calls only. Outbound minutes are rounded up per call; destinations without a rate add no cost.",
-            "仅含已结束的通话。呼出不足一分钟按一分钟计；未配置费率的号码不计费用。",
+            "Finished calls only. Minutes are rounded up per call; numbers without a rate add no cost. Rental is prorated by day.",
+            "仅含已结束的通话。不足一分钟按一分钟计；未配置费率的号码不计费用；月租按天分摊。",
         );
         let mut section = self.section(Table::new(t("Trunks", "中继"), &heads, rows), note);
         if !totals.trunks.is_empty() {

@@ -6,13 +6,15 @@ use strowger_core::call::LegRole;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{QueueName, TrunkName};
 use strowger_core::ports::RowsRead;
+use strowger_core::site::PricedUnit;
 use strowger_core::statistics::statement::Terms;
 use strowger_core::statistics::tally::{Fact, Tally};
 use strowger_core::time::TimeMs;
 use strowger_service::billing::terms;
 use strowger_service::cdr_search::{Filter, Order, Search, facets};
+use strowger_statistics::{By, period_of};
 
-use super::{Report, Span};
+use super::{Report, Span, days};
 use crate::limits;
 
 /// Calls by outcome.
@@ -34,8 +36,10 @@ pub(super) struct TrunkUse {
     pub inbound_ms: u64,
     pub outbound_ms: u64,
     pub billed_minutes: u64,
-    /// In millionths of the currency.
-    pub cost: u64,
+    /// Costs are in millionths of the currency.
+    pub outbound_cost: u64,
+    pub inbound_cost: u64,
+    pub rental: u64,
     /// When each leg occupied a channel.
     pub legs: Vec<Span>,
 }
@@ -55,6 +59,7 @@ impl Report<'_> {
         };
         let mut search = Search::begin(filter, Order::OldestFirst(None), &*rows);
         let (mut totals, mut left) = (CdrTotals::default(), limits::OVERVIEW_CDRS_MAX);
+        self.add_rentals(&mut totals, &tariffs);
         loop {
             for (_, row) in search.portion(&*rows, limits::PAGE_MAX) {
                 left = left.checked_sub(1)?;
@@ -73,6 +78,25 @@ impl Report<'_> {
             if search.next().is_none() {
                 return Some(totals);
             }
+        }
+    }
+
+    /// Prorates rentals by day, up to today, in cents that add up to the rental over a month.
+    fn add_rentals(&self, totals: &mut CdrTotals, tariffs: &[Terms]) {
+        const CENT: u64 = 10_000;
+        let (mut start, to) = self.request.period;
+        while start < to.min(self.now) {
+            let (end, month) = (
+                period_of(start, By::Day, &self.zone).1,
+                period_of(start, By::Month, &self.zone),
+            );
+            let terms = tariffs.iter().rfind(|terms| terms.from < end);
+            for (name, rental) in terms.into_iter().flat_map(Terms::rentals) {
+                let accrued = |at: TimeMs| rental / CENT * days((month.0, at)) / days(month) * CENT;
+                totals.trunks.entry(name.clone()).or_default().rental +=
+                    accrued(end) - accrued(start);
+            }
+            start = end;
         }
     }
 
@@ -145,7 +169,12 @@ impl CdrTotals {
             }
             if let Some(charge) = terms.and_then(|terms| terms.trunk_charge(row, leg)) {
                 trunk.billed_minutes += charge.units;
-                trunk.cost = trunk.cost.saturating_add(charge.sum());
+                let cost = if charge.per == PricedUnit::InboundMinute {
+                    &mut trunk.inbound_cost
+                } else {
+                    &mut trunk.outbound_cost
+                };
+                *cost = cost.saturating_add(charge.sum());
             }
         }
     }

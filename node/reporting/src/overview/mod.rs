@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use strowger_api::Figures;
+use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::ivr::speech::Language;
 use strowger_core::limits::{DAY_MS, SL_PERCENT};
@@ -141,11 +142,17 @@ impl<'c> Report<'c> {
                 "通话过多，未统计外呼、服务小结和中继。请缩短统计周期。",
             )),
         }
-        if self.context.state.read().meta.records_deleted_to >= self.request.period.0 {
+        if self.records_deleted_to() >= self.request.period.0 {
             warnings.push(t(
                 "Retention has deleted CDRs from this period. Outbound, outcomes, trunks and call lists are incomplete.",
                 "本周期的部分话单已按保存期限删除，外呼、服务小结、中继和通话列表不完整。",
             ));
+        }
+        let mut agents = self.site.agents.iter();
+        if agents.any(|(id, spec)| {
+            !spec.queues.is_disjoint(&self.queues) && !self.has_agent(id.as_str())
+        }) {
+            warnings.push(t("Staffing, occupancy and the agent table cover dedicated agents only. Calls and handling time include shared agents.", "人力、占用率和坐席表仅含专属坐席；通话量和处理时长包含共享坐席。"));
         }
         let generated = written(self.now, &self.zone, "%Y-%m-%d %H:%M");
         Ok(Document {
@@ -184,7 +191,27 @@ impl<'c> Report<'c> {
 
     fn has_agent(&self, id: &str) -> bool {
         let spec = self.site.agents.get(&strowger_core::ids::AgentId::from(id));
+        let spec =
+            spec.filter(|spec| staffing::counts_for(&self.site, self.client().as_ref(), spec));
         self.is_whole_site() || spec.is_some_and(|spec| !spec.queues.is_disjoint(&self.queues))
+    }
+
+    /// The client that the report is restricted to.
+    fn client(&self) -> Option<ClientName> {
+        let selected = self.request.client.as_deref().map(ClientName::from);
+        selected.or_else(|| self.request.scope.client().cloned())
+    }
+
+    /// The end of the newest call that retention may have removed from this report.
+    fn records_deleted_to(&self) -> TimeMs {
+        let (rows, only) = (self.context.cluster.rows(), self.client());
+        let tenant_wide = self.context.state.read().meta.records_deleted_to;
+        self.site
+            .clients
+            .keys()
+            .filter(|name| only.as_ref().is_none_or(|only| only == *name))
+            .map(|name| read_storage(&*rows, &self.site.tenant, name).records_deleted_to)
+            .fold(tenant_wide, Ord::max)
     }
 
     fn wanted(&self, of: Of, by: By) -> Wanted {

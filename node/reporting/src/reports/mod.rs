@@ -91,7 +91,7 @@ impl Table {
         let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
         drop(state);
         if wanted.of == Of::Queue {
-            crate::staffing::fill_queues(context, wanted, &mut list)?;
+            crate::staffing::fill_queues(context, wanted, self.scope.client(), &mut list)?;
         }
         let columns = ("Figures", report_columns::figures(&list));
         let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;

@@ -15,6 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use strowger_api as api;
+use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::NodeId;
 use strowger_core::ivr::speech::Language;
 use strowger_core::ports::{RowsRead, Table};
@@ -133,7 +134,8 @@ fn make_now(context: &NodeContext, month: Month) -> Made {
     let sent = kept(&*rows, &month);
     // Asked last, so that no record can have been deleted while they were read.
     let state = context.state.read();
-    let deleted_to = state.meta.records_deleted_to;
+    let own = read_storage(&*rows, &month.tenant, &month.client).records_deleted_to;
+    let deleted_to = state.meta.records_deleted_to.max(own);
     let deleted_to = Some(deleted_to).filter(|deleted_to| *deleted_to >= month.from);
     Made {
         title: month.title(&state),

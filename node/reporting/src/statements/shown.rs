@@ -220,8 +220,8 @@ fn charge_of(
         price: amount(charge.price),
         sum: amount(charge.sum()),
         calls: match &charge.per {
-            PricedUnit::Month => None,
-            PricedUnit::TrunkMinute => calls(Figure::Calls, None),
+            PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
+            PricedUnit::TrunkMinute | PricedUnit::InboundMinute => calls(Figure::Calls, None),
             _ => calls(Figure::Contacts, outcome),
         },
     }

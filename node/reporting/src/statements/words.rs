@@ -176,6 +176,10 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
             "agent minutes, including wrap-up",
             "坐席工时（分钟，含话后整理）",
         ],
+        PricedUnit::InboundMinute => ["toll-free inbound minutes", "被叫付费呼入（分钟）"],
+        PricedUnit::TrunkRental(trunk) => {
+            return format!("{} {trunk}", said(["trunk rental", "中继月租"], language));
+        }
         PricedUnit::TrunkMinute => ["outbound minutes", "外线呼出（分钟）"],
     };
     said(words, language)

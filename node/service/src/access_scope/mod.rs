@@ -53,6 +53,8 @@ pub struct ClientPart {
     pub name: ClientName,
     /// Its queues.
     pub queues: BTreeSet<QueueName>,
+    /// True for the client's administrator.
+    pub is_admin: bool,
 }
 
 impl ClientPart {
@@ -104,7 +106,7 @@ impl AccessScope {
     pub fn of(state: &State, spec: &TokenSpec) -> Self {
         match (&spec.agent, &spec.client) {
             (Some(agent), _) => Self::Agent(agent.clone()),
-            (None, Some(client)) => Self::of_client(state, client),
+            (None, Some(client)) => Self::client_scope(state, client, spec.is_client_admin),
             (None, None) if spec.queues.is_empty() => Self::Everything,
             (None, None) => Self::Queues(spec.queues.clone()),
         }
@@ -112,17 +114,35 @@ impl AccessScope {
 
     /// The things of a client company, as the site says now; nothing if there is none of this name.
     pub fn of_client(state: &State, name: &ClientName) -> Self {
+        Self::client_scope(state, name, false)
+    }
+
+    fn client_scope(state: &State, name: &ClientName, is_admin: bool) -> Self {
         let mut sites = state.sites.values();
         let spec = sites.find_map(|row| row.site.clients.get(name));
         Self::Client(ClientPart {
             name: name.clone(),
             queues: spec.map(|spec| spec.queues.clone()).unwrap_or_default(),
+            is_admin,
         })
     }
 
     /// True if only one client company is seen.
     pub fn is_clients(&self) -> bool {
         matches!(self, Self::Client(_))
+    }
+
+    /// The client of a client scope.
+    pub fn client(&self) -> Option<&ClientName> {
+        match self {
+            Self::Client(part) => Some(&part.name),
+            Self::Everything | Self::Queues(_) | Self::Agent(_) => None,
+        }
+    }
+
+    /// True for a client's administrator.
+    pub fn is_client_admin(&self) -> bool {
+        matches!(self, Self::Client(part) if part.is_admin)
     }
 
     /// True if nothing is hidden.
@@ -214,6 +234,9 @@ impl AccessScope {
         match finding.code.as_str() {
             _ if self.is_everything() => true,
             code::QUEUE_STARVED => self.sees(state, Thing::Queue(about)),
+            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
+                self.sees_figures(state, Of::Client, about)
+            }
             code::VIP_WAITS => self.sees(state, Thing::Call(about)),
             code::OUTAGE_MODE => state
                 .outages
@@ -519,6 +542,10 @@ impl Watch {
                 false
             }
             "agent" => self.scope.sees(state, Thing::Agent(&event.entity)),
+            "optout" => self
+                .scope
+                .client()
+                .is_some_and(|client| field("client") == Some(client.as_str())),
             "command" => field("author") == Some(self.author.as_str()),
             "task" | "campaign" => match &self.scope {
                 AccessScope::Agent(_) => {
@@ -622,6 +649,7 @@ mod tests {
     #[test]
     fn a_call_of_two_clients_is_seen_by_neither() {
         let part = ClientPart {
+            is_admin: false,
             name: ClientName::from("acme"),
             queues: queues(&["main", "sales"]),
         };
@@ -656,6 +684,7 @@ mod tests {
     #[test]
     fn events_of_a_call_that_is_over_are_seen_by_its_record() {
         let part = ClientPart {
+            is_admin: false,
             name: ClientName::from("acme"),
             queues: queues(&["main"]),
         };

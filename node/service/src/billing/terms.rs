@@ -36,7 +36,7 @@ pub fn read(rows: &dyn RowsRead, month: &Month) -> Vec<Terms> {
         rows,
         (&month.tenant, month.version),
         (month.from, month.to),
-        |mut clients| clients.remove(&month.client),
+        |clients| clients.remove(&month.client),
     )
 }
 
@@ -53,7 +53,7 @@ fn history(
     rows: &dyn RowsRead,
     (tenant, latest): (&TenantId, u64),
     (from, to): (TimeMs, TimeMs),
-    client_of: impl Fn(BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
+    client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
 ) -> Vec<Terms> {
     let version = |number: u64| -> Option<Version> {
         decode_row(&rows.get(Table::Site, &site_key(tenant, number))?)
@@ -75,14 +75,15 @@ fn history(
             break;
         }
         let Part {
-            clients,
+            mut clients,
             numbering,
             tariff,
         } = one.site;
-        let Some(client) = client_of(clients) else {
+        let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let terms = Terms::new(one.applied_at, client, (numbering, tariff));
+        let terms = Terms::new(one.applied_at, client, (numbering, tariff))
+            .excluding(clients.into_values());
         if all.last().is_none_or(|last| !last.is_like(&terms)) {
             all.push(terms);
         }

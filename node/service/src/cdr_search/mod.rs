@@ -19,6 +19,7 @@ use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::statistics::counted::Countable;
+use strowger_core::statistics::statement::Terms;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::directory::complete;
 use strowger_dialplan::numbering;
@@ -174,9 +175,13 @@ impl Filter {
     }
 
     fn fits_outcome(&self, row: &CdrRow) -> bool {
+        let terms = self
+            .statement
+            .as_ref()
+            .and_then(|excerpt| Terms::at(&excerpt.terms, row.ended_at));
         self.outcome.is_none()
-            || row
-                .final_outcomes()
+            || terms
+                .map_or_else(|| row.final_outcomes(), |terms| terms.outcomes(row))
                 .iter()
                 .any(|one| self.matches_outcome(&one.name))
     }

@@ -4,18 +4,25 @@ use std::collections::BTreeMap;
 
 use strowger_api::{DeskDestination, DeskDirectory};
 use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::ids::{AgentId, Extension, QueueName};
+use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
 use strowger_core::pbx::rules::presence::ExtensionState;
 use strowger_core::site::{NumberSpec, Script, Site, Target};
 use strowger_core::state::State;
 use unicode_normalization::char::is_combining_mark;
 
+use crate::access_scope::{AccessScope, Thing};
 use crate::limits;
 use crate::name_search::fold;
 use crate::view::agent_name;
 
-/// The targets whose name or number contains every word of `query`, without the agent's own phone.
-pub fn search(state: &State, site: &Site, own: &AgentId, query: &str) -> DeskDirectory {
+/// The targets whose name or number contains every word of `query`, without the agent's own phone. A login that
+/// belongs to a client gets only that client's targets.
+pub fn search(
+    state: &State,
+    site: &Site,
+    (own, client): (&AgentId, Option<&ClientName>),
+    query: &str,
+) -> DeskDirectory {
     let words: Vec<String> = query.split_whitespace().map(folded).collect();
     let exact = folded(query.trim());
     let ready = ready_agents(state, site);
@@ -26,6 +33,14 @@ pub fn search(state: &State, site: &Site, own: &AgentId, query: &str) -> DeskDir
             .filter_map(|name| queue(state, site, name, &ready)),
     );
     entries.extend(services(state, site));
+    if let Some(client) = client {
+        let scope = AccessScope::of_client(state, client);
+        entries.retain(|entry| match entry.kind.as_str() {
+            "queue" => scope.sees(state, Thing::Queue(&entry.name)),
+            "agent" | "extension" => scope.sees(state, Thing::Extension(&entry.to)),
+            _ => site.client_of_number(&entry.to) == Some(client),
+        });
+    }
     entries.retain(|entry| {
         let text = folded(&format!("{} {}", entry.name, entry.to));
         words.iter().all(|word| text.contains(word.as_str()))

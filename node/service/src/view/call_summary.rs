@@ -322,6 +322,9 @@ impl Names<'_> {
             Disposition::Answered if row.talk_ms > 0 => {
                 format!("the call was answered, talk time {}", clock(row.talk_ms))
             }
+            Disposition::Rejected if row.cause == Cause::CLIENT_QUOTA => {
+                "the call exceeded the client's inbound channel quota".to_owned()
+            }
             Disposition::Rejected if row.cause == Cause::BLOCKED => {
                 "the call was rejected by the blocklist".to_owned()
             }

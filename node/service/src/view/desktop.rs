@@ -33,6 +33,7 @@ use super::recordings::reviewed;
 use super::{
     agent_name, count, current_customer, is_encrypted, leads, secure_dtmf, tasks, working,
 };
+use crate::clients::current_client;
 use crate::desktop::cities::city_of;
 use crate::desktop::colleagues;
 
@@ -143,7 +144,7 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
         None
     };
     let spec = queue.and_then(|queue| site.queues.get(queue));
-    desk.outcomes = outcomes(site, spec);
+    desk.outcomes = outcomes(site, outcome_client(state, agent).as_ref(), spec);
     desk.script = spec.and_then(|spec| script(site, spec.guide.as_ref()?));
     // The values of the call follow.
     desk.pop = spec.and_then(|spec| spec.pop.clone());
@@ -534,10 +535,27 @@ pub(super) fn summary(row: &Summary) -> api::CallSummary {
     }
 }
 
-/// The outcomes of the site as a tree, in its order.
-fn outcomes(site: &Site, queue: Option<&QueueSpec>) -> api::DeskOutcomes {
+/// Between calls, an agent can still correct the outcome of the previous one.
+fn outcome_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
+    match agent
+        .workplace
+        .last
+        .as_ref()
+        .filter(|_| state.call_at(agent).is_none())
+    {
+        Some(last) => state.last_client(&agent.tenant, last),
+        None => current_client(state, agent),
+    }
+}
+
+/// The outcomes available for a client, as a tree.
+fn outcomes(
+    site: &Site,
+    client: Option<&ClientName>,
+    queue: Option<&QueueSpec>,
+) -> api::DeskOutcomes {
     let mut tree: Vec<api::DeskOutcome> = Vec::new();
-    for (place, outcome) in site.workplace.outcomes.iter().enumerate() {
+    for (place, outcome) in site.outcomes_for(client).enumerate() {
         let mut level = &mut tree;
         let mut names = outcome.split('/').peekable();
         while let Some(name) = names.next() {
@@ -786,7 +804,16 @@ fn take_offer(desk: &mut api::Desk, site: &Site, segment: Option<&str>) {
         return;
     };
     desk.can.push("offer".to_owned());
-    let own = offer.script.as_ref().and_then(|name| script(site, name));
+    let client = desk
+        .call
+        .as_ref()
+        .and_then(|call| call.client.as_ref())
+        .map(|client| ClientName::from(client.name.as_str()));
+    let own = offer
+        .script
+        .as_ref()
+        .filter(|name| site.may_use_script(client.as_ref(), name))
+        .and_then(|name| script(site, name));
     let before = desk.script.take();
     desk.script = match &desk.tasks.task {
         Some(_) => before.or(own),

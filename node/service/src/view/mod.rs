@@ -64,6 +64,7 @@ pub mod machines;
 mod nodes;
 pub mod outages;
 mod quality;
+pub mod quotas;
 mod recordings;
 pub mod route;
 mod secure_dtmf;

@@ -167,6 +167,7 @@ fn attempt(row: &Attempt) -> api::TaskAttempt {
 /// A number that nobody may dial for campaigns.
 pub fn opt_out(row: &OptOut) -> api::OptOut {
     api::OptOut {
+        client: row.client.as_ref().map(ToString::to_string),
         number: row.number.to_string(),
         at: row.at.rfc3339(),
         by: row.by.words(),

@@ -2,7 +2,7 @@
 
 use jiff::civil::Date;
 use serde_json::Value;
-use strowger_core::ids::QueueName;
+use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
 use strowger_platform::fault::Fault;
@@ -55,6 +55,11 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
         let dates = strings(values.get("date").or(values.get("file")));
         return dates.iter().map(|date| format!("{hours}:{date}")).collect();
     }
+    if section.name == "outcome"
+        && let Some((client, name)) = string(values, "client").zip(string(values, "name"))
+    {
+        return vec![format!("{client}:{name}")];
+    }
     match section
         .identity()
         .iter()
@@ -73,6 +78,12 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
         ("holiday", Some((hours, date))) => {
             set("hours", hours);
             set("date", date);
+        }
+        ("outcome", Some((client, name)))
+            if site.clients.contains_key(&ClientName::from(client)) =>
+        {
+            set("name", name);
+            set("client", client);
         }
         ("mailbox", _) if site.queues.contains_key(&QueueName::from(name)) => set("queue", name),
         _ => set(section.identity().first().unwrap_or(&"name"), name),

@@ -2,6 +2,7 @@
 //! validation. Keys are allowlisted, so a new site key is admin-only until it is added here.
 
 mod catalogue;
+mod client_admin;
 mod scope;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,6 +65,8 @@ pub struct Editor {
     pub queues: Option<BTreeSet<QueueName>>,
     /// The client that the token is scoped to.
     pub client: Option<ClientName>,
+    /// The token is that client's administrator.
+    pub is_client_admin: bool,
     /// Extensions with a registered phone, which are not spare.
     pub registered: BTreeSet<Extension>,
     /// Agents that have a login.
@@ -86,6 +89,10 @@ impl Editor {
         }
         let scope = Scope::new(self, draft)?;
         for edit in edits {
+            if let Some(client) = self.administered(&edit.section) {
+                self.edit_owned(client, draft, edit, uploads)?;
+                continue;
+            }
             self.check_request(&scope, edit)?;
             draft.apply(edit, uploads)?;
         }
@@ -135,6 +142,7 @@ impl Editor {
         }
         let lists = |keys: &str| keys.split_whitespace().any(|one| one == key);
         self.is_admin
+            || self.is_client_admin && client_admin::may_set(section, key)
             || DELEGATED.iter().any(|(name, scoped, unscoped)| {
                 *name == section && (lists(scoped) || self.queues.is_none() && lists(unscoped))
             })
@@ -165,6 +173,10 @@ impl Editor {
     fn check_diff(&self, scope: &Scope<'_>, draft: &Draft) -> Result<(), Fault> {
         let after = snapshot(draft)?;
         for (section, old, new) in differences(&scope.objects, &after) {
+            if let Some(client) = self.administered(section) {
+                client_admin::check_section(&scope.site, client, section, (old, new))?;
+                continue;
+            }
             if !is_delegated(section) {
                 return Err(forbidden(&format!("change {section} settings")));
             }

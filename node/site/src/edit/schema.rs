@@ -79,6 +79,7 @@ impl Section {
         match self.name {
             _ if !self.is_list => &[],
             "agent" => &["id", "range"],
+            "faq" => &["client"],
             "number" => &["number", "range"],
             "extension" => &["range", "file"],
             "mailbox" => &["extension", "queue"],

@@ -6,7 +6,7 @@
 //! to a talk here as well.
 
 use crate::call::{CallRow, Caller, Cause, LegRow};
-use crate::ids::{CallId, Extension, LegId, TenantId};
+use crate::ids::{CallId, ClientName, Extension, LegId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::rules::transfer::Asks;
@@ -207,8 +207,14 @@ impl State {
             Action::Offer { call, .. } => self.has_offer(rows, *call),
             _ => Ok(()),
         };
+        let client = match &action {
+            Action::Outcome { call, agent, .. } | Action::Guide { call, agent, .. } => {
+                self.talk_client(rows, tenant, (*call, agent.as_ref()))
+            }
+            _ => None,
+        };
         let result = permitted.and(offered);
-        let result = result.and_then(|()| self.act_inner(tenant, action));
+        let result = result.and_then(|()| self.act_inner(tenant, client.as_ref(), action));
         if !id.is_empty() {
             let (word, error) = match &result {
                 Ok(()) => ("done", None),
@@ -223,7 +229,12 @@ impl State {
         }
     }
 
-    fn act_inner(&mut self, tenant: &TenantId, action: Action) -> Result<(), Refusal> {
+    fn act_inner(
+        &mut self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        action: Action,
+    ) -> Result<(), Refusal> {
         match action {
             Action::SignIn { agent, extension } => {
                 self.sign_in(&(tenant.clone(), agent), extension)
@@ -283,7 +294,7 @@ impl State {
                 agent,
                 outcome,
                 note,
-            } => self.choose_outcome(tenant, (call, agent), (outcome, note)),
+            } => self.choose_outcome(tenant, (call, agent), client, (outcome, note)),
             Action::Note { call, agent, text } => self.write_note(tenant, (call, agent), text),
             Action::Offer {
                 call,
@@ -295,7 +306,7 @@ impl State {
                 agent,
                 guide,
                 answers,
-            } => self.follow_guide(tenant, (call, agent), (guide, answers)),
+            } => self.follow_guide(tenant, (call, agent), client, (guide, answers)),
             Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
             Action::Help { agent, text } => self.call_for_help(&(tenant.clone(), agent), text),
             Action::HelpSeen { agent } => self.help_seen(&(tenant.clone(), agent)),

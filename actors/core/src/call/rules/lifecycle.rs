@@ -56,7 +56,27 @@ impl State {
         if let Some(pattern) = blocked {
             return self.reject_blocked(arrived, &pattern);
         }
+        if self.exceeds_channel_quota(&site, &arrived)
+            && !matches!(destination, Destination::Emergency { .. })
+            && self
+                .emergency_caller_at(&site, &arrived.to, self.meta.now)
+                .is_none()
+        {
+            return self.reject_over_quota(arrived);
+        }
         self.admit_call(rows, &site, arrived, destination)
+    }
+
+    /// Only a trunk call leaves a CDR: guests could fill the disk with them.
+    fn reject_over_quota(&mut self, arrived: CallArrived) -> Reply {
+        if arrived.from.is_proven() {
+            let call = self.new_call(arrived);
+            let id = call.id;
+            self.emit_arrival(&call);
+            self.calls.insert(call);
+            self.close_call(id, (Disposition::Rejected, Cause::CLIENT_QUOTA));
+        }
+        Reply::CallRefused(Cause::CLIENT_QUOTA)
     }
 
     /// An emergency caller ID needs no `[[number]]`: its callback reaches the extension that presented it.

@@ -97,8 +97,14 @@ impl State {
                 self.call_again_at(rows, &before, (at, agent));
             }
             TaskChange::Pause { campaign, on } => self.pause_campaign(tenant, campaign, on)?,
-            TaskChange::OptOut(wishes) => self.opt_out_by_command(rows, tenant, wishes)?,
-            TaskChange::OptIn { number } => self.opt_in(rows, tenant, number)?,
+            TaskChange::OptOut(wishes) => self.opt_out_by_command(rows, (tenant, None), wishes)?,
+            TaskChange::ClientOptOut { client, entries } => {
+                self.opt_out_by_command(rows, (tenant, Some(&client)), entries)?;
+            }
+            TaskChange::ClientOptIn { client, number } => {
+                self.opt_in(rows, (tenant, Some(&client)), number)?;
+            }
+            TaskChange::OptIn { number } => self.opt_in(rows, (tenant, None), number)?,
         }
         Ok(Reply::Done)
     }

@@ -16,7 +16,7 @@ use crate::crm::{Customer, HistoryOf, keys};
 use crate::ids::{CallId, CustomerId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::outbound::task::read_opt_out;
+use crate::outbound::task::dnc_entries;
 use crate::ports::{Rows, Table};
 use crate::state::State;
 use crate::state::command::{Refusal, Reply};
@@ -130,15 +130,22 @@ impl State {
     fn refuse_alike(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
         let customer = read_customer(rows, tenant, id);
         let numbers = customer.map_or_else(Vec::new, |customer| customer.profile.numbers);
-        let mut refused = numbers.iter();
-        let refused = refused.find_map(|number| read_opt_out(rows, tenant, *number));
-        let Some(refused) = refused else {
-            return;
-        };
-        for number in numbers {
-            if read_opt_out(rows, tenant, number).is_none() {
-                let why = (refused.why.clone(), refused.call);
-                self.opt_out(rows, tenant, number, why);
+        let entries = numbers
+            .iter()
+            .flat_map(|number| dnc_entries(rows, tenant, *number));
+        for entry in entries.collect::<Vec<_>>() {
+            for &number in &numbers {
+                if dnc_entries(rows, tenant, number)
+                    .iter()
+                    .all(|known| known.client != entry.client)
+                {
+                    self.add_to_dnc(
+                        rows,
+                        (tenant, entry.client.as_ref()),
+                        number,
+                        (entry.why.clone(), entry.call),
+                    );
+                }
             }
         }
     }

@@ -15,13 +15,13 @@ use crate::crm::{Interaction, OfferResult, keys};
 use crate::desktop::notes::{ChosenOutcome, GuideWay, NONE_GIVEN, OfferAnswer, TalkNote, Written};
 use crate::desktop::session::LastTalk;
 use crate::encoding::decode_row;
-use crate::ids::{AgentId, CallId, QueueName, TenantId};
+use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::rules::station::no_agent;
 use crate::ports::{Rows, Table};
 use crate::security::access::Role;
-use crate::site::OutcomeRule;
+use crate::site::{ClientSpec, OutcomeRule};
 use crate::state::command::{Action, Refusal};
 use crate::state::{Deadline, Of, State};
 
@@ -41,7 +41,12 @@ impl State {
         let outcome = call.summary.outcome_of(&key.1).map(str::to_owned);
         let site = self.site(&key.0);
         let spec = queue.and_then(|queue| site?.queues.get(queue));
-        let has_outcomes = site.is_some_and(|site| !site.workplace.outcomes.is_empty());
+        let client = self.client_in_queue(call, queue).filter(|client| {
+            site.and_then(|site| site.clients.get(client))
+                .is_some_and(ClientSpec::has_desktop_content)
+        });
+        let has_outcomes =
+            site.is_some_and(|site| site.outcomes_for(client.as_ref()).next().is_some());
         let task = call.task.as_ref().filter(|task| task.agent == key.1);
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let rule = campaign
@@ -67,6 +72,7 @@ impl State {
             has_note: call.summary.note_of(&key.1).is_some(),
             task: task.cloned(),
             is_proven: call.from.is_proven(),
+            client,
         }
     }
 
@@ -303,11 +309,15 @@ impl State {
         Err(Refusal::NotFound(format!("talk of yours in {call}")))
     }
 
-    /// Refuses an outcome that the site does not have.
-    pub(crate) fn knows_outcome(&self, tenant: &TenantId, name: &str) -> Result<(), Refusal> {
+    /// Refuses an outcome that is neither shared nor the client's.
+    pub(crate) fn knows_outcome(
+        &self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        name: &str,
+    ) -> Result<(), Refusal> {
         let site = self.site(tenant);
-        let known = site.map(|site| site.workplace.outcomes.as_slice());
-        if known.is_some_and(|known| known.iter().any(|one| one == name)) {
+        if site.is_some_and(|site| site.outcomes_for(client).any(|one| one == name)) {
             return Ok(());
         }
         Err(Refusal::NotFound(format!("outcome \"{name}\" in the site")))
@@ -318,10 +328,11 @@ impl State {
         &mut self,
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
+        client: Option<&ClientName>,
         (name, note): (String, Option<String>),
     ) -> Result<(), Refusal> {
         self.may_write(tenant, (id, agent.as_ref()))?;
-        self.knows_outcome(tenant, &name)?;
+        self.knows_outcome(tenant, client, &name)?;
         if let Some(note) = &note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
@@ -347,7 +358,7 @@ impl State {
             ("queue", queue.map(ToString::to_string).into()),
         ];
         self.event("call.outcome", id, fields);
-        self.outcome_opens(tenant, (id, agent.as_ref()), &name);
+        self.outcome_opens(tenant, (id, agent.as_ref()), client, &name);
         for key in &talked {
             self.note_outcome(key, id, &name);
         }
@@ -367,10 +378,9 @@ impl State {
 
     /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
     pub(crate) fn dial_outcome(&mut self, key: &Of<AgentId>, place: usize) -> Result<(), Refusal> {
-        let site = self.site(&key.0);
-        let outcome = site.and_then(|site| site.workplace.outcome_at(place));
-        let outcome = outcome.map(str::to_owned);
-        let outcome = outcome.ok_or_else(|| Refusal::NotFound(format!("outcome {place}")))?;
+        let (client, outcome) = self
+            .outcome_at(key, place)
+            .ok_or_else(|| Refusal::NotFound(format!("outcome {place}")))?;
         let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
         let call = match &agent.activity {
             Activity::Talking(call) => Some(*call),
@@ -379,7 +389,34 @@ impl State {
             }
         };
         let call = call.ok_or_else(|| Refusal::NotFound(String::from("talk yet")))?;
-        self.choose_outcome(&key.0, (call, Some(key.1.clone())), (outcome, None))
+        self.choose_outcome(
+            &key.0,
+            (call, Some(key.1.clone())),
+            client.as_ref(),
+            (outcome, None),
+        )
+    }
+
+    /// The outcome at a 1-based position in the list for an agent's current or last call, with that call's client.
+    pub(crate) fn outcome_at(
+        &self,
+        key: &Of<AgentId>,
+        place: usize,
+    ) -> Option<(Option<ClientName>, String)> {
+        let client = self
+            .agents
+            .get(key)
+            .and_then(|agent| match &agent.activity {
+                Activity::Talking(call) => self.served_client(self.calls.get(call)?),
+                Activity::Idle | Activity::Offered(_) | Activity::WrapUp(_) => {
+                    self.last_client(&key.0, agent.workplace.last.as_ref()?)
+                }
+            });
+        let outcome = self
+            .site(&key.0)?
+            .outcomes_for(client.as_ref())
+            .nth(place.checked_sub(1)?)?;
+        Some((client, outcome.clone()))
     }
 
     /// A note of the present writer about the talk of an agent, or about the whole call.
@@ -445,6 +482,7 @@ impl State {
         &mut self,
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
+        client: Option<&ClientName>,
         (guide, answers): (String, Vec<String>),
     ) -> Result<(), Refusal> {
         self.may_write(tenant, (id, agent.as_ref()))?;
@@ -454,7 +492,9 @@ impl State {
                 format!("{given} answers in a script, and {most} are kept: leave out the last");
             return Err(Refusal::Conflict(why));
         }
-        let spec = self.site(tenant);
+        let spec = self
+            .site(tenant)
+            .filter(|site| site.may_use_script(client, &guide));
         let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
         let spec =
             spec.ok_or_else(|| Refusal::NotFound(format!("script \"{guide}\" in the site")))?;
@@ -511,10 +551,11 @@ impl State {
         &mut self,
         tenant: &TenantId,
         (call, agent): (CallId, Option<&AgentId>),
+        client: Option<&ClientName>,
         outcome: &str,
     ) {
         let site = self.site(tenant);
-        let kind = site.and_then(|site| site.workplace.cases.get(outcome));
+        let kind = site.and_then(|site| site.outcome_case(client, outcome));
         if let Some(kind) = kind.cloned() {
             let wanted = (tenant.clone(), call, agent.cloned(), kind);
             self.batch.cases.wanted.push(wanted);

@@ -50,7 +50,8 @@ impl State {
             self.write_next_call(rows, tenant, next);
         }
         if let Some(outcome) = end.outcome {
-            self.choose_outcome(tenant, talk.clone(), (outcome, None))?;
+            let client = self.talk_client(rows, tenant, (talk.0, talk.1.as_ref()));
+            self.choose_outcome(tenant, talk.clone(), client.as_ref(), (outcome, None))?;
         }
         if let Some(result) = end.offer {
             self.answer_offer(tenant, talk.clone(), result)?;
@@ -77,7 +78,8 @@ impl State {
             None => self.knows_call(rows, tenant, end.call)?,
         }
         if let Some(outcome) = &end.outcome {
-            self.knows_outcome(tenant, outcome)?;
+            let client = self.talk_client(rows, tenant, (end.call, end.agent.as_ref()));
+            self.knows_outcome(tenant, client.as_ref(), outcome)?;
         }
         if let Some(note) = &end.note {
             check_text("the note", note, limits::NOTE_BYTES)?;

@@ -60,7 +60,7 @@ impl Old {
 
 impl State {
     /// Finds what is old, and says when to look again.
-    pub(crate) fn find_old(&mut self, rows: &dyn Rows) -> Old {
+    pub(crate) fn find_old(&mut self, rows: &dyn Rows, has_backlog: bool) -> Old {
         let now = self.meta.now;
         let events = old_events(rows, now);
         let mut next = if events.len() == limits::EVENTS_PRUNED_PER_TICK {
@@ -75,7 +75,7 @@ impl State {
         let more_versions = self.find_old_versions(rows, &mut old);
         let more_tasks = self.find_old_tasks(rows, &mut old);
         let more = more_records || more_recordings || more_contacts || more_versions || more_tasks;
-        if self.find_old_audit(rows, &mut old) || more {
+        if self.find_old_audit(rows, &mut old) || more || has_backlog {
             next = limits::RECORDS_PRUNE_AGAIN_MS;
         }
         self.at(now.plus(next), Deadline::Events);
@@ -99,18 +99,7 @@ impl State {
             if self.meta.now.since(cdr.ended_at) <= u64::from(days) * limits::DAY_MS {
                 break;
             }
-            let call = cdr.call.0.to_be_bytes();
-            old.push((Table::CdrByCall, call.to_vec()));
-            let mut after: Option<Vec<u8>> = None;
-            loop {
-                let page = rows.scan(Table::Explanation, &call, after.as_deref(), PAGE);
-                let read = page.len();
-                after = page.last().map(|(key, _)| key.clone());
-                old.extend(page.into_iter().map(|(key, _)| (Table::Explanation, key)));
-                if read < PAGE {
-                    break;
-                }
-            }
+            old.extend(cdr_dependants(rows, &cdr));
             self.pruned.records = Some(key.clone());
             self.meta.records_deleted_to = self.meta.records_deleted_to.max(cdr.ended_at);
             old.push((Table::Cdr, key));
@@ -250,6 +239,22 @@ impl State {
         let is_full = gone.len() == wanted;
         old.extend(gone.into_iter().map(|key| (Table::Audit, key)));
         is_full
+    }
+}
+
+/// The index row and routing explanations that are deleted with a CDR.
+pub(crate) fn cdr_dependants(rows: &dyn Rows, cdr: &CdrRow) -> Vec<(Table, Vec<u8>)> {
+    let call = cdr.call.0.to_be_bytes();
+    let mut old = vec![(Table::CdrByCall, call.to_vec())];
+    let mut after: Option<Vec<u8>> = None;
+    loop {
+        let page = rows.scan(Table::Explanation, &call, after.as_deref(), PAGE);
+        let read = page.len();
+        after = page.last().map(|(key, _)| key.clone());
+        old.extend(page.into_iter().map(|(key, _)| (Table::Explanation, key)));
+        if read < PAGE {
+            return old;
+        }
     }
 }
 

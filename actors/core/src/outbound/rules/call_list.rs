@@ -12,7 +12,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::outbound::campaign::{CampaignRow, Round};
-use crate::outbound::task::{NewTask, Task, TaskState, keys, read_opt_out, read_task, tasks_at};
+use crate::outbound::task::{NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_at};
 use crate::ports::{Rows, Table};
 use crate::site::{CampaignSpec, Site};
 use crate::state::command::{Refusal, Reply, TaskBatch, TaskReply};
@@ -89,7 +89,7 @@ impl State {
         let spec = campaign_of(site, &wish.campaign)?;
         check_wish(site, &wish)?;
         let number = number_of(rows, tenant, &wish)?;
-        if read_opt_out(rows, tenant, number).is_some() {
+        if is_do_not_call(rows, site, &wish.campaign, number) {
             let what = format!("{number} does not want to be called for campaigns");
             return Err(Refusal::Conflict(what));
         }
@@ -342,7 +342,11 @@ impl State {
         }
         let before = read_task(rows, tenant, id);
         let before = before.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
-        if before.state == TaskState::Never || read_opt_out(rows, tenant, before.number).is_some() {
+        if before.state == TaskState::Never
+            || self
+                .site(tenant)
+                .is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
+        {
             let what = format!("{} does not want to be called again", before.number);
             return Err(Refusal::Conflict(what));
         }

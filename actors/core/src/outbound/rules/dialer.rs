@@ -18,7 +18,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::outbound::task::{
-    Attempt, CallTask, Task, TaskState, keys, read_opt_out, read_task, tasks_at,
+    Attempt, CallTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_at,
 };
 use crate::pbx::dial_plan::{Destination, beyond};
 use crate::pbx::rules::station::no_agent;
@@ -304,7 +304,7 @@ impl State {
         taker: &Taker,
     ) -> Verdict {
         let (now, tenant) = (self.meta.now, &site.tenant);
-        if read_opt_out(rows, tenant, task.number).is_some() {
+        if is_do_not_call(rows, site, &task.campaign, task.number) {
             return Verdict::Over(TaskState::Never, "the number is among the opt-outs");
         }
         if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {

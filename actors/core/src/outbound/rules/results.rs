@@ -9,14 +9,12 @@
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Cause, Disposition, LegRole};
 use crate::desktop::rules::outcomes::check_text;
-use crate::ids::{AgentId, CallId, TenantId};
+use crate::ids::{AgentId, CallId, ClientName, TenantId};
 use crate::ivr::flow::ScriptRun;
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::outbound::task::{
-    CallTask, OptOut, Task, TaskState, keys, read_opt_out, read_task, tasks_at,
-};
+use crate::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_at};
 use crate::ports::{Rows, Table};
 use crate::site::Retry;
 use crate::state::command::{NewOptOut, Refusal};
@@ -225,7 +223,7 @@ impl State {
     pub(crate) fn opt_out_by_command(
         &mut self,
         rows: &mut dyn Rows,
-        tenant: &TenantId,
+        list: (&TenantId, Option<&ClientName>),
         wishes: Vec<NewOptOut>,
     ) -> Result<(), Refusal> {
         if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
@@ -235,13 +233,12 @@ impl State {
             check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
         }
         for wish in wishes {
-            self.opt_out(rows, tenant, wish.number, (wish.why, wish.call));
+            self.add_to_dnc(rows, list, wish.number, (wish.why, wish.call));
         }
         Ok(())
     }
 
-    /// A number is not to be dialled for campaigns any more. Its tasks end, and a call to it that was not answered
-    /// yet is given up.
+    /// Adds a number to the DNC list that applies to the call, or to the global one.
     pub(crate) fn opt_out(
         &mut self,
         rows: &mut dyn Rows,
@@ -249,8 +246,23 @@ impl State {
         number: E164,
         (why, call): (String, Option<CallId>),
     ) {
-        if read_opt_out(rows, tenant, number).is_none() {
+        let list = call.and_then(|call| self.dnc_list_of_call(rows, tenant, call));
+        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, call));
+    }
+
+    /// Adds a number to a client's DNC list or the global one, closes the tasks that this blocks, and cancels their
+    /// unanswered calls.
+    pub(crate) fn add_to_dnc(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, client): (&TenantId, Option<&ClientName>),
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        let key = keys::dnc_entry(tenant, client, number);
+        if rows.get(Table::OptOut, &key).is_none() {
             let row = OptOut {
+                client: client.cloned(),
                 tenant: tenant.clone(),
                 number,
                 at: self.meta.now,
@@ -258,17 +270,23 @@ impl State {
                 why,
                 call,
             };
-            let key = keys::opt_out(tenant, number);
             self.writer(rows).put(Table::OptOut, &key, &row);
             let fields = [
                 ("number", Value::from(number.to_string())),
                 ("call", call.map(|call| call.to_string()).into()),
             ];
-            self.event("optout.added", "", fields);
+            let owner = client.map(|client| ("client", Value::from(client.as_str())));
+            self.event("optout.added", "", fields.into_iter().chain(owner));
         }
         let prefix = keys::of_number(tenant, number);
         let tasks = tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
         for before in tasks.into_iter().filter(|task| task.state.is_open()) {
+            let owner = self
+                .site(tenant)
+                .and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
+            if client.is_some() && owner != client {
+                continue;
+            }
             let mut task = before.clone();
             task.state = TaskState::Never;
             self.task_event("task.never", &task, before.call());
@@ -285,16 +303,17 @@ impl State {
     pub(crate) fn opt_in(
         &mut self,
         rows: &mut dyn Rows,
-        tenant: &TenantId,
+        (tenant, client): (&TenantId, Option<&ClientName>),
         number: E164,
     ) -> Result<(), Refusal> {
-        if read_opt_out(rows, tenant, number).is_none() {
+        let key = keys::dnc_entry(tenant, client, number);
+        if rows.get(Table::OptOut, &key).is_none() {
             return Err(Refusal::NotFound(format!("opt-out {number}")));
         }
-        let key = keys::opt_out(tenant, number);
         self.writer(rows).delete(Table::OptOut, &key);
         let fields = [("number", Value::from(number.to_string()))];
-        self.event("optout.removed", "", fields);
+        let owner = client.map(|client| ("client", Value::from(client.as_str())));
+        self.event("optout.removed", "", fields.into_iter().chain(owner));
         Ok(())
     }
 

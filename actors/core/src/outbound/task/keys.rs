@@ -2,7 +2,7 @@
 //! that says what they are for, and end with the id of the task.
 
 use super::{Task, TaskState};
-use crate::ids::{AgentId, CampaignName, CaseId, CustomerId, TaskId, TenantId};
+use crate::ids::{AgentId, CampaignName, CaseId, ClientName, CustomerId, TaskId, TenantId};
 use crate::number::E164;
 use crate::time::TimeMs;
 
@@ -41,11 +41,34 @@ pub fn opt_outs(tenant: &TenantId) -> Vec<u8> {
     of_tenant(tenant)
 }
 
-/// Key of the opt-out of a number.
-pub fn opt_out(tenant: &TenantId, number: E164) -> Vec<u8> {
-    let mut key = opt_outs(tenant);
+/// Prefix of all clients' DNC lists. It differs from [`opt_outs`] in the byte after the tenant.
+pub fn client_dnc_lists(tenant: &TenantId) -> Vec<u8> {
+    [tenant.as_str().as_bytes(), &[1]].concat()
+}
+
+/// Prefix of a client's DNC list, or of the global one.
+pub fn dnc_list(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
+    match client {
+        Some(client) => [
+            client_dnc_lists(tenant).as_slice(),
+            client.as_str().as_bytes(),
+            &[0],
+        ]
+        .concat(),
+        None => opt_outs(tenant),
+    }
+}
+
+/// Key of a number in a DNC list.
+pub fn dnc_entry(tenant: &TenantId, client: Option<&ClientName>, number: E164) -> Vec<u8> {
+    let mut key = dnc_list(tenant, client);
     key.extend_from_slice(&number.to_be_bytes());
     key
+}
+
+/// Key of a number in the global DNC list.
+pub fn opt_out(tenant: &TenantId, number: E164) -> Vec<u8> {
+    dnc_entry(tenant, None, number)
 }
 
 /// Beginning of the index rows of the tasks of a campaign that wait, in the order in which anybody may take them.

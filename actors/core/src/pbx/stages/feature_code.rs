@@ -201,9 +201,8 @@ impl State {
     }
 
     fn outcome_said(&self, agent: &AgentRow, place: usize) -> Vec<Said> {
-        let site = self.site(&agent.tenant);
-        let name = site.and_then(|site| site.workplace.outcome_at(place));
-        let name = name.map(|name| named(&name.replace('/', ", "), place));
+        let name = self.outcome_at(&(agent.tenant.clone(), agent.id.clone()), place);
+        let name = name.map(|(_, name)| named(&name.replace('/', ", "), place));
         [Said::Outcome].into_iter().chain(name).collect()
     }
 

@@ -37,7 +37,12 @@ impl RecordingRow {
     /// Writes the row. What people have left on the recording stays.
     pub(crate) fn write(&self, writer: &mut Writer<'_>) {
         let key = self.id.0.to_be_bytes();
-        if let Some(row) = self.over(writer.read(Table::Recording, &key)) {
+        let known: Option<Self> = writer.read(Table::Recording, &key);
+        if let Some(known) = &known {
+            writer.count_storage(known, u64::saturating_sub);
+        }
+        if let Some(row) = self.over(known) {
+            writer.count_storage(&row, u64::saturating_add);
             writer.put(Table::Recording, &key, &row);
         }
     }
@@ -138,6 +143,8 @@ impl State {
             format!("a party of {id} is not to be recorded")
         } else if !call.is_open_to_recording() || !can_begin {
             format!("there is no talk in {id} to record now")
+        } else if on && self.exceeds_storage_quota(call) {
+            format!("the client of {id} has used up its storage quota")
         } else if on && !may_record {
             format!("the site lets nobody record {id}; see its keys `record`")
         } else if !on && !has_begun {
@@ -286,7 +293,14 @@ impl State {
                 self.free_words(row.spoken_ms());
                 return Reply::Done;
             }
-            RecordingChange::Hold(on) => row.is_held = on,
+            RecordingChange::Hold(on) => {
+                row.is_held = on;
+                // Client retention may have skipped it while it was held.
+                writer.update_storage(&row, |storage| {
+                    storage.recordings_swept_to =
+                        storage.recordings_swept_to.min(id.0.saturating_sub(1));
+                });
+            }
             RecordingChange::Remove if row.is_held => {
                 let what = format!("{id} is held; let it go first");
                 return Reply::Refused(Refusal::Conflict(what));

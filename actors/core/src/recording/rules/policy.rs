@@ -12,6 +12,9 @@ use crate::state::State;
 impl State {
     /// The rule for a call as it is now. `never` beats `always`, which beats `on-demand`.
     pub(crate) fn recording_policy(&self, call: &CallRow) -> Option<RecordRule> {
+        if self.exceeds_storage_quota(call) {
+            return None;
+        }
         let site = self.site(&call.tenant)?;
         let agents = call
             .talking()

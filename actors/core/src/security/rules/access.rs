@@ -66,7 +66,7 @@ impl State {
         }
         let fields = [
             ("name", Value::from(spec.name.as_str())),
-            ("role", spec.role.as_str().into()),
+            ("role", spec.role_name().into()),
         ];
         self.tokens.insert(TokenRow {
             id: token,

@@ -52,7 +52,7 @@ impl State {
         self.event(
             "user.added",
             user.name(),
-            [("role", user.access.role.as_str().into())],
+            [("role", user.access.role_name().into())],
         );
         self.users.insert(user);
         Reply::Done

@@ -57,6 +57,15 @@ impl Command {
                 ..
             } => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
+            Self::Crm {
+                change:
+                    super::CrmChange::Task(
+                        super::TaskChange::ClientOptOut { .. }
+                        | super::TaskChange::ClientOptIn { .. },
+                    ),
+                ..
+            } => 2,
+            Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
             Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
             Self::Statement(row) if row.statement.inbound.is_some() => 2,
             Self::Tick
@@ -112,6 +121,9 @@ impl Site {
     /// A key of this site that needs feature level 2, if it has one.
     pub fn level_2_key(&self) -> Option<&'static str> {
         if let Some(key) = self.level_2_report_key() {
+            return Some(key);
+        }
+        if let Some(key) = self.level_2_client_key() {
             return Some(key);
         }
         if self.uses_prompt_pack() {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{AgentId, CallId, CampaignName, TaskId};
+use crate::ids::{AgentId, CallId, CampaignName, ClientName, TaskId};
 use crate::number::E164;
 use crate::outbound::campaign::Round;
 use crate::outbound::task::NewTask;
@@ -49,6 +49,20 @@ pub enum TaskChange {
     },
     /// Nobody dials these numbers for campaigns any more.
     OptOut(Vec<NewOptOut>),
+    /// Adds numbers to a client's DNC list.
+    ClientOptOut {
+        /// The client.
+        client: ClientName,
+        /// The new entries.
+        entries: Vec<NewOptOut>,
+    },
+    /// Removes a number from a client's DNC list.
+    ClientOptIn {
+        /// The client.
+        client: ClientName,
+        /// The number.
+        number: E164,
+    },
     /// A number may be dialled for campaigns again.
     OptIn {
         /// The number.

@@ -21,7 +21,8 @@ impl State {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.batch.prune {
-            self.find_old(rows)
+            let has_backlog = self.sweep_clients(rows);
+            self.find_old(rows, has_backlog)
         } else {
             Old::default()
         };

@@ -18,6 +18,7 @@ use crate::acd::outage::OutageRow;
 use crate::acd::saved_position::PlaceRow;
 use crate::call::CallRow;
 use crate::call::cdr::CdrRow;
+use crate::clients::storage::{ClientStorageRow, storage_key};
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
@@ -180,6 +181,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Erasure | Table::Erased => reads::<ErasureRow>(value),
         Table::Contact => reads::<ContactRow>(value),
         Table::Statement => reads::<StatementRow>(value),
+        Table::ClientStorage => reads::<ClientStorageRow>(value),
         Table::Cdr => reads::<CdrRow>(value),
         Table::CdrByCall => value.len() == 8,
         Table::Customer => reads::<crate::crm::Customer>(value),
@@ -312,11 +314,12 @@ impl Writer<'_> {
 
     pub(crate) fn delete(&mut self, table: Table, key: &[u8]) {
         if table == Table::Recording
-            && let Some(object) = self
-                .read::<RecordingRow>(table, key)
-                .and_then(|row| row.archive)
+            && let Some(row) = self.read::<RecordingRow>(table, key)
         {
-            self.tombstone(object.name);
+            self.count_storage(&row, u64::saturating_sub);
+            if let Some(object) = row.archive {
+                self.tombstone(object.name);
+            }
         }
         self.note(0, table, key);
         if self.erases {
@@ -324,6 +327,35 @@ impl Writer<'_> {
         }
         self.wake(table, key, None);
         self.rows.delete(table, key);
+    }
+
+    /// Adds a recording to its client's storage use, or subtracts it.
+    pub(crate) fn count_storage(
+        &mut self,
+        recording: &RecordingRow,
+        operation: fn(u64, u64) -> u64,
+    ) {
+        self.update_storage(recording, |row| {
+            if recording.id.0 <= row.counted_to {
+                row.bytes = operation(row.bytes, recording.quota_bytes());
+            }
+        });
+    }
+
+    /// Changes the storage row of a recording's client, if it has one.
+    pub(crate) fn update_storage(
+        &mut self,
+        recording: &RecordingRow,
+        change: impl FnOnce(&mut ClientStorageRow),
+    ) {
+        let Some(client) = &recording.client else {
+            return;
+        };
+        let key = storage_key(&recording.tenant, client);
+        if let Some(mut row) = self.read(Table::ClientStorage, &key) {
+            change(&mut row);
+            self.put(Table::ClientStorage, &key, &row);
+        }
     }
 
     /// Queues an archive object for deletion.

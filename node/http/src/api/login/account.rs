@@ -26,8 +26,8 @@ pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Ref
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
     let user = login::current_user(&context).ok();
     Ok(Json(api::LoginSession {
+        role: bearer.role_name().to_owned(),
         name: bearer.name,
-        role: bearer.role.as_str().to_owned(),
         agent: own_agent().map(|agent| agent.to_string()),
         user: user.map(|user| users::view(&user, sessions, context.now())),
     }))

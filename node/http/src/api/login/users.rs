@@ -1,4 +1,5 @@
-//! User administration. Administrators manage every user, and supervisors the agents in their scope.
+//! User administration. Administrators manage every user, client administrators their client's, and supervisors
+//! the agents in their scope.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,6 +21,7 @@ use strowger_platform::config::oidc::is_loopback_host;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{secret_hash, token_secret};
 use strowger_service::access_scope::Thing;
+use strowger_service::clients::is_suspended;
 use strowger_service::commit::{applied, commit};
 use strowger_service::error::{Body, Refused};
 use strowger_service::login::{self, credentials};
@@ -31,7 +33,8 @@ use crate::api::tokens;
 use crate::limits;
 
 const AGENT_NUMBER_DIGITS_MAX: usize = 10;
-const OUT_OF_SCOPE: &str = "may manage only users of agents whose queues are all in its scope";
+const OUT_OF_SCOPE: &str =
+    "may manage only users within its scope, such as agents whose queues are all in it";
 
 /// Lists the users that the caller may manage.
 #[utoipa::path(get, path = "/v1/users", responses((status = 200, body = [api::User])))]
@@ -65,7 +68,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
     let access = &user.access;
     api::User {
         name: access.name.clone(),
-        role: access.role.as_str().to_owned(),
+        role: access.role_name().to_owned(),
         agent: access.agent.as_ref().map(ToString::to_string),
         queues: access.queues.iter().map(ToString::to_string).collect(),
         client: access.client.as_ref().map(ToString::to_string),
@@ -90,7 +93,7 @@ pub async fn add(
     let (bearer, secret) = (Bearer::present()?, token_secret());
     let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
     let new = validate(request, tenant, &secret)?;
-    authorise(&context, &bearer, &new.access)?;
+    authorise_new(&context, &bearer, &new.access)?;
     if !context.state.read().has_level(2) {
         return Err(Refused(Fault::new(
             code::REFUSED,
@@ -99,7 +102,7 @@ pub async fn add(
         )));
     }
     let name = new.access.name.clone();
-    about(&format!("{name} ({})", new.access.role.as_str()));
+    about(&format!("{name} ({})", new.access.role_name()));
     commit(
         &context,
         &Command::UserAdd(Box::new(new)),
@@ -239,9 +242,56 @@ fn managed_user(context: &NodeContext, name: &str) -> Result<UserRow, Refused> {
         .users
         .get(&credentials::normalise_name(name))
         .cloned();
+    let client = Bearer::present()?.scope.client().cloned();
+    let user = user.filter(|user| client.is_none() || user.access.client == client);
     let user = user.ok_or_else(|| Refused::not_found(format!("user {name:.80}")))?;
     authorise(context, &Bearer::present()?, &user.access)?;
     Ok(user)
+}
+
+/// Checks that the bearer may create this user or token.
+pub(in crate::api) fn authorise_new(
+    context: &NodeContext,
+    bearer: &Bearer,
+    access: &TokenSpec,
+) -> Result<(), Refused> {
+    authorise(context, bearer, access)?;
+    let state = context.state.read();
+    if is_suspended(&state, access) {
+        return Err(context.forbid(
+            bearer,
+            "may not give a client the login of an agent who also serves another",
+        ));
+    }
+    let Some(client) = bearer.scope.client() else {
+        return Ok(());
+    };
+    let tokens = state
+        .tokens
+        .values()
+        .filter(|row| !row.is_session)
+        .map(|row| &row.spec);
+    let users = state.users.values().map(|user| &user.access);
+    // Command outcomes and audit entries are attributed by name.
+    if tokens.clone().chain(users.clone()).any(|other| {
+        !other.name.is_empty() && other.name == access.name && other.client != access.client
+    }) {
+        return Err(Refused::bad_request(
+            format!("the name {} is taken", access.name),
+            "choose another name",
+        ));
+    }
+    let owned = tokens
+        .chain(users.filter(|user| user.agent.is_none()))
+        .filter(|other| other.client.as_ref() == Some(client));
+    let most = limits::CLIENT_CREDENTIALS_MAX;
+    if owned.count() >= most {
+        return Err(context.forbid(
+            bearer,
+            &format!("may not exceed {most} tokens and non-agent users"),
+        ));
+    }
+    Ok(())
 }
 
 fn authorise(context: &NodeContext, bearer: &Bearer, access: &TokenSpec) -> Result<(), Refused> {
@@ -253,8 +303,11 @@ fn authorise(context: &NodeContext, bearer: &Bearer, access: &TokenSpec) -> Resu
 
 /// Whoever holds an invitation can act as its user, so a shared queue or a loan is not enough.
 fn may_manage(state: &Centre, bearer: &Bearer, access: &TokenSpec) -> bool {
+    if bearer.scope.is_clients() && bearer.scope.client() != access.client.as_ref() {
+        return false;
+    }
     let Some(agent) = &access.agent else {
-        return bearer.role == Role::Admin;
+        return bearer.role == Role::Admin || bearer.scope.is_client_admin();
     };
     let spec = state
         .site(&access.tenant)

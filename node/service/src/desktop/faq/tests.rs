@@ -6,6 +6,7 @@ use super::*;
 
 fn entry(question: &str, answer: &str, keywords: &[&str]) -> FaqEntry {
     FaqEntry {
+        client: None,
         question: question.to_owned(),
         answer: answer.to_owned(),
         keywords: keywords.iter().map(|word| (*word).to_owned()).collect(),

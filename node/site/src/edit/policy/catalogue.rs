@@ -4,6 +4,7 @@ use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects};
 use strowger_core::site::Target;
 use strowger_platform::fault::Fault;
 
+use super::client_admin::is_owned;
 use super::scope::Scope;
 use super::{Editor, TARGET_KEYS, forbidden, is_delegated};
 use crate::edit::schema::{self, Key};
@@ -25,17 +26,21 @@ impl Editor {
         name: Option<&str>,
     ) -> Result<SiteObjects, Fault> {
         let section = schema::section(section)?;
-        if !self.is_admin && !is_delegated(section.name) {
+        let client = self.administered(section.name);
+        if !self.is_admin && !is_delegated(section.name) && client.is_none() {
             return Err(forbidden(&format!("read {} settings", section.name)));
         }
         let scope = Scope::new(self, draft)?;
         let wanted = name
-            .map(|name| identity::normalise(section, name))
+            .map(|name| identity::normalise(section, &self.qualified(section.name, name)))
             .transpose()?;
         let mut objects = Vec::new();
         for (name, mut values) in draft.objects(section)? {
             if wanted.as_ref().is_none_or(|wanted| *wanted == name)
-                && scope.sees(section.name, &name)
+                && client.map_or_else(
+                    || scope.sees(section.name, &name),
+                    |client| is_owned(client, section.name, &name, &values),
+                )
             {
                 values.retain(|key, _| self.may_set(section.name, key));
                 objects.push(SiteObject { name, values });

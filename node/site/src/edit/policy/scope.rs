@@ -162,6 +162,9 @@ impl<'e> Scope<'e> {
             |section: &str, name: &str| self.owns(section, name) || !self.exists(section, name);
         match key {
             "queues" => self.owns("queue", value),
+            "script" if self.editor.client.is_some() => {
+                self.site.may_use_script(self.editor.client.as_ref(), value)
+            }
             "hours" | "callback_hours" => is_usable("hours", value),
             "extension" if self.is_rollback && !self.stations.contains_key(value) => true,
             "extension" => is_usable("extension", value) || self.is_spare(value),

@@ -1,0 +1,83 @@
+//! The client that a call is being handled for. After a transfer to another client's queue, this differs from the
+//! client that the call is billed to.
+
+use crate::acd::agent::Activity;
+use crate::call::CallRow;
+use crate::call::cdr::{CdrRow, record_of};
+use crate::desktop::session::LastTalk;
+use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
+use crate::ports::RowsRead;
+use crate::state::State;
+
+impl State {
+    /// The client of an agent's part of a call, or of the whole call, which may have ended.
+    pub fn talk_client(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<&AgentId>),
+    ) -> Option<ClientName> {
+        let agent = agent.and_then(|agent| self.agents.get(&(tenant.clone(), agent.clone())));
+        let agent = agent.filter(|agent| agent.activity != Activity::Talking(id));
+        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        if let Some(last) = last.filter(|last| last.call == id) {
+            return self.last_client(tenant, last);
+        }
+        if let Some(call) = self.calls.get(&id) {
+            return self.served_client(call);
+        }
+        let cdr = self.ended_call(rows, id)?;
+        let queue = cdr.queue.as_ref().filter(|_| cdr.answered_at.is_some());
+        self.queue_client(tenant, queue).or(cdr.client)
+    }
+
+    /// The DNC list that takes an opt-out made in this call; `None` is the global one, which also
+    /// takes those of calls that involve two clients.
+    pub fn dnc_list_of_call(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        tenant: &TenantId,
+        call: CallId,
+    ) -> Option<ClientName> {
+        let client = self.talk_client(rows, tenant, (call, None));
+        let list = self.site(tenant)?.dnc_list(client.as_ref())?;
+        let billed = match self.calls.get(&call) {
+            Some(live) => live.client.clone(),
+            None => self.ended_call(rows, call)?.client,
+        };
+        billed
+            .is_none_or(|billed| billed == *list)
+            .then(|| list.clone())
+    }
+
+    fn ended_call(&self, rows: &(impl RowsRead + ?Sized), id: CallId) -> Option<CdrRow> {
+        let pending = self.batch.cdrs.iter().find(|cdr| cdr.call == id);
+        pending.cloned().or_else(|| record_of(rows, id))
+    }
+
+    /// The client of a live call.
+    pub fn served_client(&self, call: &CallRow) -> Option<ClientName> {
+        self.client_in_queue(call, call.visit.as_ref().map(|visit| &visit.queue))
+    }
+
+    pub(crate) fn client_in_queue(
+        &self,
+        call: &CallRow,
+        queue: Option<&QueueName>,
+    ) -> Option<ClientName> {
+        self.queue_client(&call.tenant, queue)
+            .or_else(|| call.client.clone())
+            .or_else(|| self.called_out_for(call))
+    }
+
+    /// The client of an agent's previous call.
+    pub fn last_client(&self, tenant: &TenantId, last: &LastTalk) -> Option<ClientName> {
+        last.client
+            .clone()
+            .or_else(|| self.queue_client(tenant, last.queue.as_ref()))
+    }
+
+    fn queue_client(&self, tenant: &TenantId, queue: Option<&QueueName>) -> Option<ClientName> {
+        self.site(tenant)?.client_of_queue(queue?).cloned()
+    }
+}

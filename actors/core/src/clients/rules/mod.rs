@@ -1,0 +1,5 @@
+//! The rules of clients.
+
+mod attribution;
+mod quotas;
+mod retention;

@@ -1,0 +1,52 @@
+//! The inbound channel and storage quotas of clients.
+
+use crate::call::{CallRow, Cause};
+use crate::ids::ClientName;
+use crate::site::Site;
+use crate::state::State;
+use crate::state::command::CallArrived;
+
+impl Cause {
+    /// The client's inbound channels are all in use (Q.850: resource unavailable). After a 5xx, carriers would
+    /// mark the shared trunk as down.
+    pub const CLIENT_QUOTA: Self = Self {
+        status: 486,
+        q850: 47,
+    };
+}
+
+impl State {
+    /// The live calls of a client from external callers.
+    pub fn inbound_channels(&self, client: &ClientName) -> u64 {
+        let is_inbound = |call: &CallRow| {
+            call.client.as_ref() == Some(client)
+                && call.from.extension.is_none()
+                && !call.is_over()
+                && call.legs.first().is_some_and(|leg| leg.target.is_none())
+        };
+        self.calls
+            .values()
+            .map(|call| u64::from(is_inbound(call)))
+            .sum()
+    }
+
+    /// True if a new call would exceed the quota of the dialled number's client.
+    pub(crate) fn exceeds_channel_quota(&self, site: &Site, arrived: &CallArrived) -> bool {
+        let is_external = arrived.from.extension.is_none() && arrived.replaces.is_none();
+        is_external
+            && site.clients.iter().any(|(name, spec)| {
+                spec.quotas.channels_in.is_some_and(|quota| {
+                    spec.numbers.contains(&arrived.to) && self.inbound_channels(name) >= quota
+                })
+            })
+    }
+
+    /// True if the storage quota prevents a new recording of this call. One that has started continues.
+    pub(crate) fn exceeds_storage_quota(&self, call: &CallRow) -> bool {
+        let used = call
+            .client
+            .as_ref()
+            .and_then(|client| self.meta.storage_alerts.get(client));
+        call.recording.id.is_none() && used.is_some_and(|percent| *percent >= 100)
+    }
+}

@@ -1,0 +1,163 @@
+//! Client retention periods and storage accounting, run on each retention tick.
+//!
+//! A client's period is never longer than the tenant's, so the tenant's sweep need not know about clients.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+
+use crate::call::cdr::CdrRow;
+use crate::clients::storage::{ClientStorageRow, MB, read_storage, storage_key};
+use crate::ids::{ClientName, TenantId};
+use crate::limits;
+use crate::operations::rules::retention::cdr_dependants;
+use crate::ports::{Rows, Table};
+use crate::recording::RecordingRow;
+use crate::state::{State, decode_row};
+use crate::time::TimeMs;
+
+const PAGE: usize = limits::RECORDS_PRUNED_PER_TICK;
+
+type Client<'c> = (&'c TenantId, &'c ClientName);
+
+impl State {
+    /// Deletes expired rows and updates the storage alerts. Returns true if a backlog remains.
+    pub(crate) fn sweep_clients(&mut self, rows: &mut dyn Rows) -> bool {
+        let sites: Vec<_> = self
+            .sites
+            .values()
+            .map(|row| Arc::clone(&row.site))
+            .collect();
+        let (mut backlogs, mut alerts) = (0, BTreeMap::new());
+        let now = self.meta.now;
+        let cutoff = |days: u32| now.before(u64::from(days) * limits::DAY_MS);
+        for site in &sites {
+            for (name, spec) in site
+                .clients
+                .iter()
+                .filter(|(_, spec)| spec.has_storage_rules())
+            {
+                let client = (&site.tenant, name);
+                if backlogs < limits::CLIENT_SWEEPS_PER_TICK {
+                    let examined = [
+                        spec.records_days
+                            .map(|days| self.expire_cdrs(rows, client, cutoff(days))),
+                        spec.recordings_days
+                            .map(|days| self.expire_recordings(rows, client, cutoff(days))),
+                        spec.quotas
+                            .storage_mb
+                            .map(|_| self.count_recordings(rows, client)),
+                    ];
+                    backlogs += usize::from(examined.contains(&Some(PAGE)));
+                }
+                let bytes = read_storage(rows, &site.tenant, name).bytes;
+                let percent = spec
+                    .quotas
+                    .storage_mb
+                    .and_then(|quota| bytes.checked_div(quota.saturating_mul(MB / 100)));
+                if let Some(percent) =
+                    percent.filter(|used| *used >= limits::STORAGE_WARNING_PERCENT)
+                {
+                    alerts.insert(name.clone(), percent);
+                }
+            }
+        }
+        self.meta.storage_alerts = alerts;
+        backlogs > 0
+    }
+
+    /// Returns the number of rows examined, as do the other sweeps.
+    fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>, cutoff: TimeMs) -> usize {
+        let mut storage = read_storage(rows, client.0, client.1);
+        let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
+            cdr.ended_at < cutoff
+        });
+        for cdr in &old {
+            storage.cdrs_swept_to = cdr.id.0;
+            if cdr.client.as_ref() != Some(client.1) {
+                continue;
+            }
+            storage.records_deleted_to = storage.records_deleted_to.max(cdr.ended_at);
+            for (table, key) in cdr_dependants(rows, cdr) {
+                self.writer(rows).delete(table, &key);
+            }
+            self.writer(rows)
+                .delete(Table::Cdr, &cdr.id.0.to_be_bytes());
+        }
+        self.save_storage(rows, client, &storage);
+        old.len()
+    }
+
+    fn expire_recordings(
+        &mut self,
+        rows: &mut dyn Rows,
+        client: Client<'_>,
+        cutoff: TimeMs,
+    ) -> usize {
+        let mut storage = read_storage(rows, client.0, client.1);
+        let old = page_after(
+            rows,
+            Table::Recording,
+            storage.recordings_swept_to,
+            |row: &RecordingRow| row.began_at < cutoff,
+        );
+        if let Some(last) = old.last() {
+            storage.recordings_swept_to = last.id.0;
+        }
+        // Saved first, because each deletion updates the row.
+        self.save_storage(rows, client, &storage);
+        for row in &old {
+            if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
+                self.free_words(row.spoken_ms());
+                self.writer(rows)
+                    .delete(Table::Recording, &row.id.0.to_be_bytes());
+            }
+        }
+        old.len()
+    }
+
+    /// Counts the recordings that predate the quota. Later ones are counted as they are written.
+    fn count_recordings(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
+        let mut storage = read_storage(rows, client.0, client.1);
+        let page = page_after(
+            rows,
+            Table::Recording,
+            storage.counted_to,
+            |_: &RecordingRow| true,
+        );
+        let own = page
+            .iter()
+            .filter(|row| row.client.as_ref() == Some(client.1));
+        storage.bytes += own.map(RecordingRow::quota_bytes).sum::<u64>();
+        storage.counted_to = page.get(PAGE - 1).map_or(u64::MAX, |last| last.id.0);
+        self.save_storage(rows, client, &storage);
+        page.len()
+    }
+
+    fn save_storage(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, client): Client<'_>,
+        row: &ClientStorageRow,
+    ) {
+        if read_storage(rows, tenant, client) != *row {
+            self.writer(rows)
+                .put(Table::ClientStorage, &storage_key(tenant, client), row);
+        }
+    }
+}
+
+/// Up to a page of rows after an id, ending before the first that is not due.
+fn page_after<T: DeserializeOwned>(
+    rows: &dyn Rows,
+    table: Table,
+    id: u64,
+    is_due: impl Fn(&T) -> bool,
+) -> Vec<T> {
+    let page = rows.scan(table, &[], Some(id.to_be_bytes().as_slice()), PAGE);
+    page.iter()
+        .filter_map(|(_, value)| decode_row(value))
+        .take_while(is_due)
+        .collect()
+}

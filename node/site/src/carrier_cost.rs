@@ -1,0 +1,88 @@
+//! What carriers charge besides outbound minutes: toll-free inbound minutes and trunk rental.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_core::ids::{ClientName, TrunkName};
+use strowger_core::site::Site;
+use strowger_platform::fault::Fault;
+
+use super::keys::{NumberKey, TrunkKey};
+use super::limit::money;
+use super::read::{Part, Reading};
+
+/// A hundredth of the currency, in millionths.
+const CENT: u64 = 10_000;
+
+pub(super) const NUMBER: NumberKey = NumberKey::apart(
+    "cost_per_minute",
+    "\"0.04\"",
+    "the carrier's price per started inbound minute of a toll-free number, in the tenant's `currency`",
+);
+
+pub(super) const TRUNK: &[TrunkKey] = &[
+    TrunkKey::apart(
+        "rental_per_month",
+        "\"300.00\"",
+        "monthly trunk rental, in the tenant's `currency`",
+    ),
+    TrunkKey::apart(
+        "rental_clients",
+        "[\"acme\"]",
+        "clients whose statements share the rental equally as a cost; all by default",
+    )
+    .needs("rental_per_month"),
+];
+
+impl Reading<'_> {
+    /// Reads a trunk's rental, and divides it among clients.
+    pub(super) fn trunk_rental(
+        &mut self,
+        part: &mut Part<'_, '_>,
+        trunk: &str,
+    ) -> Result<(), Fault> {
+        let Some(text) = part.text("rental_per_month")? else {
+            return Ok(());
+        };
+        let mut left = money(&text)?;
+        let payers: BTreeSet<ClientName> = match part.texts("rental_clients")? {
+            Some(names) => names
+                .iter()
+                .map(|name| self.client_named(name))
+                .collect::<Result<_, _>>()?,
+            None => self.read.site.clients.keys().cloned().collect(),
+        };
+        let site = &mut self.read.site;
+        site.tariff.rentals.insert(TrunkName::from(trunk), left);
+        let specs = site
+            .clients
+            .iter_mut()
+            .filter(|(name, _)| payers.contains(*name));
+        for ((_, spec), remaining) in specs.zip((1..=payers.len() as u64).rev()) {
+            // Whole cents that add up to the rental.
+            let share = left.div_ceil(remaining).next_multiple_of(CENT).min(left);
+            spec.trunk_rental.insert(TrunkName::from(trunk), share);
+            left -= share;
+        }
+        Ok(())
+    }
+}
+
+/// These prices by description, for diffs.
+pub(super) fn listed(site: &Site) -> BTreeMap<String, u64> {
+    let inbound = site
+        .tariff
+        .inbound
+        .iter()
+        .map(|(number, price)| (format!("per minute to {number}"), *price));
+    let rentals = site
+        .tariff
+        .rentals
+        .iter()
+        .map(|(trunk, price)| (format!("per month of {trunk}"), *price));
+    let shares = site.clients.iter().flat_map(|(client, spec)| {
+        spec.trunk_rental
+            .iter()
+            .map(move |(trunk, share)| (format!("per month of {trunk} for {client}"), *share))
+    });
+    inbound.chain(rentals).chain(shares).collect()
+}

@@ -1,0 +1,84 @@
+//! Outcomes, scripts and FAQs that belong to a client, and the check that nothing else refers to them.
+
+use strowger_core::ids::ClientName;
+use strowger_core::site::{PricedUnit, Site};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::read::{Part, Reading};
+
+impl Reading<'_> {
+    /// The client in a section's `client` key.
+    pub(super) fn owning_client(
+        &self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Option<ClientName>, Fault> {
+        part.text("client")?
+            .map(|text| self.client_named(&text))
+            .transpose()
+    }
+
+    /// Assigns scripts to their clients, which are read later than scripts, and rejects use across clients.
+    pub(super) fn client_content(&mut self) -> Result<(), Fault> {
+        for (script, owner) in std::mem::take(&mut self.script_owners) {
+            let client = self.client_named(&owner)?;
+            if let Some(user) = foreign_user(&self.read.site, &script, &client) {
+                let what =
+                    format!("script {script} belongs to client {client}, but {user} uses it");
+                let next = "use another script there, or remove `client` to share this one";
+                return Err(Fault::new(code::SITE_VALUE, what, next).at(owner.place));
+            }
+            if let Some(spec) = self.read.site.clients.get_mut(&client) {
+                spec.scripts.insert(script);
+            }
+        }
+        self.priced
+            .iter()
+            .try_for_each(|outcome| check_price(&self.read.site, outcome))
+    }
+}
+
+/// A client, queue or campaign that uses a script without belonging to its owner.
+fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String> {
+    let clients = site
+        .clients
+        .iter()
+        .map(|(name, spec)| ("client", name.as_str(), &spec.guide, Some(name)));
+    let queues = site.queues.iter().map(|(name, spec)| {
+        (
+            "queue",
+            name.as_str(),
+            &spec.guide,
+            site.client_of_queue(name),
+        )
+    });
+    let campaigns = site.records.campaigns.iter().map(|(name, spec)| {
+        (
+            "campaign",
+            name.as_str(),
+            &spec.guide,
+            site.client_of_campaign(spec),
+        )
+    });
+    clients
+        .chain(queues)
+        .chain(campaigns)
+        .find(|(_, _, used, client)| used.as_deref() == Some(script) && *client != Some(owner))
+        .map(|(section, name, ..)| format!("{section} {name}"))
+}
+
+/// Rejects a price for another client's outcome, which would never be billed.
+fn check_price(site: &Site, outcome: &At<String>) -> Result<(), Fault> {
+    let (name, unit) = (&outcome.value, PricedUnit::Outcome(outcome.value.clone()));
+    for (client, spec) in &site.clients {
+        if spec.prices.iter().any(|price| price.per == unit)
+            && !site.outcomes_for(Some(client)).any(|one| one == name)
+        {
+            let what =
+                format!("client {client} has a price for outcome \"{name}\", but no such outcome");
+            let next = "add the outcome for this client, or remove the price";
+            return Err(Fault::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone()));
+        }
+    }
+    Ok(())
+}

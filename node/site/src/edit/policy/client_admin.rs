@@ -1,0 +1,181 @@
+//! What a client administrator may configure beyond a supervisor: objects whose `client` key names that client.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use strowger_api::{EditOp, SiteEdit};
+use strowger_core::ids::ClientName;
+use strowger_core::site::{Shows, Site};
+use strowger_platform::fault::Fault;
+
+use super::{Editor, forbidden};
+use crate::edit::{Draft, Files, Objects, Values, schema, string};
+use crate::limits;
+
+/// The sections and their editable keys. Without `inside`, a webhook cannot reach the provider's network.
+const OWNED: [(&str, &[&str]); 4] = [
+    ("outcome", &["case"]),
+    ("script", &["steps"]),
+    ("faq", &["file"]),
+    ("webhook", &["url", "events", "secret_file", "shows"]),
+];
+
+const FILE_KEYS: [&str; 2] = ["file", "secret_file"];
+
+impl Editor {
+    /// Renames a client administrator's uploads into the client's directory, so that they replace no other file.
+    pub fn confine_uploads(&self, edits: &mut [SiteEdit], uploads: &mut BTreeMap<String, String>) {
+        for edit in edits {
+            let Some(client) = self.administered(&edit.section) else {
+                continue;
+            };
+            let object = blake3::hash(edit.name.as_bytes()).to_hex();
+            for key in FILE_KEYS {
+                if let Some(Value::String(path)) = edit.values.get_mut(key)
+                    && let Some(content) = uploads.remove(path.as_str())
+                {
+                    let suffix = path.rsplit('.').next().unwrap_or_default();
+                    let suffix: String = suffix
+                        .chars()
+                        .filter(char::is_ascii_alphanumeric)
+                        .take(8)
+                        .collect();
+                    *path = format!(
+                        "{}{}-{:.8}.{suffix}",
+                        directory(client),
+                        edit.section,
+                        object.as_str()
+                    );
+                    uploads.insert(path.clone(), content);
+                }
+            }
+        }
+    }
+
+    /// The client whose objects in this section the editor administers.
+    pub(super) fn administered(&self, section: &str) -> Option<&ClientName> {
+        self.client
+            .as_ref()
+            .filter(|_| self.is_client_admin && OWNED.iter().any(|(name, _)| *name == section))
+    }
+
+    /// A client administrator may omit the `CLIENT:` prefix of an outcome.
+    pub(super) fn qualified(&self, section: &str, name: &str) -> String {
+        match self.administered(section) {
+            Some(client) if section == "outcome" && !name.starts_with(&format!("{client}:")) => {
+                format!("{client}:{name}")
+            }
+            _ => name.to_owned(),
+        }
+    }
+
+    /// Applies an edit of one of the client's objects. A new one is assigned to the client.
+    pub(super) fn edit_owned(
+        &self,
+        client: &ClientName,
+        draft: &mut Draft,
+        edit: &SiteEdit,
+        uploads: &Files,
+    ) -> Result<(), Fault> {
+        let section = schema::section(&edit.section)?;
+        let mut edit = SiteEdit {
+            name: self.qualified(section.name, &edit.name),
+            ..edit.clone()
+        };
+        for (path, value) in &edit.values {
+            let key = section.key(path)?.0.name;
+            let is_own_client = key == "client" && value.as_str() == Some(client.as_str());
+            if !is_own_client && !may_set(section.name, key) {
+                return Err(forbidden(&format!("change `{key}` of a {}", section.name)));
+            }
+            if FILE_KEYS.contains(&key)
+                && !value
+                    .as_str()
+                    .is_some_and(|path| path.starts_with(&directory(client)))
+            {
+                return Err(forbidden(&format!(
+                    "refer to a stored file in `{key}`: upload one"
+                )));
+            }
+        }
+        let values = if edit.op == EditOp::Create {
+            if section.name != "faq" {
+                edit.values
+                    .insert("client".to_owned(), client.as_str().into());
+            }
+            edit.values.clone()
+        } else {
+            draft
+                .objects(section)?
+                .remove(&edit.name)
+                .unwrap_or_default()
+        };
+        if !is_owned(client, section.name, &edit.name, &values) {
+            return Err(forbidden(&format!("change {} {}", section.name, edit.name)));
+        }
+        draft.apply(&edit, uploads)
+    }
+}
+
+pub(super) fn may_set(section: &str, key: &str) -> bool {
+    (section, key) == ("queue", "script")
+        || OWNED
+            .iter()
+            .any(|(name, keys)| *name == section && keys.contains(&key))
+}
+
+/// An FAQ is named after its client.
+pub(super) fn is_owned(client: &ClientName, section: &str, name: &str, values: &Values) -> bool {
+    let owner = if section == "faq" {
+        Some(name)
+    } else {
+        string(values, "client")
+    };
+    owner == Some(client.as_str())
+}
+
+/// Checks the diff of a section, whose objects are keyed by position.
+pub(super) fn check_section(
+    site: &Site,
+    client: &ClientName,
+    section: &str,
+    (old, new): (Option<&Objects>, Option<&Objects>),
+) -> Result<(), Fault> {
+    let ((old, old_foreign), (new, new_foreign)) = (split(client, old), split(client, new));
+    if old_foreign != new_foreign {
+        return Err(forbidden(&format!("change this {section}")));
+    }
+    for (name, most) in limits::CLIENT_OBJECTS_MAX {
+        if name == section && new.len() > most.max(old.len()) {
+            return Err(forbidden(&format!("have more than {most} {section}s")));
+        }
+    }
+    if section == "webhook" && site.privacy.supervisor != Shows::Full {
+        return Err(forbidden(
+            "change webhooks while numbers are masked for supervisors",
+        ));
+    }
+    let changed = old
+        .iter()
+        .chain(&new)
+        .filter(|values| old.contains(values) != new.contains(values));
+    let mut keys = changed.flat_map(|values| values.keys());
+    match keys.find(|key| !matches!(key.as_str(), "name" | "client") && !may_set(section, key)) {
+        Some(key) => Err(forbidden(&format!("change a {section} that has `{key}`"))),
+        None => Ok(()),
+    }
+}
+
+/// The client's objects and all others, in file order.
+fn split<'o>(
+    client: &ClientName,
+    objects: Option<&'o Objects>,
+) -> (Vec<&'o Values>, Vec<&'o Values>) {
+    (0_usize..)
+        .map_while(|index| objects?.get(&index.to_string()))
+        .partition(|values| string(values, "client") == Some(client.as_str()))
+}
+
+fn directory(client: &ClientName) -> String {
+    format!("client-{client}/")
+}
