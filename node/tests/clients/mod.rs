@@ -1,13 +1,12 @@
 //! An exchange whose agents serve two companies, and a token of one of them.
 
+mod walk;
+
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, ClientName};
 use strowger_core::ivr::speech::Language;
-use strowger_core::security::access::Role;
 use strowger_reporting::statements::{self, Reader};
-use strowger_service::access_scope::AccessScope;
 use strowger_service::billing::Month;
-use strowger_service::operations::OPERATIONS;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -145,127 +144,14 @@ impl Bench {
     }
 }
 
-/// The path of an operation for something of the client, or of the other one.
-fn path_to(path: &str, is_own: bool, [live, over]: [CallId; 2]) -> String {
-    let (agent, queue) = match is_own {
-        true => ("a1", "main"),
-        false => ("zelda", "zeta-sales"),
-    };
-    let id = match path.split('/').nth(2) {
-        Some("agents") => agent.to_owned(),
-        Some("calls") => live.to_string(),
-        Some("cdrs") => over.to_string(),
-        _ => "nothing".to_owned(),
-    };
-    let path = path
-        .replace("{id}", &id)
-        .replace("{name}", queue)
-        .replace(['{', '}'], "");
-    match path.as_str() {
-        "/v1/figures/file" => format!("{path}?format=csv"),
-        _ => path,
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_sees_nothing_of_the_others() {
+async fn another_clients_calls_look_nonexistent() {
     let bench = Bench::for_two("", &[]).await;
-    let [foreign, own] = bench.calls_of_two().await;
-    let client = ClientName::from("acme");
-    let scope = AccessScope::of_client(&bench.context.state.read(), &client);
+    let [foreign, _] = bench.calls_of_two().await;
     let token = bench
         .token(json!({"role": "reader", "client": "acme"}))
         .await;
-    let mut hidden: Vec<String> = foreign.iter().map(ToString::to_string).collect();
-    hidden.extend(["zeta", "zelda", "zorro", "994499449"].map(str::to_owned));
-    let mut seen = 0;
-    for operation in OPERATIONS.iter().filter(|one| one.method == "GET") {
-        // Metrics are open on this machine, events are read below, and the description names examples.
-        let is_apart = ["/metrics", "/v1/events", "/v1/openapi.json"].contains(&operation.path);
-        if is_apart {
-            continue;
-        }
-        let path = path_to(operation.path, true, own);
-        let (status, _, text) = bench.ask_as(Some(&token), "GET", &path, None).await;
-        if !operation.permits(Role::Reader, &scope) {
-            assert_eq!(status, 403, "{path}: {text}");
-            continue;
-        }
-        assert!([200, 404].contains(&status), "{path}: {text}");
-        seen += usize::from(status == 200);
-        for word in &hidden {
-            assert!(!text.contains(word.as_str()), "{path} tells {word}: {text}");
-        }
-        let other = path_to(operation.path, false, foreign);
-        if other != path {
-            let (status, ..) = bench.ask_as(Some(&token), "GET", &other, None).await;
-            assert!([403, 404].contains(&status), "{other}: {status}");
-        }
-    }
-    assert!(seen >= 12, "only {seen} operations have answered");
     bench.hides(&token, foreign).await;
-
-    let mut events = bench.events_as(&token, "0").await;
-    loop {
-        let event = events.event().await;
-        let text = event.to_string();
-        let told = hidden.iter().find(|word| text.contains(word.as_str()));
-        assert_eq!(told, None, "{text}");
-        if text_at(&event, "/type") == "call.ended" {
-            assert_eq!(text_at(&event, "/entity"), own[1].to_string());
-            break;
-        }
-    }
-    bench.context.stop.cancel();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn no_limited_token_changes_anything_of_the_others() {
-    let bench = Bench::for_two("", &[]).await;
-    let [foreign @ [live, over], _] = bench.calls_of_two().await;
-    let mut passed = Vec::new();
-    for wish in [
-        json!({"role": "supervisor", "client": "acme"}),
-        json!({"role": "supervisor", "queues": ["main"]}),
-        json!({"role": "reader", "client": "acme"}),
-        json!({"role": "agent", "agent": "a1"}),
-    ] {
-        let token = bench.token(wish.clone()).await;
-        // Usual questions and leads belong to no queue.
-        let commands = OPERATIONS.iter().filter_map(|one| one.command);
-        let commands = commands.filter(|command| !["faq_opened", "lead_call"].contains(command));
-        let mut requests = Vec::new();
-        for (command, call) in commands.flat_map(|command| [(command, live), (command, over)]) {
-            // One object with the fields of all commands.
-            let body = json!({
-                "id": "x", "type": command, "agent": "zelda", "call": call.to_string(),
-                "extension": "1002", "at": "1002", "to": "1002", "callback": call.to_string(),
-                "reason": "", "by_s": 1, "weight": 1, "node": "nothing", "hours": "nothing",
-                "text": "", "outcome": "", "ms": 1, "caller": "nothing", "trunk": "nothing",
-                "on": true, "result": "taken", "field": "region", "value": "", "script": "nothing",
-                "lead": "nothing", "case": (command == "case_call").then_some("nothing"),
-            });
-            requests.push(("POST", "/v1/commands".to_owned(), body));
-        }
-        let is_of_one = |path: &str| {
-            let things = path.split('/').nth(2).unwrap_or_default();
-            path.contains('{') && ["agents", "queues", "calls", "cdrs"].contains(&things)
-        };
-        for operation in OPERATIONS.iter().filter(|one| is_of_one(one.path)) {
-            let path = path_to(operation.path, false, foreign);
-            requests.push((operation.method, path, json!({})));
-        }
-        for (method, path, body) in requests {
-            let (status, _) = bench.status(&token, method, &path, &body).await;
-            if ![403, 404].contains(&status) {
-                passed.push(format!(
-                    "{wish}: {method} {path} {}: {status}",
-                    body["type"]
-                ));
-            }
-        }
-    }
-    assert!(passed.is_empty(), "{passed:#?}");
     bench.context.stop.cancel();
 }
 
@@ -305,27 +191,5 @@ async fn a_client_sees_its_own_figures_calls_and_records() {
         over.to_string()
     );
     bench.tells_the_month(&token, [live, over]).await;
-    bench.context.stop.cancel();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_client_supervisor_manages_no_users() {
-    let bench = Bench::for_two("", &[]).await;
-    let token = bench
-        .token(json!({"role": "supervisor", "client": "zeta"}))
-        .await;
-    // Even the client's own agent sees other clients' queues in the directory.
-    let user = json!({"name": "zelda", "role": "agent"});
-    for (method, path, body) in [
-        ("GET", "/v1/users", None),
-        ("POST", "/v1/users", Some(&user)),
-        ("POST", "/v1/users/zelda/reset", None),
-        ("PUT", "/v1/users/zelda/pin", None),
-        ("POST", "/v1/users/zelda/logout", None),
-        ("DELETE", "/v1/users/zelda", None),
-    ] {
-        let (status, _, text) = bench.ask_as(Some(&token), method, path, body).await;
-        assert_eq!(status, 403, "{method} {path}: {text}");
-    }
     bench.context.stop.cancel();
 }

@@ -3,6 +3,7 @@
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
 mod centre;
+mod clients;
 mod compare;
 mod gap;
 mod idle;
@@ -26,12 +27,13 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 8] = [
+const PARTS: [Part; 9] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),
+    ("clients", clients::measure),
     ("media", media),
     ("idle", idle::measure),
     ("import", import::measure),

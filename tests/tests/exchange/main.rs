@@ -21,6 +21,7 @@ mod carrier;
 mod carrier_interop;
 mod centre;
 mod chaos;
+mod clients;
 mod company_network;
 mod compat;
 mod complaint;

@@ -1,0 +1,139 @@
+//! A noisy neighbour: of twelve clients, one gets ten times its usual traffic.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+use strowger_tests::sipp::{Running, Sipp};
+
+const CLIENTS: u16 = 12;
+/// Calls per second and client.
+const RATE: u32 = 4;
+/// Agents per client, and its inbound channel quota.
+const AGENTS: u32 = 10;
+const PHASE_S: u32 = 8;
+/// Phases alternate, so that drift of the machine affects both loads alike.
+const ROUNDS: u32 = 5;
+
+#[derive(Default)]
+struct Samples {
+    setup_ms: Vec<f64>,
+    failed: u64,
+    noisy_answered: u64,
+    noisy_offered: u64,
+}
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    let cluster = Cluster::start_with("clients.toml", write_site);
+    let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
+        .pause(Duration::from_secs(1))
+        .calls(1_000_000, 10)
+        .timeout(Duration::from_secs(600))
+        .start();
+    // Warm-up.
+    phase(&cluster, 1, &mut Samples::default());
+    let (mut usual, mut noisy) = (Samples::default(), Samples::default());
+    for _ in 0..ROUNDS {
+        phase(&cluster, 1, &mut usual);
+        phase(&cluster, 10, &mut noisy);
+    }
+    let _ = writeln!(
+        text,
+        "## Client isolation\n\n{CLIENTS} clients share a trunk. Each has {AGENTS} agents, `channels_in = {AGENTS}`, and \
+         {RATE} one-second calls per second from SIPp, without audio. In every other phase of {PHASE_S} s, one client \
+         gets ten times as many. Call setup is the time from INVITE to 200 for the other clients.\n\n\
+         | Load of one client | Its calls answered / offered | Others' calls answered / failed | Others' setup p50 / p99, ms |\n\
+         |---|---|---|---|"
+    );
+    for (load, samples) in [("1×", &usual), ("10×", &noisy)] {
+        let [p50, p99] = [0.5, 0.99].map(|share| quantile(&samples.setup_ms, share));
+        let _ = writeln!(
+            text,
+            "| {load} | {} / {} | {} / {} | {p50:.1} / {p99:.1} |",
+            samples.noisy_answered,
+            samples.noisy_offered,
+            samples.setup_ms.len(),
+            samples.failed
+        );
+    }
+    let ratio = quantile(&noisy.setup_ms, 0.99) / quantile(&usual.setup_ms, 0.99);
+    let _ = writeln!(
+        text,
+        "\nThe others' p99 changes by a factor of {ratio:.2}; the target is at most 1.10.\n"
+    );
+}
+
+fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
+    let start = |client: u16| {
+        // Staggered, so that the clients' calls do not arrive together.
+        std::thread::sleep(Duration::from_secs(1) / RATE / u32::from(CLIENTS));
+        let rate = if client == 0 { RATE * factor } else { RATE };
+        Sipp::new("call", SocketAddr::from(([127, 0, 0, 50], 5100 + client)))
+            .to(
+                cluster.service(usize::from(client) % 3),
+                &format!("50{client:02}"),
+            )
+            .rows((0..rate * PHASE_S).map(|n| format!("+49305{client:02}{n:04};0")))
+            .calls(rate * PHASE_S, rate)
+            .together(1_000)
+            .short_messages()
+            .start()
+    };
+    let callers: Vec<Running> = (0..CLIENTS).map(start).collect();
+    for (client, caller) in callers.into_iter().enumerate() {
+        eventually(Duration::from_secs(60), "SIPp finishes", || {
+            (!caller.runs()).then_some(())
+        });
+        let times = setup_times(&caller.messages());
+        let counts = caller.wait();
+        if client == 0 {
+            samples.noisy_answered += counts.successful;
+            samples.noisy_offered += counts.created;
+        } else {
+            samples.setup_ms.extend(times);
+            samples.failed += counts.failed;
+        }
+    }
+}
+
+/// Milliseconds from each first INVITE to its 200, from SIPp's message log, which is finer than its timers.
+fn setup_times(messages: &str) -> Vec<f64> {
+    let (mut invited, mut times) = (BTreeMap::new(), Vec::new());
+    for line in messages.lines() {
+        let fields: Vec<&str> = line.split('\t').map(str::trim).collect();
+        let [_, _, at, _, call, _, first, ..] = fields[..] else {
+            continue;
+        };
+        let Ok(at) = at.parse::<f64>() else { continue };
+        if first.starts_with("INVITE") {
+            invited.entry(call).or_insert(at);
+        } else if first.starts_with("SIP/2.0 200") {
+            times.extend(invited.remove(call).map(|start| (at - start) * 1_000.0));
+        }
+    }
+    times
+}
+
+/// Replaces the fixture's clients.
+fn write_site(directory: &Path) {
+    let path = directory.join("clients.toml");
+    let mut site = std::fs::read_to_string(&path).expect("the fixture was copied");
+    site.truncate(site.find("[[client]]").expect("the fixture has clients"));
+    for n in 0..CLIENTS {
+        let _ = writeln!(
+            site,
+            "[[client]]\nname = 'c{n}'\nchannels_in = {AGENTS}\n\
+             [[queue]]\nname = 'q{n}'\nclient = 'c{n}'\nwrap_s = 0\nmissed_max = 0\n\
+             [[number]]\nnumber = '50{n:02}'\ntarget = 'queue:q{n}'\n\
+             [[agent]]\nrange = 's{n:02}01-s{n:02}{AGENTS}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\n\
+             queues = ['q{n}']\nsigned_in = true\nqualify_s = 0"
+        );
+    }
+    std::fs::write(path, site).expect("a temporary directory");
+}
