@@ -1,12 +1,13 @@
 //! The queue actor: it samples the service-level window and pushes it to the wallboards of all nodes, runs the timers
-//! of wait thresholds, and raises the alarm about overflow to a dead extension.
+//! of wait thresholds, paces its campaigns, and raises the alarm about overflow to a dead extension.
 
+mod pacer;
 pub mod window;
 
 use std::time::Duration;
 
 use strowger_core::call::Cause;
-use strowger_core::ids::{Extension, NodeId, QueueName};
+use strowger_core::ids::{CampaignName, Extension, NodeId, QueueName};
 use strowger_core::ports::IncarnationNumber;
 use strowger_core::site::Target;
 use strowger_core::state::{Of, State};
@@ -34,6 +35,7 @@ pub struct Queue {
     overflowed: Option<u64>,
     dead_end_alarm: AlarmSlot,
     loading: Option<Job>,
+    pacer: Option<(Vec<Of<CampaignName>>, Job)>,
     /// The nodes that have got the current window.
     informed: Vec<(NodeId, IncarnationNumber)>,
 }
@@ -48,7 +50,23 @@ impl Queue {
             overflowed: None,
             dead_end_alarm: AlarmSlot::default(),
             loading: None,
+            pacer: None,
             informed: Vec::new(),
+        }
+    }
+
+    fn reconcile_pacer(&mut self, scope: &Scope) {
+        let campaigns = pacer::campaigns(&scope.context.state.read(), &self.key);
+        if campaigns.is_empty() {
+            self.pacer = None;
+        } else if self
+            .pacer
+            .as_ref()
+            .is_none_or(|(paced, _)| *paced != campaigns)
+        {
+            let job =
+                scope.spawn(|context| pacer::run(context, self.key.clone(), campaigns.clone()));
+            self.pacer = Some((campaigns, job));
         }
     }
 
@@ -125,6 +143,7 @@ impl Entity for Queue {
             context.publish(Update::ThresholdExceeded);
         }
         self.threshold = next_threshold(&context.state.read(), &self.key, now);
+        self.reconcile_pacer(scope);
         self.check_overflow(scope, &context.state.read());
         // A sign-in or registration clears the alarm, and neither wakes this actor.
         let next = self

@@ -661,13 +661,13 @@ impl CallRow {
         self.address == address || self.legs.iter().any(is_there)
     }
 
-    /// True while the exchange itself calls first: for a callback, or an extension that is to call.
+    /// True while the exchange itself calls first: for a callback, a campaign, or an extension that is to call.
     pub fn calls_back(&self) -> bool {
         let is_callback = matches!(
             self.stage,
             Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
         );
-        is_callback || self.is_prompting()
+        is_callback || self.is_prompting() || self.is_unattended()
     }
 
     /// True while phones ring of the extension that is to call: there is no caller's leg yet.
@@ -678,12 +678,16 @@ impl CallRow {
     /// True if these phones are asked to answer by themselves.
     pub fn asks_to_answer(&self) -> bool {
         matches!(&self.stage, Stage::Originating(prompting) if prompting.auto_answer)
+            || matches!(&self.stage, Stage::Connecting(stage) if stage.auto_answer)
     }
 
     /// True if the exchange has called the caller, who did not dial, and who has not talked yet.
     pub fn was_prompted(&self) -> bool {
         let caller = self.caller().filter(|_| self.callback.is_none());
-        let is_called = caller.is_some_and(|caller| caller.target.is_some());
+        let is_called = caller.is_some_and(|caller| {
+            // An agent who requests a preview by feature code is answered before the dialling too.
+            caller.target.is_some() || self.task.is_some() && caller.answered_at.is_some()
+        });
         is_called && self.transfers.is_empty() && self.exits.is_empty()
     }
 

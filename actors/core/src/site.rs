@@ -10,6 +10,7 @@ mod conference;
 mod crm_connector;
 mod crm_sync;
 mod desktop;
+mod dialer;
 mod encryption;
 mod feature_codes;
 mod ivr;
@@ -46,6 +47,7 @@ pub use self::crm_sync::{CopyFrom, CopySpec};
 pub use self::desktop::{
     FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule, WorkplaceSpec,
 };
+pub use self::dialer::DialerSpec;
 pub use self::encryption::Secure;
 pub use self::feature_codes::Codes;
 pub use self::ivr::{

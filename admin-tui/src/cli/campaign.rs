@@ -33,6 +33,14 @@ pub enum CampaignVerb {
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
+    /// Report a predictive campaign's abandon rate per 30-day period
+    Compliance {
+        /// Campaign name
+        name: String,
+        /// One row per day
+        #[arg(long)]
+        daily: bool,
+    },
     /// Pause a campaign; active calls continue
     Pause {
         /// Campaign name
@@ -56,6 +64,10 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
             show(session, campaign)
         }
         CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
+        CampaignVerb::Compliance { name, daily } => session.list(
+            &format!("{}/compliance?daily={daily}", path(&name)),
+            &shape::COMPLIANCE,
+        ),
         CampaignVerb::Pause { name } => turn(session, &name, "pause"),
         CampaignVerb::Resume { name } => turn(session, &name, "resume"),
     }
@@ -72,18 +84,18 @@ fn turn(session: &Session, name: &str, word: &str) -> Result<Exit, Failure> {
 }
 
 fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
-    let round = campaign
-        .as_object_mut()
-        .filter(|_| session.output == Output::Table)
-        .and_then(|campaign| campaign.remove("round"));
-    // People read each of its fields on a line of its own.
-    for (name, value) in round
-        .as_ref()
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten()
-    {
-        campaign[format!("rule_{name}")] = value.clone();
+    // In a table, each nested field gets a line of its own.
+    for (field, prefix) in [("round", "rule_"), ("dialer", "")] {
+        if session.output == Output::Table
+            && let Some(fields) = campaign.as_object_mut()
+            && let Some(Value::Object(nested)) = fields.remove(field)
+        {
+            fields.extend(
+                nested
+                    .into_iter()
+                    .map(|(name, value)| (format!("{prefix}{name}"), value)),
+            );
+        }
     }
     session.one(&shape::CAMPAIGN, &campaign)
 }

@@ -31,6 +31,9 @@ pub enum TaskVerb {
         /// Only from this campaign
         #[arg(long, value_name = "NAME")]
         campaign: Option<String>,
+        /// Wait until the agent dials (DTMF 1, or Space on the desktop) or skips (hangs up)
+        #[arg(long)]
+        preview: bool,
     },
     /// Show a task with its call attempts and recordings
     Show {
@@ -172,8 +175,12 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             }
             exit
         }
-        TaskVerb::Next { agent, campaign } => session.act(Action::TaskNext {
-            preview: false,
+        TaskVerb::Next {
+            agent,
+            campaign,
+            preview,
+        } => session.act(Action::TaskNext {
+            preview,
             agent,
             campaign,
         }),

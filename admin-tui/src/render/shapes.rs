@@ -359,6 +359,12 @@ shapes! {
     /// A trial of the rule of a campaign.
     CAMPAIGN_TRIAL: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
         csv ["customers" "found" "callable" "people"];
+    /// A period or day of a compliance report.
+    COMPLIANCE: ["FROM" "first_day", "TO" "last_day", "DIALLED" "dialled", "ANSWERED" "answered",
+        "ABANDONED" "abandoned", "RATE" "abandon_percent", "LIMIT" "abandon_max_percent", "WITHIN" "within_limit",
+        "MESSAGES" "messages", "INTERRUPTED" "interrupted", "MACHINES" "machines"],
+        csv ["first_day" "last_day" "dialled" "answered" "abandoned" "abandon_percent" "abandon_max_percent"
+            "within_limit" "messages" "interrupted" "machines"];
     /// A customer about whom such a rule is.
     CAMPAIGN_PERSON: ["CUSTOMER" "customer", "NAME" "name", "NUMBER" "number",
         "EXCLUDED" "hindrance", "REASON" "why"],

@@ -193,6 +193,8 @@ tables! {
     Erased = 112, "erased";
     /// Archive objects that are still to be deleted, by name.
     Tombstone = 113, "tombstone";
+    /// Daily call counts of predictive campaigns, by tenant, campaign and day.
+    Compliance = 135, "compliance";
     /// Storage use and retention progress, by tenant and client.
     ClientStorage = 141, "client_storage";
 }

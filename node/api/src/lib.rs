@@ -17,6 +17,7 @@ mod customers;
 mod dead_letters;
 mod desk;
 mod desk_lists;
+mod dialer;
 mod explanations;
 mod figures;
 mod hours;
@@ -79,6 +80,7 @@ pub use self::desk::{
 pub use self::desk_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskMatch, DeskMatches, DeskPastCall,
 };
+pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
 pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
 pub use self::hours::{Hours, HoursDay, HoursTime};
@@ -704,7 +706,7 @@ pub enum Action {
         /// Only from this campaign.
         #[serde(default)]
         campaign: Option<String>,
-        /// Suppresses auto-answer, so that the agent can read the screen pop before `answer` dials the customer.
+        /// The agent reads the screen pop first; `answer` then dials the customer, and `call_hangup` skips.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         preview: bool,
     },

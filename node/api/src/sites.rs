@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Keys of a site's text whose value names a file. Those files are sent with the text.
-pub const SITE_FILE_KEYS: [&str; 13] = [
+pub const SITE_FILE_KEYS: [&str; 14] = [
     "play",
     "again",
     "greeting",
@@ -14,6 +14,7 @@ pub const SITE_FILE_KEYS: [&str; 13] = [
     "music",
     "advert",
     "agent_announcement",
+    "abandon_message",
     "file",
     "password_file",
     "secret_file",

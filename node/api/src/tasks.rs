@@ -19,8 +19,14 @@ pub struct Campaign {
     pub client: Option<String>,
     /// The queue whose agents call.
     pub queue: Option<String>,
-    /// `preview` or `progressive`.
+    /// `preview`, `progressive` or `predictive`.
     pub pace: String,
+    /// The predictive dialer; `null` for other campaigns.
+    #[serde(default)]
+    pub dialer: Option<super::Dialer>,
+    /// The agents of its queue have left it, because the inbound service level is low.
+    #[serde(default)]
+    pub blended: bool,
     /// Calling hours.
     #[serde(default)]
     pub hours: String,

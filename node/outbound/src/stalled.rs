@@ -115,7 +115,7 @@ async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
             (waits && state.is_calling(site, name, spec)).then(|| Idle {
                 name: name.clone(),
                 calls: row.calls_on(today),
-                why: held_up(&state, site, spec),
+                why: held_up(&state, site, (name, spec)),
                 hours: open.cloned().collect(),
             })
         });
@@ -143,7 +143,14 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
     let is_due = |key: &[u8]| keys::time_of(key).is_some_and(|due| due <= now);
     let due = waiting.iter().take_while(|(key, _)| is_due(key));
     let mut tasks = due.filter_map(|(key, _)| read_task(rows, &site.tenant, keys::id_of(key)?));
-    tasks.any(|task| idle.hours.contains(spec.hours_of(task.number)))
+    tasks.any(|task| {
+        let is_local = spec.dialer.local_hours && spec.hours_abroad(task.number).is_none();
+        let hours = site.hours.get(&spec.hours).filter(|_| is_local);
+        match hours.and_then(|hours| site.records.callee_zones.opening(hours, task.number, now)) {
+            Some(opens) => opens == now,
+            None => idle.hours.contains(spec.hours_of(task.number)),
+        }
+    })
 }
 
 #[cfg(test)]

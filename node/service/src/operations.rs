@@ -266,6 +266,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("campaign list", "GET", "/v1/campaigns", [Queues, Queues, Own]),
     op("campaign show", "GET", "/v1/campaigns/{name}", [Queues, Queues, Own]),
     op("campaign try", "GET", "/v1/campaigns/{name}/try", [All, No, No]),
+    op("campaign compliance", "GET", "/v1/campaigns/{name}/compliance", [Queues, Queues, No]),
     op("campaign pause", "POST", "/v1/campaigns/{name}/pause", [Queues, No, No]),
     op("campaign resume", "POST", "/v1/campaigns/{name}/resume", [Queues, No, No]),
     op("task import", "POST", "/v1/campaigns/{name}/import", [All, No, No]),

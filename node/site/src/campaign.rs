@@ -47,7 +47,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "queue",
         "\"main\"",
-        "queue whose agents make the calls; its waiting callers take priority (call blending)",
+        "queue whose agents make the calls; its waiting callers take priority",
         |reading, campaign, text| {
             campaign.queue = Some(reading.queue_named(&text.value, &text.place)?);
             Ok(())
@@ -233,7 +233,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "pace",
         "\"preview\"",
         "dialer mode. `preview`: the agent requests each call. `progressive`: one call is dialled \
-         automatically for each Ready agent",
+         automatically for each Ready agent. `predictive`: more calls than Ready agents, within \
+         `abandon_max_percent`",
         |campaign| &mut campaign.pace,
     ),
     CampaignKey::word(
@@ -334,7 +335,13 @@ impl Reading<'_> {
     /// Reads `[[campaign]]`.
     pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
         let mut spec = CampaignSpec::default();
-        fill(&[CAMPAIGN], self, &mut part, &mut spec)?;
+        fill(
+            &[CAMPAIGN, super::dialer::DIALER],
+            self,
+            &mut part,
+            &mut spec,
+        )?;
+        self.complete_dialer(&mut spec, &part)?;
         let name = named(&mut part, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
@@ -414,7 +421,7 @@ pub(super) fn missing(site: &Site) -> Vec<String> {
     let lines = without.map(|(name, _)| {
         format!("campaign {name} has no `consent`: its tasks carry no proof of consent")
     });
-    lines.collect()
+    lines.chain(super::dialer::warnings(site)).collect()
 }
 
 #[cfg(test)]
@@ -465,7 +472,8 @@ mod tests {
                 "from = \"2026-09-02\"\nuntil = \"2026-09-01\"",
                 "ends before",
             ),
-            ("pace = \"predictive\"", "preview"),
+            ("pace = \"power\"", "predictive"),
+            ("pace = \"predictive\"", "needs a queue"),
             ("repeat_days = 30", "when"),
         ] {
             let fault = campaign(keys).expect_err(keys);

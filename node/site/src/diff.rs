@@ -293,7 +293,7 @@ fn of_customers(all: &mut Vec<String>, before: &Site, new: &Site) {
     of_segments(all, before, new);
     let (own, others) = (&before.records.campaigns, &new.records.campaigns);
     map(all, "campaign", own, others, |spec| {
-        fields(&[campaign::CAMPAIGN], spec)
+        fields(&[campaign::CAMPAIGN, super::dialer::DIALER], spec)
     });
     map(all, "copy", &before.copies, &new.copies, |spec| {
         fields(&[copy::COPY], spec)

@@ -17,6 +17,7 @@ mod credential;
 mod crm;
 pub mod describe;
 mod device;
+mod dialer;
 pub mod diff;
 pub mod edit;
 pub mod emergency;

@@ -397,7 +397,7 @@ fn customers(into: &mut Reference) {
         into,
         "[[campaign]]",
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
-        &[campaign::CAMPAIGN],
+        &[campaign::CAMPAIGN, super::dialer::DIALER],
         &CampaignSpec::default(),
     );
 }

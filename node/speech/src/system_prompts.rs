@@ -49,6 +49,7 @@ const EN: &[(Word, &[u8])] = recordings!("en",
     "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
     "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
     "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
+    "no-agent" "opt-out-offer" "opted-out"
     "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
     "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
     "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
@@ -65,6 +66,7 @@ const ZH: &[(Word, &[u8])] = recordings!("zh",
     "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
     "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
     "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
+    "no-agent" "opt-out-offer" "opted-out"
     "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
     "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
     "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
@@ -320,6 +322,9 @@ mod tests {
             Announcement::RoomFull,
             Announcement::SoundMissing,
             Announcement::NotCalled,
+            Announcement::NoAgent,
+            Announcement::OptOutOffer,
+            Announcement::OptedOut,
         ];
         for language in Language::ALL {
             let numbers = (0..=1_000).map(|n| n * n * n * 999);

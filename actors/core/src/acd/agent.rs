@@ -83,6 +83,9 @@ pub struct AgentRow {
     /// there, so that phone is not asked to answer by itself.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub seated_by_other: bool,
+    /// The phone answered the last predictive call at once, so the agent can take surplus calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub answers_promptly: bool,
     /// The phone on which the agent has entered the PIN, until sign-out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hot_desk: Option<Extension>,
@@ -189,6 +192,7 @@ impl AgentRow {
             times: [0; AgentState::ALL.len()],
             unproductive_ms: 0,
             seated_by_other: false,
+            answers_promptly: false,
             hot_desk: None,
             workplace: Workplace::default(),
             counted_pause: None,

@@ -225,7 +225,10 @@ impl CdrRow {
             _ => ending,
         };
         // An agent who calls for a campaign is the caller, and no queue has offered the call.
-        let own = call.task.as_ref().filter(|_| talk.answered_at.is_some());
+        let own = call
+            .task
+            .as_ref()
+            .filter(|task| task.has_agent() && talk.answered_at.is_some());
         let caller = own.map(|task| task.agent.clone());
         let menus = call.menus.iter().cloned().map(|mut visit| {
             visit.to.get_or_insert(now);
@@ -245,7 +248,7 @@ impl CdrRow {
             to: call.to.clone(),
             line: 0,
             direction: match call.from.extension {
-                _ if call.callback.is_some() => Direction::Out,
+                _ if call.callback.is_some() || call.is_unattended() => Direction::Out,
                 Some(_) => Direction::Out,
                 None => Direction::In,
             },
@@ -286,8 +289,8 @@ impl CdrRow {
         }
     }
 
-    /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there: the
-    /// other party was never called, and has noticed nothing.
+    /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there, or an
+    /// agent skipped a preview: the other party was never called, and has noticed nothing.
     pub fn was_untaken(&self) -> bool {
         let is_own = |leg: &LegRow| match &leg.role {
             LegRole::Extension(extension) => extension.as_str() == self.from,
@@ -295,7 +298,9 @@ impl CdrRow {
                 false
             }
         };
-        self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
+        let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
+        is_skipped
+            || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
     }
 
     /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.

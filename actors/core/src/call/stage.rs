@@ -39,6 +39,14 @@ pub enum Stage {
     /// An extension is called so that it can begin a call.
     #[serde(rename = "Prompting")]
     Originating(Originating),
+    /// An agent previews a campaign task.
+    Preview(Preview),
+    /// A campaign's callee rings, without an agent.
+    Outdial(Outdial),
+    /// That callee has answered, and waits for an agent.
+    Connecting(Connecting),
+    /// No agent came in time.
+    AbandonMessage(AbandonMessage),
     /// The caller is about to take up another call.
     #[serde(rename = "Fetching")]
     Pickup(Pickup),
@@ -395,6 +403,51 @@ pub struct Originating {
     /// The text that is spoken to it instead.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
+}
+
+/// The preview of a campaign task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Preview {
+    /// When the task is skipped.
+    pub until: TimeMs,
+}
+
+/// A campaign call without an agent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outdial {
+    /// The ring timeout.
+    pub until: TimeMs,
+}
+
+/// The wait of a surplus call's callee.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Connecting {
+    /// When it began.
+    pub since: TimeMs,
+    /// The agent's phones are asked to auto-answer.
+    pub auto_answer: bool,
+}
+
+/// The message and opt-out offer of an abandoned call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AbandonMessage {
+    /// The current step.
+    pub step: AbandonStep,
+    /// The language of the system prompts.
+    pub language: Language,
+    /// The timeout of the step.
+    pub until: TimeMs,
+}
+
+/// A step of an [`AbandonMessage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AbandonStep {
+    /// The campaign's message plays, or else the system prompt.
+    Message(Option<BlobId>),
+    /// The opt-out offer plays.
+    Offer,
+    /// Silence, while a digit may still come.
+    Input,
 }
 
 /// A recording is played to the caller; then the call ends.

@@ -77,6 +77,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Statement
         | Table::ClientStorage
         | Table::CaseSum
+        | Table::Compliance
         | Table::Explanation
         | Table::Faq
         | Table::Erased

@@ -115,6 +115,12 @@ pub enum Announcement {
     SoundMissing,
     /// To an agent who has heard a message: its caller is not called back.
     NotCalled,
+    /// To the callee of an abandoned call.
+    NoAgent,
+    /// Which digit adds the callee to the do-not-call list.
+    OptOutOffer,
+    /// The opt-out is stored.
+    OptedOut,
 }
 
 impl Announcement {
@@ -165,6 +171,9 @@ pub fn words<'t>(language: impl Numerals<'t>, announcement: &Announcement) -> Ve
         Announcement::RoomFull => vec!["room-full"],
         Announcement::SoundMissing => vec!["sound-missing"],
         Announcement::NotCalled => vec!["not-called"],
+        Announcement::NoAgent => vec!["no-agent"],
+        Announcement::OptOutOffer => vec!["opt-out-offer"],
+        Announcement::OptedOut => vec!["opted-out"],
     }
 }
 

@@ -42,3 +42,37 @@ pub const TASKS_DAYS: u32 = 90;
 
 /// Calls in a row that the exchange has given to an agent whose phone was not answered. Then the agent is paused.
 pub const PACED_CALLS_MISSED: u32 = 3;
+
+/// The days of a compliance period, over which the abandon limit holds.
+pub const COMPLIANCE_DAYS: u32 = 30;
+
+/// No surplus call starts this close to the end of a period, ms: longer than a call can ring and clear. It could be
+/// abandoned in the next period, which has no allowance yet.
+pub const PERIOD_GUARD_MS: u64 = 120_000;
+
+/// A callee hears an agent or the abandon message within this time of answering, ms.
+pub const ABANDON_MS: u64 = 2_000;
+
+/// How long a callee waits for an agent, ms. The rest of [`ABANDON_MS`] is left for two commits.
+pub const CONNECT_MS: u64 = 1_700;
+
+/// An agent is not rung with less of that time left, ms.
+pub const CONNECT_LEFT_MS: u64 = 200;
+
+/// The part of that time which answering machine detection may take, ms.
+pub const AMD_PREDICTIVE_MS: u64 = 1_200;
+
+/// Only agents whose phone answers within this time get surplus calls, ms.
+pub const PROMPT_ANSWER_MS: u64 = 1_000;
+
+/// The DTMF timeout after the opt-out offer, ms.
+pub const OPT_OUT_WAIT_MS: u64 = 5_000;
+
+/// For so long after an abandoned call, the callee's other tasks need a reserved agent too, ms.
+pub const RESERVED_REDIAL_MS: u64 = 3 * DAY_MS;
+
+/// Surplus calls, and calls with a reserved agent, in one pacing command; more follow with the next one.
+pub const CALLS_PER_PACE: usize = 50;
+
+/// A preview is skipped after this time, unless the campaign sets another, ms.
+pub const PREVIEW_MS: u64 = 300_000;

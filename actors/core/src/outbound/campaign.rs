@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{CampaignName, CustomerId, TenantId};
+use crate::outbound::compliance::DialerState;
 use crate::outbound::task::{Task, TaskState};
 use crate::time::TimeMs;
 
@@ -88,6 +89,12 @@ pub struct CampaignRow {
     /// Nobody gets its tasks until somebody resumes it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_paused: bool,
+    /// The agents of its queue have left it for inbound calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_blended: bool,
+    /// The state of predictive dialling.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub dialer: DialerState,
     /// Its figures.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: TaskCounts,
@@ -109,6 +116,8 @@ impl CampaignRow {
             tenant,
             name,
             is_paused: false,
+            is_blended: false,
+            dialer: DialerState::default(),
             counts: TaskCounts::default(),
             day: 0,
             calls: 0,

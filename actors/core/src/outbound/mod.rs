@@ -1,5 +1,9 @@
 //! Outbound campaigns: call lists, the dialer and the do-not-call list.
 
+pub mod calling_hours;
 pub mod campaign;
+pub mod compliance;
+pub mod pacing;
 pub mod rules;
+pub(crate) mod stages;
 pub mod task;

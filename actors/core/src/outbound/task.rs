@@ -14,6 +14,7 @@ use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, TaskId, TenantId};
 use crate::limits;
 use crate::number::E164;
+use crate::outbound::compliance::Fate;
 use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -72,8 +73,11 @@ pub struct Attempt {
     pub at: TimeMs,
     /// The number.
     pub number: E164,
-    /// The agent.
+    /// The agent; empty if the call had none.
     pub agent: AgentId,
+    /// The predictive dialer abandoned it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_abandoned: bool,
     /// How the call ended; `None` while it goes on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub disposition: Option<Disposition>,
@@ -238,11 +242,27 @@ pub struct CallTask {
     pub campaign: CampaignName,
     /// The number to be called.
     pub number: E164,
-    /// The agent who calls.
+    /// The agent who calls; empty while there is none.
     pub agent: AgentId,
     /// The exchange has given the task to the agent, who did not ask for it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_paced: bool,
+    /// The agent is previewing the task, and has not chosen to dial.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_preview: bool,
+    /// How the call counts for the abandon limit; `None` unless the campaign is predictive.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub fate: Option<Fate>,
+    /// The day on which it counts there.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub day: u32,
+}
+
+impl CallTask {
+    /// False for a call that was dialled without an agent, and has got none.
+    pub fn has_agent(&self) -> bool {
+        !self.agent.as_str().is_empty()
+    }
 }
 
 /// The task with this id.

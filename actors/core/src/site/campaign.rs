@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{AgentSpec, OutcomeRule, RecordRule, Site};
+use super::{AgentSpec, DialerSpec, OutcomeRule, RecordRule, Site};
 use crate::acd::skill::SkillRule;
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
@@ -19,17 +19,20 @@ pub enum DiallingMode {
     Preview,
     /// An agent who is free gets the next one without asking.
     Progressive,
+    /// More calls ring than agents are free, within the abandon limit.
+    Predictive,
 }
 
 impl DiallingMode {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Preview, Self::Progressive];
+    /// All, in the order documents list them.
+    pub const ALL: [Self; 3] = [Self::Preview, Self::Progressive, Self::Predictive];
 
     /// The word in the site file.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Preview => "preview",
             Self::Progressive => "progressive",
+            Self::Predictive => "predictive",
         }
     }
 }
@@ -89,6 +92,9 @@ pub struct CampaignSpec {
     pub guide: Option<String>,
     /// How agents come to the calls.
     pub pace: DiallingMode,
+    /// Its dialer settings.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub dialer: DialerSpec,
     /// Whether agents have to choose an outcome, if the site has some.
     pub outcome: OutcomeRule,
     /// After-call work, ms, of agents who have no time of their own.
@@ -127,6 +133,7 @@ impl Default for CampaignSpec {
             caller_id: None,
             guide: None,
             pace: DiallingMode::default(),
+            dialer: DialerSpec::default(),
             outcome: OutcomeRule::Forced,
             wrap_ms: 30_000,
             consent: String::new(),
@@ -148,11 +155,16 @@ impl CampaignSpec {
 
     /// The hours in which a number may be called.
     pub fn hours_of(&self, number: E164) -> &HoursName {
+        self.hours_abroad(number).unwrap_or(&self.hours)
+    }
+
+    /// The hours that `abroad` sets for a number.
+    pub fn hours_abroad(&self, number: E164) -> Option<&HoursName> {
         let number = number.to_string();
         let fits = self.abroad.iter();
         let fits = fits.filter(|(beginning, _)| number.starts_with(beginning.as_str()));
         let best = fits.max_by_key(|(beginning, _)| beginning.len());
-        best.map_or(&self.hours, |(_, hours)| hours)
+        best.map(|(_, hours)| hours)
     }
 
     /// All its hours.

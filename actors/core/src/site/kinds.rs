@@ -27,6 +27,9 @@ pub struct RecordsSpec {
     /// Lists of calls that agents make, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub campaigns: BTreeMap<CampaignName, CampaignSpec>,
+    /// The time zones of number prefixes; empty unless a campaign has local hours.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub callee_zones: crate::outbound::calling_hours::CalleeZones,
 }
 
 impl Site {

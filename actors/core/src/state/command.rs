@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub use self::action::{Action, Dial, MessageChange, RecordingChange};
 pub use self::import::{CopyNote, ImportBatch};
 pub use self::observation::{Late, Observation};
-pub use self::task::{NewOptOut, TaskBatch, TaskChange, TaskReply};
+pub use self::task::{NewOptOut, Pace, TaskBatch, TaskChange, TaskReply};
 pub use self::wrap_up::TalkEnd;
 use crate::acd::outage::OutageRow;
 use crate::call::cdr::CdrRow;

@@ -29,6 +29,7 @@ use strowger_core::operations::event::EventRow;
 use strowger_core::operations::progress::{Duty, ProgressRow};
 use strowger_core::operations::removed::RemovedRow;
 use strowger_core::outbound::campaign::CampaignRow;
+use strowger_core::outbound::compliance::ComplianceRow;
 use strowger_core::outbound::task::{OptOut, Task};
 use strowger_core::pbx::blocklist::BlockRow;
 use strowger_core::pbx::business_hours::HoursRow;
@@ -94,6 +95,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Message => rows!(MessageRow),
         Table::Campaign => rows!(CampaignRow),
         Table::Task => rows!(Task),
+        Table::Compliance => rows!(ComplianceRow),
         Table::OptOut => rows!(OptOut),
         Table::ClientStorage => rows!(strowger_core::clients::storage::ClientStorageRow),
         Table::Progress => rows!(Duty, ProgressRow),

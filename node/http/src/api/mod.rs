@@ -18,6 +18,7 @@ mod cards;
 mod cases;
 mod certificate;
 mod changes;
+mod compliance;
 mod contacts;
 mod copies;
 mod crm;
@@ -235,6 +236,10 @@ fn of_customers() -> Router<Arc<NodeContext>> {
         .route("/v1/campaigns", get(campaigns::list))
         .route("/v1/campaigns/{name}", get(campaigns::show))
         .route("/v1/campaigns/{name}/try", get(campaigns::trial))
+        .route(
+            "/v1/campaigns/{name}/compliance",
+            get(compliance::compliance_report),
+        )
         .route("/v1/campaigns/{name}/pause", post(campaigns::pause))
         .route("/v1/campaigns/{name}/resume", post(campaigns::resume))
         .route("/v1/tasks", get(tasks::list).post(tasks::create))

@@ -7,10 +7,10 @@ use strowger_service::{open_alarms as alarms, page_phone};
 use utoipa::OpenApi;
 
 use super::{
-    actors, audit, backup, board, campaigns, cards, cases, certificate, changes, copies, crm,
-    customers, dead_letters, faq, health, import_check, imports, ladder, leads, login, look_ups,
-    mailboxes, merging, pages, phones, reads, recordings, records, reports, rights, say, segments,
-    site_check, sites, spending, statements, tasks, tokens, unwritten, why, workplace,
+    actors, audit, backup, board, campaigns, cards, cases, certificate, changes, compliance,
+    copies, crm, customers, dead_letters, faq, health, import_check, imports, ladder, leads, login,
+    look_ups, mailboxes, merging, pages, phones, reads, recordings, records, reports, rights, say,
+    segments, site_check, sites, spending, statements, tasks, tokens, unwritten, why, workplace,
 };
 
 #[derive(OpenApi)]
@@ -160,6 +160,7 @@ use super::{
         campaigns::list,
         campaigns::show,
         campaigns::trial,
+        compliance::compliance_report,
         campaigns::pause,
         campaigns::resume,
         campaigns::import,

@@ -325,7 +325,10 @@ fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName>
 
 /// True if the agent calls, or calls back.
 pub(super) fn is_out(call: &CallRow, own: &LegRow) -> bool {
-    own.role == LegRole::Caller || call.is_prompting() || call.callback.is_some()
+    own.role == LegRole::Caller
+        || call.is_prompting()
+        || call.is_connecting()
+        || call.callback.is_some()
 }
 
 /// The number at the other end, with its country code if it has one; empty if it is not to be shown.
@@ -605,7 +608,7 @@ fn can(
     if let Some((state, call, leg)) = own {
         can.extend(in_call(state, call, leg));
         // The phone was chosen by somebody else, so it does not open its microphone.
-        can.retain(|word| *word != "answer" || !agent.seated_by_other);
+        can.retain(|word| *word != "answer" || !agent.seated_by_other || call.is_preview());
     } else if agent.signed_in && agent.extension.is_some() {
         can.extend(CALLS_OUT);
         let mut has_tasks = desk.tasks.campaigns.iter();
@@ -627,6 +630,9 @@ fn can(
 
 /// The commands that make sense in a live call.
 fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
+    if call.is_preview() {
+        return vec!["answer", "call_hangup"];
+    }
     if own.answered_at.is_none() {
         // The phone of an agent who calls may ring first, and not pick up by itself.
         let rings = own.target.is_some() && !own.answers && !call.asks_to_answer();

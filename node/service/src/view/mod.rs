@@ -55,6 +55,7 @@ mod current_customer;
 mod customers;
 pub mod dead_letters;
 pub mod desktop;
+pub mod dialer;
 mod emergencies;
 mod erasures;
 mod hours;

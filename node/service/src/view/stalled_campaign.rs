@@ -1,6 +1,7 @@
 //! Why nobody calls for a campaign although customers may be called.
 
 use strowger_core::acd::agent::AgentState;
+use strowger_core::ids::CampaignName;
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::State;
 
@@ -13,7 +14,7 @@ pub enum HeldUp {
     OnPause,
     /// Those at work ring, talk or are in wrap-up.
     Busy,
-    /// Callers wait for those who are free, and come first.
+    /// Callers wait for those who are free, or blending keeps them for inbound calls.
     CallersWait,
 }
 
@@ -34,13 +35,17 @@ impl HeldUp {
             Self::NobodyAtWork => "no eligible agent is signed in with a phone",
             Self::OnPause => "all eligible agents are Not ready",
             Self::Busy => "all eligible agents are busy",
-            Self::CallersWait => "waiting inbound calls take priority",
+            Self::CallersWait => "inbound calls take priority",
         }
     }
 }
 
 /// Why no agent can take a task of a campaign now; `None` if one can.
-pub fn held_up(state: &State, site: &Site, spec: &CampaignSpec) -> Option<HeldUp> {
+pub fn held_up(
+    state: &State,
+    site: &Site,
+    (name, spec): (&CampaignName, &CampaignSpec),
+) -> Option<HeldUp> {
     let mut why = HeldUp::NobodyAtWork;
     let invited = site.agents.iter();
     let invited = invited.filter(|(id, agent)| spec.invites(id, agent));
@@ -51,7 +56,11 @@ pub fn held_up(state: &State, site: &Site, spec: &CampaignSpec) -> Option<HeldUp
         };
         let found = match state.agent_state(row) {
             AgentState::SignedOut | AgentState::NoPhone => continue,
-            AgentState::Ready if state.callers_for(&key) == 0 => return None,
+            AgentState::Ready
+                if state.callers_for(&key) == 0 && !state.is_blended_out(&key, name, spec) =>
+            {
+                return None;
+            }
             AgentState::Ready => HeldUp::CallersWait,
             AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => {
                 HeldUp::Busy
@@ -82,7 +91,7 @@ mod tests {
     #[test]
     fn campaign_without_agents_says_that_nobody_is_at_work() {
         let (state, site) = (State::default(), Site::default());
-        let why = held_up(&state, &site, &CampaignSpec::default());
+        let why = held_up(&state, &site, (&"check".into(), &CampaignSpec::default()));
         assert_eq!(why, Some(HeldUp::NobodyAtWork));
     }
 }

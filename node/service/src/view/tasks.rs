@@ -44,10 +44,12 @@ pub fn campaign(
         client: site.client_of_campaign(spec).map(ToString::to_string),
         queue: spec.queue.as_ref().map(ToString::to_string),
         pace: spec.pace.as_str().to_owned(),
+        dialer: super::dialer::live(state, &(site.tenant.clone(), name.clone()), today),
+        blended: spec.dialer.blend_below_percent.is_some() && row.is_some_and(|row| row.is_blended),
         hours: spec.hours.to_string(),
         hours_change_at: hours_change(state, site, spec),
         held_up: (word == "calling" && counts.left() > 0)
-            .then(|| held_up(state, site, spec))
+            .then(|| held_up(state, site, (name, spec)))
             .flatten()
             .map(|why| why.as_str().to_owned()),
         when: spec.when.as_ref().map(|rule| rule.text().to_owned()),
@@ -190,7 +192,7 @@ pub(super) fn put_on_desk(
         api::DeskCampaign {
             name: name.to_string(),
             title: spec.title.clone(),
-            calling: state.is_calling(site, name, spec),
+            calling: state.is_calling(site, name, spec) && !state.is_blended_out(key, name, spec),
             left: row.map_or(0, |row| row.counts.left()),
         }
     });

@@ -12,7 +12,7 @@ pub mod models;
 mod settings;
 pub mod table;
 pub mod template;
-mod zone;
+pub(crate) mod zone;
 
 use std::net::SocketAddr;
 

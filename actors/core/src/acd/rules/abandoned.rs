@@ -23,6 +23,7 @@ impl State {
         } else if cdr.disposition == Disposition::Abandoned
             && cdr.cause != Cause::UNHEARD
             && call.callback.is_none()
+            && !call.is_unattended()
         {
             self.gave_up(call, cdr);
         }

@@ -50,6 +50,7 @@ impl State {
                 .take_if(|desk| station.as_ref() != Some(&*desk));
             agent.extension = station;
             agent.seated_by_other = seated_by_other;
+            agent.answers_promptly = false;
         }
         self.take_station(key);
         Ok(())

@@ -67,6 +67,8 @@ impl State {
         self.may_refuse(call, key)
             || call.key_skips(key)
             || call.accepts_outage_callback(key)
+            || call.accepts_opt_out(key)
+            || call.dials_preview(key)
             || call.plays_message()
             || self.treatment_of(call).is_some_and(means)
             || self.callback_rule(call).is_some_and(|rule| rule.key == key)

@@ -86,6 +86,11 @@ impl State {
                 let key = (tenant.clone(), agent);
                 return self.take_next(rows, &key, campaign.as_ref(), (false, true));
             }
+            TaskChange::Pace(pace) => self.pace_campaign(rows, tenant, &pace)?,
+            TaskChange::Blend {
+                campaign,
+                sl_permille,
+            } => self.blend_campaign(&(tenant.clone(), campaign), sl_permille),
             TaskChange::Add(wish) => {
                 let MadeTask { id, is_new } = self.add_task(rows, tenant, wish)?;
                 return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));

@@ -89,6 +89,17 @@ impl State {
         agent: Option<&AgentId>,
     ) -> Result<(), Refusal> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        if call.is_preview() && row.is_none_or(|row| self.own_leg(call, row).is_some()) {
+            let rings = call.is_prompting()
+                && !call.asks_to_answer()
+                && !row.is_some_and(|row| row.seated_by_other);
+            self.dial_preview(id);
+            return if rings {
+                self.answer_by_command(tenant, id, agent)
+            } else {
+                Ok(())
+            };
+        }
         if row.is_some_and(|row| row.seated_by_other) {
             let what = "a supervisor has chosen this phone, so it is answered by hand";
             return Err(Refusal::Conflict(what.to_owned()));

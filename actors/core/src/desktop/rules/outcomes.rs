@@ -87,7 +87,9 @@ impl State {
         let is_page = self
             .site(&call.tenant)
             .is_some_and(|site| site.pages.contains_key(&call.to));
-        let has_talked = is_up(leg) && others.any(is_up) && !is_page;
+        let has_talked = is_up(leg) && others.any(is_up) && !is_page
+            // An agent who answers a surplus call too late has not heard the callee.
+ && !(call.is_unattended() && call.answered_at.is_none() && call.transfers.is_empty());
         let station = Self::station_of(call, &leg.role).filter(|_| has_talked);
         let Some(key) = station.and_then(|station| self.agent_at(&station)) else {
             return;

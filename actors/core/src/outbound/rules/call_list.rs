@@ -26,6 +26,8 @@ pub(crate) struct Noted {
     pub(crate) asks: Vec<(CallId, Of<Extension>)>,
     /// Callers who want no more calls, as they have said in a flow.
     pub(crate) opt_outs: Vec<(TenantId, E164, CallId)>,
+    /// Surplus calls that have reached an agent.
+    pub(crate) connected: Vec<CallId>,
     /// Records of the entry that were looked at.
     pub(crate) records: usize,
 }
@@ -469,6 +471,7 @@ impl State {
     /// Reports something about a task. `call` is the one in which it happened.
     pub(crate) fn task_event(&mut self, kind: &str, task: &Task, call: Option<CallId>) {
         let agent = task.attempts.last().map(|last| &last.agent);
+        let agent = agent.filter(|agent| !agent.as_str().is_empty());
         let agent = agent.filter(|_| call.is_some()).or(task.agent.as_ref());
         let fields = [
             ("agent", agent.map(ToString::to_string).into()),
@@ -485,7 +488,7 @@ impl State {
     }
 
     /// Reports something about a campaign.
-    fn campaign_event<const N: usize>(
+    pub(crate) fn campaign_event<const N: usize>(
         &mut self,
         kind: &str,
         tenant: &TenantId,

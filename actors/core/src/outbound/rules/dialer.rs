@@ -7,25 +7,19 @@
 //! Invariants: nobody is dialled outside the hours of the campaign, more often than it allows, or after having said
 //! no; while callers wait whom the agent could serve, the agent gets no task.
 
-use std::collections::BTreeMap;
-
-use crate::acd::agent::{Activity, AgentRow, AgentState};
+use crate::acd::agent::Activity;
 use crate::call::{CallRow, Caller};
 use crate::crm::customer::read_customer;
 use crate::crm::rules::customers::attach;
-use crate::ids::{AgentId, CallId, CampaignName, Extension, TaskId, TrunkName};
+use crate::ids::{AgentId, CallId, CampaignName, Extension};
 use crate::limits;
-use crate::number::E164;
 use crate::operations::event::Value;
-use crate::outbound::task::{
-    Attempt, CallTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_at,
-};
-use crate::pbx::dial_plan::{Destination, beyond};
+use crate::outbound::rules::eligibility::{Found, Outreach};
+use crate::outbound::task::{Attempt, CallTask, Task, TaskState, keys, read_task, tasks_at};
 use crate::pbx::rules::station::no_agent;
 use crate::ports::{Rows, RowsRead, Table};
 use crate::security::access::Role;
-use crate::security::spending::Limit;
-use crate::site::{CampaignSpec, DiallingMode, Site, local_ms};
+use crate::site::{CampaignSpec, DiallingMode, Site};
 use crate::state::command::{Dial, Refusal, Reply, TaskReply};
 use crate::state::{Of, State};
 use crate::time::TimeMs;
@@ -35,24 +29,6 @@ struct Taker {
     key: Of<AgentId>,
     /// The station.
     station: Of<Extension>,
-}
-
-/// A task that can be called now, and the number as the agent's phone would dial it.
-struct Found {
-    task: Task,
-    to: String,
-}
-
-/// The next step with a task that is due.
-enum Verdict {
-    /// Call this number, as the agent's phone would dial it.
-    Call(String),
-    /// Look at it again then, for this reason.
-    Later(TimeMs, &'static str),
-    /// It has ended, for this reason.
-    Over(TaskState, &'static str),
-    /// The agent can call nobody for the campaign now.
-    Stop(Refusal),
 }
 
 impl State {
@@ -73,8 +49,8 @@ impl State {
         // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
         let has_asked = !is_paced && self.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
-        let answers = answers && !agent.seated_by_other && !is_preview;
-        let Found { task, to } = self.find_task(rows, &taker, campaign, is_paced)?;
+        let answers = answers && !agent.seated_by_other;
+        let Found { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
         let wish = Dial {
             extension: taker.station.1.clone(),
             to,
@@ -87,6 +63,9 @@ impl State {
         self.end_wrap_up(key)?;
         let id = task.id;
         self.begin_task(rows, task, call, (&key.1, is_paced));
+        if !is_paced {
+            self.mark_preview(call, is_preview);
+        }
         Ok(Reply::Task(TaskReply::Begun { task: id, call }))
     }
 
@@ -100,12 +79,16 @@ impl State {
         let agent = self.agent_at(station);
         let key = agent.ok_or_else(|| Refusal::NotFound("agent".to_owned()))?;
         let taker = self.task_taker(&key, Some(id))?;
-        let Found { task, to } = self.find_task(rows, &taker, None, false)?;
+        let Found { task, to, .. } = self.find_task(rows, &taker, None, false)?;
         self.end_wrap_up(&key)?;
         let number = task.number;
         self.begin_task(rows, task, id, (&key.1, false));
         if let Some(call) = self.calls.get_mut(&id) {
             call.to.clone_from(&to);
+        }
+        self.mark_preview(id, false);
+        if self.begin_preview(id) {
+            return Ok(());
         }
         let from = Caller::at_extension(station.1.clone());
         let destination = self.dial_leads(&station.0, &from, &to);
@@ -201,7 +184,9 @@ impl State {
         let mut own = site.campaigns_of(agent);
         own.retain(|(name, spec)| {
             let is_meant = campaign.is_none_or(|campaign| campaign == *name);
-            is_meant && (!is_paced || spec.pace == DiallingMode::Progressive)
+            let is_automatic = spec.pace == DiallingMode::Progressive
+                || spec.pace == DiallingMode::Predictive && campaign.is_some();
+            is_meant && (!is_paced || is_automatic)
         });
         if own.is_empty() {
             let of = campaign.map_or_else(
@@ -211,6 +196,7 @@ impl State {
             let what = format!("agent {agent} does not call for {of}");
             return Err(Refusal::Conflict(what));
         }
+        self.drop_blended(&taker.key, &mut own)?;
         own.retain(|(name, spec)| self.is_calling(site, name, spec));
         let lists = own.iter().map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
@@ -230,7 +216,7 @@ impl State {
                 });
                 let Some((task, spec)) = task else { continue };
                 left = left.saturating_sub(1);
-                match self.judge_task(rows, (site, spec), task, taker) {
+                match self.judge_task(rows, (site, spec), task, Outreach::Agent(&taker.station)) {
                     Ok(Some(found)) => return Ok(found),
                     Ok(None) => {}
                     Err(refusal) => {
@@ -247,141 +233,8 @@ impl State {
         Err(refused.unwrap_or(Refusal::NobodyDue(what)))
     }
 
-    /// True while a campaign has calls left for today, and some of its hours are open.
-    pub fn is_calling(&self, site: &Site, name: &CampaignName, spec: &CampaignSpec) -> bool {
-        let now = self.meta.now;
-        let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
-        let today = site.tariff.periods(now).day;
-        let calls = row.map_or(0, |row| row.calls_on(today));
-        let mut hours = spec.all_hours();
-        spec.is_valid_at(now)
-            && !row.is_some_and(|row| row.is_paused)
-            && spec.calls_per_day.is_none_or(|most| calls < most)
-            && hours.any(|hours| self.is_open(&site.tenant, hours))
-    }
-
-    /// Returns a task if it can be called now. Otherwise it is put off, or ends.
-    fn judge_task(
-        &mut self,
-        rows: &mut dyn Rows,
-        (site, spec): (&Site, &CampaignSpec),
-        before: Task,
-        taker: &Taker,
-    ) -> Result<Option<Found>, Refusal> {
-        let mut task = before.clone();
-        let customer = task.customer.as_ref().filter(|_| task.is_main_number);
-        let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-        let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
-        task.number = main.unwrap_or(task.number);
-        match self.verdict(rows, (site, spec), &task, taker) {
-            Verdict::Call(to) => {
-                if task != before {
-                    self.write_task(rows, Some(&before), task.clone());
-                }
-                return Ok(Some(Found { task, to }));
-            }
-            Verdict::Later(at, why) => {
-                task.due = at;
-                why.clone_into(&mut task.note);
-            }
-            Verdict::Over(state, why) => {
-                let kind = format!("task.{}", state.as_str());
-                task.state = state;
-                why.clone_into(&mut task.note);
-                self.task_event(&kind, &task, None);
-            }
-            Verdict::Stop(refusal) => return Err(refusal),
-        }
-        self.write_task(rows, Some(&before), task);
-        Ok(None)
-    }
-
-    fn verdict(
-        &self,
-        rows: &dyn Rows,
-        (site, spec): (&Site, &CampaignSpec),
-        task: &Task,
-        taker: &Taker,
-    ) -> Verdict {
-        let (now, tenant) = (self.meta.now, &site.tenant);
-        if is_do_not_call(rows, site, &task.campaign, task.number) {
-            return Verdict::Over(TaskState::Never, "the number is among the opt-outs");
-        }
-        if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
-            return Verdict::Over(TaskState::Done, "called as often as the campaign allows");
-        }
-        let hours = spec.hours_of(task.number);
-        if !self.is_open(tenant, hours) {
-            let row = self.hours.get(&(tenant.clone(), hours.clone()));
-            let opens = row.and_then(|row| row.next_change(now));
-            let opens = opens.unwrap_or(now.plus(limits::TASK_REST_MS));
-            return Verdict::Later(opens, "outside the hours of the campaign");
-        }
-        let others = calls_with(rows, site, task, now);
-        if others.is_dialled {
-            let at = now.plus(limits::TASK_REST_MS);
-            return Verdict::Later(at, "the customer is being called for another task");
-        }
-        if others.today >= spec.calls_per_customer {
-            let at = next_day(site, now);
-            return Verdict::Later(at, "the customer has had enough calls for today");
-        }
-        self.way_to_customer((site, spec), task.number, taker)
-    }
-
-    /// How the agent's phone would dial the number of a task, unless a limit refuses that.
-    fn way_to_customer(
-        &self,
-        (site, spec): (&Site, &CampaignSpec),
-        number: E164,
-        taker: &Taker,
-    ) -> Verdict {
-        let (tenant, extension) = &taker.station;
-        let party = Caller {
-            number: number.to_string(),
-            display: String::new(),
-            extension: None,
-            trunk: None,
-            e164: Some(number),
-            hidden: false,
-        };
-        let from = Caller::at_extension(extension.clone());
-        let way = self.dialled_back(tenant, &party).and_then(|to| {
-            let leads_out = matches!(
-                self.dial_leads(tenant, &from, &to),
-                Destination::Trunk { .. }
-            );
-            let (rule, beyond) = beyond(site, &to).filter(|_| leads_out)?;
-            let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
-            let is_way = spec.trunk.as_ref().is_none_or(is_named);
-            is_way.then_some((to, beyond))
-        });
-        let later = self.meta.now.plus(limits::TASK_REST_MS);
-        let Some((to, beyond)) = way else {
-            return Verdict::Later(
-                later,
-                "no route of the site leads to the number, or it is closed",
-            );
-        };
-        let client = site.client_of_campaign(spec);
-        match self.foresee_limit_for(tenant, (Some(extension), client), &beyond) {
-            Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
-            Some((_, Limit::Price)) => {
-                Verdict::Later(later, "no [[rate]] of the site says what the call costs")
-            }
-            Some((payer, limit)) => {
-                Verdict::Stop(Refusal::Conflict(format!("{payer} {}", limit.words())))
-            }
-            None if !self.may_call_out(&taker.station) => {
-                let what = format!("extension {extension} has as many calls outside as it may");
-                Verdict::Stop(Refusal::Conflict(what))
-            }
-            None => Verdict::Call(to),
-        }
-    }
-
-    /// Notes that an agent calls for a task, with this call.
-    fn begin_task(
+    /// Records the attempt that this call makes. The agent is empty for a call without one.
+    pub(crate) fn begin_task(
         &mut self,
         rows: &mut dyn Rows,
         before: Task,
@@ -402,6 +255,7 @@ impl State {
             at: now,
             number: task.number,
             agent: agent.clone(),
+            is_abandoned: false,
             disposition: None,
             outcome: None,
         });
@@ -432,9 +286,20 @@ impl State {
                 number: task.number,
                 agent: agent.clone(),
                 is_paced,
+                is_preview: false,
+                fate: None,
+                day: 0,
             });
         }
+        if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {
+            self.count_dial(&key, id, today);
+        }
         self.write_task(rows, Some(&before), task);
+    }
+
+    /// True if an agent may be given a campaign call now.
+    pub(crate) fn can_take_task(&self, agent: &Of<AgentId>) -> bool {
+        self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
     }
 
     /// The progressive campaigns in which an agent takes part.
@@ -455,15 +320,17 @@ impl State {
 
     /// Those of them from which the agent may be given a call now.
     pub fn dialable_campaigns(&self, agent: &Of<AgentId>) -> Vec<CampaignName> {
-        let is_ready = |row: &AgentRow| self.agent_state(row) == AgentState::Ready;
-        let is_free =
-            self.agents.get(agent).is_some_and(is_ready) && self.task_taker(agent, None).is_ok();
+        let is_free = self.can_take_task(agent)
+            && self
+                .surplus_calls_for(std::slice::from_ref(agent))
+                .next()
+                .is_none();
         let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
             return Vec::new();
         };
-        let open = self
-            .progressive_campaigns(agent)
-            .filter(|(name, spec)| self.is_calling(site, name, spec));
+        let open = self.progressive_campaigns(agent).filter(|(name, spec)| {
+            self.is_calling(site, name, spec) && !self.is_blended_out(agent, name, spec)
+        });
         open.map(|(name, _)| name.clone()).collect()
     }
 }
@@ -489,38 +356,9 @@ pub fn next_task_due(
 impl CallRow {
     /// True while a customer is called for a campaign and has not answered.
     pub(crate) fn dials_for_task(&self) -> bool {
-        self.task.is_some() && self.answered_at.is_none() && self.transfers.is_empty()
+        self.task.is_some()
+            && self.answered_at.is_none()
+            && self.transfers.is_empty()
+            && self.callee().is_none()
     }
-}
-
-/// The calls of campaigns with the customer of a task.
-struct OtherCalls {
-    /// Attempts today, for whichever task.
-    today: u32,
-    /// One is under way.
-    is_dialled: bool,
-}
-
-fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCalls {
-    let tenant = &site.tenant;
-    let of_customer = task.customer.as_ref();
-    let of_customer = of_customer.map(|customer| keys::of_customer(tenant, customer));
-    let prefixes = std::iter::once(keys::of_number(tenant, task.number)).chain(of_customer);
-    let found =
-        prefixes.flat_map(|prefix| tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
-    let all: BTreeMap<TaskId, Task> = found.map(|task| (task.id, task)).collect();
-    let today = site.tariff.periods(now).day;
-    let is_today = |attempt: &&Attempt| site.tariff.periods(attempt.at).day == today;
-    let attempts = all.values().flat_map(|task| &task.attempts);
-    OtherCalls {
-        today: u32::try_from(attempts.filter(is_today).count()).unwrap_or(u32::MAX),
-        is_dialled: all.values().any(|task| task.call().is_some()),
-    }
-}
-
-/// The beginning of the next day by the clock of the site.
-fn next_day(site: &Site, now: TimeMs) -> TimeMs {
-    let day_ms = i64::try_from(limits::DAY_MS).unwrap_or(i64::MAX);
-    let gone = local_ms(&site.tariff.offsets, now).rem_euclid(day_ms);
-    now.plus(u64::try_from(day_ms - gone).unwrap_or(limits::DAY_MS))
 }

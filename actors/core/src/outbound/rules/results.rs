@@ -36,6 +36,8 @@ impl State {
     }
 
     fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
+        // Before the task is read: it may have been erased.
+        let is_abandoned = self.count_call_end(rows, own, cdr);
         let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
             return;
         };
@@ -49,7 +51,11 @@ impl State {
         let outcome = cdr.summary.outcome().map(str::to_owned);
         if let Some(attempt) = task.attempt_mut(cdr.call) {
             attempt.disposition = Some(cdr.disposition);
+            attempt.is_abandoned = is_abandoned;
             attempt.outcome = outcome;
+        }
+        if is_abandoned {
+            self.task_event("task.abandoned", &task, Some(cdr.call));
         }
         task.is_reached |= cdr.answered_at.is_some();
         if is_present {
@@ -88,7 +94,9 @@ impl State {
         if !is_present {
             return;
         }
-        let was_taken = cdr.legs.iter().any(|leg| leg.answered_at.is_some());
+        let is_skipped = cdr.task.as_ref().is_some_and(|own| own.is_preview);
+        let was_taken = cdr.legs.iter().any(|leg| leg.answered_at.is_some())
+            || cdr.task.as_ref().is_some_and(|own| !own.has_agent());
         if task.is_last {
             task.state = TaskState::Done;
             return self.task_event("task.done", task, Some(cdr.call));
@@ -96,12 +104,14 @@ impl State {
         let tries = task.tries;
         let due = match task.agreed.take() {
             Some(agreed) => agreed,
-            None if was_taken => now.plus(limits::TASK_REST_MS),
+            None if was_taken || is_skipped => now.plus(limits::TASK_REST_MS),
             None => now,
         };
         task.call_again(due);
         task.tries = tries;
-        if was_taken {
+        if is_skipped {
+            "skipped in preview".clone_into(&mut task.note);
+        } else if was_taken {
             "the customer could not be dialled".clone_into(&mut task.note);
         }
         self.task_event("task.again", task, Some(cdr.call));
@@ -112,14 +122,24 @@ impl State {
     pub(crate) fn task_untaken(&mut self, id: CallId) {
         if let Some(key) = self.given_to(id) {
             self.count_missed(&key, limits::PACED_CALLS_MISSED);
+            if let Some(agent) = self.agents.get_mut_quietly(&key) {
+                agent.answers_promptly = false;
+            }
         }
     }
 
     /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
     pub(crate) fn task_taken(&mut self, id: CallId) {
         let key = self.given_to(id);
+        let call = self.calls.get(&id).filter(|call| call.fate().is_some());
+        let ring_ms = call
+            .and_then(CallRow::caller)
+            .map(|leg| self.meta.now.since(leg.started_at));
         if let Some(agent) = key.and_then(|key| self.agents.get_mut_quietly(&key)) {
             agent.missed = 0;
+            if let Some(ring_ms) = ring_ms {
+                agent.answers_promptly = ring_ms <= limits::PROMPT_ANSWER_MS;
+            }
         }
     }
 

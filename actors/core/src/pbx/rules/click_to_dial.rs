@@ -153,11 +153,10 @@ impl State {
     /// True for a call for a campaign whose hours have closed while the agent's phone rang.
     fn comes_too_late(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
-        let hours = call.task.as_ref().and_then(|task| {
-            let spec = site?.campaign(&task.campaign)?;
-            Some(spec.hours_of(task.number))
+        let opens = call.task.as_ref().and_then(|task| {
+            self.calling_hours_open_at(site?, site?.campaign(&task.campaign)?, task.number)
         });
-        hours.is_some_and(|hours| !self.is_open(&call.tenant, hours))
+        opens.is_some()
     }
 }
 

@@ -98,7 +98,9 @@ impl CallRow {
     /// passed on last.
     pub fn is_served(&self, leg: &LegRow) -> bool {
         match self.caller() {
-            Some(first) if !self.transfers.is_empty() => first.id == leg.id,
+            Some(first) if !self.transfers.is_empty() || self.callee().is_some() => {
+                first.id == leg.id
+            }
             _ => leg.role == LegRole::Caller,
         }
     }

@@ -103,6 +103,9 @@ impl State {
             call.stage = Stage::TtsPreview(TtsPreview { text: text.clone() });
             return;
         }
+        if self.begin_preview(id) {
+            return;
+        }
         self.rings_on(id);
         self.task_taken(id);
         if let Some(ending) = self.dial_on(id, wish.called) {

@@ -1,7 +1,7 @@
 //! Properties of commands: their urgency, and the feature level they need.
 
 use super::{Command, Observation};
-use crate::site::{DialAs, FlowStep, Site};
+use crate::site::{DialAs, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
     /// True for a command whose commit may come some milliseconds later without harm: nobody waits
@@ -53,7 +53,12 @@ impl Command {
             | Self::NodeUp { witness: true, .. } => 2,
             Self::SiteApply(apply) if apply.site.level_2_key().is_some() => 2,
             Self::Crm {
-                change: super::CrmChange::Task(super::TaskChange::Preview { .. }),
+                change:
+                    super::CrmChange::Task(
+                        super::TaskChange::Preview { .. }
+                        | super::TaskChange::Pace(_)
+                        | super::TaskChange::Blend { .. },
+                    ),
                 ..
             } => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
@@ -159,6 +164,11 @@ impl Site {
         }
         if let Some(key) = self.network_key() {
             return Some(key);
+        }
+        if self.records.campaigns.values().any(|spec| {
+            spec.pace == DiallingMode::Predictive || spec.dialer != DialerSpec::default()
+        }) {
+            return Some("predictive pacing, `preview_s`, `local_hours` or blending of a campaign");
         }
         if self.agents.values().any(|agent| agent.name.is_some()) {
             return Some("`name` of an agent");

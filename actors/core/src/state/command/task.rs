@@ -20,6 +20,15 @@ pub enum TaskChange {
         /// The exchange gives the task to an agent who has not asked for it.
         is_paced: bool,
     },
+    /// Starts the next calls of a predictive campaign.
+    Pace(Pace),
+    /// Reports the service level of a campaign's queue, for blending.
+    Blend {
+        /// The campaign.
+        campaign: CampaignName,
+        /// The service level; `None` without callers.
+        sl_permille: Option<u64>,
+    },
     /// Makes a task, unless an open one is there for the same customer.
     Add(NewTask),
     /// Puts the next customers of a file, or those whom a rule has found, on the list of a campaign.
@@ -68,13 +77,26 @@ pub enum TaskChange {
         /// The number.
         number: E164,
     },
-    /// Like [`TaskChange::Next`], without auto-answer: the agent reads the screen pop while the phone rings.
+    /// Like [`TaskChange::Next`], but the agent reads the screen pop first, and then dials or skips.
     Preview {
         /// The agent.
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
     },
+}
+
+/// The calls that the pacer asks for. `apply` starts those that the abandon limit and all other checks admit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pace {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// Its latest call, as the pacer saw it. A plan made from an older state is refused.
+    pub after: Option<CallId>,
+    /// Calls without a reserved agent.
+    pub surplus: usize,
+    /// Agents who get a call of their own.
+    pub reserved: Vec<AgentId>,
 }
 
 /// Some customers who are to be called for a campaign.

@@ -352,6 +352,7 @@ impl State {
         self.give_tasks(rows);
         self.rebalance();
         self.serve_emergencies();
+        self.match_callees(rows);
         self.identify_customers(rows);
         self.ask_cards(rows);
         self.assign();

@@ -175,6 +175,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Task => reads::<crate::outbound::task::Task>(value),
         // Empty, or a time.
         Table::TaskIndex => matches!(value.len(), 0 | 8),
+        Table::Compliance => reads::<crate::outbound::compliance::ComplianceRow>(value),
         Table::OptOut => reads::<crate::outbound::task::OptOut>(value),
         Table::Progress => reads::<ProgressRow>(value),
         Table::CaseSum => reads::<CaseSumRow>(value),

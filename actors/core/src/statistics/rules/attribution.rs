@@ -37,13 +37,15 @@ impl State {
         };
         let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
         let is_outbound = is_outbound && !cdr.was_untaken();
-        if let Some(agent) = call.placed_by.clone().filter(|_| is_outbound) {
+        if is_outbound && (call.placed_by.is_some() || call.is_unattended()) {
             let fact = Fact::Outbound {
                 connected: cdr.first_answered_at().is_some(),
                 talk_ms: cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
             };
-            self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
-            cdr.counted.push(counted(Some(agent), fact));
+            if let Some(agent) = &call.placed_by {
+                self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
+            }
+            cdr.counted.push(counted(call.placed_by.clone(), fact));
         }
         if let Some(entry) = ivr_entry(cdr) {
             let contained = is_self_service(cdr);

@@ -60,7 +60,7 @@ export default {
   key_confirm: 'Confirm',
   key_call_lead: 'Call lead',
   key_dial_now: 'Dial now',
-  key_cancel: 'Cancel',
+  key_skip: 'Skip',
   key_mute: 'Mute',
   key_unmute: 'Unmute',
   key_missing: 'Ask the customer',

@@ -60,7 +60,7 @@ export default {
   key_confirm: '确认无误',
   key_call_lead: '跟进商机',
   key_dial_now: '立即呼叫',
-  key_cancel: '取消',
+  key_skip: '跳过',
   key_mute: '静音',
   key_unmute: '取消静音',
   key_missing: '向客户核实',

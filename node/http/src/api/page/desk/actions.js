@@ -55,8 +55,8 @@ export const servesCustomer = ({ call }) => !call?.consult?.incoming;
 /** @type {Action[]} */
 const CALL_CONTROLS = [
   { name: 'answer', key: ' ', icon: 'phone', tone: 'go', stages: ['ringing'], ...ANSWER },
-  { name: 'dial_now', key: ' ', icon: 'phone', tone: 'go', stages: ['preview'], ...ANSWER },
-  { name: 'cancel', key: 'x', icon: 'x', stages: ['preview'], ...callCommand('call_hangup') },
+  { name: 'dial_now', key: ' ', icon: 'phone', tone: 'go', stages: ['preview'], ...callCommand('answer') },
+  { name: 'skip', key: 'x', icon: 'x', stages: ['preview'], ...callCommand('call_hangup') },
   { name: 'decline', key: 'd', icon: 'phone-off', stages: ['ringing'],
     when: (desk) => desk.can.includes('decline') || phone.untrackedCall(desk), run: release('decline') },
   { name: 'mute', key: 'm', icon: 'mic', stages: [...CONNECTED, 'dialling'],

@@ -1,0 +1,173 @@
+//! Bookkeeping for the abandon limit: a surplus call holds its part of the allowance from the commit that dials it until
+//! it reaches an agent or is counted, with its CDR.
+
+use crate::call::cdr::CdrRow;
+use crate::call::{CallRow, Disposition, LegRole};
+use crate::encoding::decode_row;
+use crate::ids::{AgentId, CallId, CampaignName};
+use crate::limits;
+use crate::outbound::compliance::{ComplianceRow, Fate, compliance_key};
+use crate::outbound::task::CallTask;
+use crate::ports::{Rows, Table};
+use crate::site::{CampaignSpec, DialerSpec};
+use crate::state::{Of, State};
+
+impl CallRow {
+    /// How it counts for the abandon limit.
+    pub fn fate(&self) -> Option<Fate> {
+        self.task.as_ref()?.fate
+    }
+
+    pub(crate) fn campaign_key(&self) -> Option<Of<CampaignName>> {
+        Some((self.tenant.clone(), self.task.as_ref()?.campaign.clone()))
+    }
+}
+
+impl State {
+    /// A campaign's configuration.
+    pub fn campaign_spec(&self, (tenant, name): &Of<CampaignName>) -> Option<&CampaignSpec> {
+        self.site(tenant)?.campaign(name)
+    }
+
+    /// How many more surplus calls a campaign may start now.
+    pub fn surplus_allowance(&self, key: &Of<CampaignName>) -> u64 {
+        let (Some(site), Some(spec), Some(row)) = (
+            self.site(&key.0),
+            self.campaign_spec(key),
+            self.campaigns.get(key),
+        ) else {
+            return 0;
+        };
+        let latest_end = self.meta.now.plus(limits::PERIOD_GUARD_MS);
+        row.dialer.allowance(
+            spec.dialer.abandon_max_percent,
+            site.tariff.periods(latest_end).day,
+        )
+    }
+
+    /// The surplus calls, of any campaign, that may still need one of these agents.
+    pub(crate) fn surplus_calls_for<'a>(
+        &'a self,
+        agents: &'a [Of<AgentId>],
+    ) -> impl Iterator<Item = &'a CallRow> {
+        let invites = move |key: &Of<CampaignName>, agent: &Of<AgentId>| {
+            let own = self
+                .site(&agent.0)
+                .and_then(|site| site.agents.get(&agent.1));
+            let both = self
+                .campaign_spec(key)
+                .zip(own)
+                .filter(|_| key.0 == agent.0);
+            both.is_some_and(|(spec, own)| spec.invites(&agent.1, own))
+        };
+        self.campaigns
+            .iter()
+            .filter(move |(key, row)| {
+                !row.dialer.surplus.is_empty() && agents.iter().any(|agent| invites(key, agent))
+            })
+            .flat_map(|(_, row)| &row.dialer.surplus)
+            .filter_map(|id| self.calls.get(id))
+            .filter(|call| {
+                !call.is_over() && (call.fate() == Some(Fate::Ringing) || call.seeks_agent())
+            })
+    }
+
+    /// Sets the fate of a predictive campaign's call. Other calls have none.
+    pub(crate) fn set_fate(&mut self, id: CallId, fate: Fate) {
+        if let Some(task) = self.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
+            task.fate = task.fate.and(Some(fate));
+        }
+    }
+
+    /// Registers a new call of a predictive campaign, and starts a new period if one is due.
+    pub(crate) fn count_dial(&mut self, key: &Of<CampaignName>, id: CallId, today: u32) {
+        let is_surplus = self.calls.get(&id).is_some_and(CallRow::is_unattended);
+        let dialer = &mut self.campaign_row(key).dialer;
+        // A change of the site's time zone must not reopen the previous period.
+        let day = today.max(dialer.period);
+        (dialer.answered, dialer.abandoned) = dialer.counts_on(day);
+        dialer.period = dialer.period_of(day);
+        dialer.last_call = Some(id);
+        dialer.surplus.extend(is_surplus.then_some(id));
+        if let Some(task) = self.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
+            task.fate = Some(if is_surplus {
+                Fate::Ringing
+            } else {
+                Fate::Reserved
+            });
+            task.day = day;
+        }
+    }
+
+    /// Counts an ended call of a predictive campaign. True if it counts as abandoned.
+    pub(crate) fn count_call_end(
+        &mut self,
+        rows: &mut dyn Rows,
+        own: &CallTask,
+        cdr: &CdrRow,
+    ) -> bool {
+        let Some(fate) = own.fate else {
+            return false;
+        };
+        let key = (cdr.tenant.clone(), own.campaign.clone());
+        let limit = self
+            .campaign_spec(&key)
+            .map(|spec| spec.dialer.abandon_max_percent);
+        let dialer = &mut self.campaign_row(&key).dialer;
+        dialer.surplus.remove(&cdr.call);
+        let callees = || {
+            cdr.legs
+                .iter()
+                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
+        };
+        let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
+            return false;
+        };
+        let answered_at = callees().filter_map(|leg| leg.answered_at).min();
+        let has_talked = cdr.first_answered_at().is_some();
+        // Nobody knows whether the callee of a lost call picked up, so the worst is assumed.
+        let is_lost = cdr.disposition == Disposition::NodeLost;
+        let is_interrupted = !has_talked && (is_lost || callees().any(|leg| leg.late));
+        let is_abandoned = match fate {
+            Fate::Reserved | Fate::Machine | Fate::Connected => false,
+            Fate::Ringing => is_lost || answered_at.is_some(),
+            Fate::Waiting | Fate::Abandoned => true,
+        };
+        // An answered surplus call was sampled at its answer.
+        if matches!(fate, Fate::Reserved | Fate::Ringing | Fate::Machine) && !is_lost {
+            dialer.profile.add_ring(
+                answered_at.unwrap_or(cdr.ended_at).since(dialled_at),
+                has_talked,
+            );
+        }
+        if has_talked {
+            dialer
+                .profile
+                .add_talk(cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms));
+        }
+        let day_key = compliance_key(&key, own.day);
+        let stored: Option<ComplianceRow> = rows
+            .get(Table::Compliance, &day_key)
+            .and_then(|row| decode_row(&row));
+        let limit = limit.or(stored.map(|row| row.limit_percent));
+        let call = ComplianceRow {
+            day: own.day,
+            period: dialer.period_of(own.day),
+            limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
+            dialled: 1,
+            answered: u64::from(has_talked || is_abandoned),
+            abandoned: u64::from(is_abandoned),
+            messages: u64::from(fate == Fate::Abandoned),
+            interrupted: u64::from(is_interrupted),
+            machines: u64::from(fate == Fate::Machine),
+        };
+        if call.period == dialer.period {
+            dialer.answered += call.answered;
+            dialer.abandoned += call.abandoned;
+        }
+        let mut day = stored.unwrap_or_default();
+        day += call;
+        self.writer(rows).put(Table::Compliance, &day_key, &day);
+        is_abandoned
+    }
+}

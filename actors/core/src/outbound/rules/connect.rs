@@ -1,0 +1,125 @@
+//! Finds an agent for the callee of a surplus call. It runs before the ACD, because a callee cannot wait.
+
+use crate::acd::agent::AgentRow;
+use crate::call::stage::{Connecting, Stage};
+use crate::call::{CallRow, LegRole};
+use crate::ids::{AgentId, CallId, CampaignName};
+use crate::limits;
+use crate::outbound::compliance::Fate;
+use crate::outbound::task::{TaskState, read_task};
+use crate::ports::Rows;
+use crate::state::{Deadline, Of, State};
+use crate::time::TimeMs;
+
+impl State {
+    /// A person has answered a call without an agent.
+    pub(crate) fn serve_callee(&mut self, id: CallId) {
+        let callee = self.calls.get(&id).and_then(CallRow::callee);
+        if let Some(answered_at) = callee.and_then(|leg| leg.answered_at) {
+            self.serve_callee_from(id, answered_at);
+        }
+    }
+
+    /// The same, with the time from which the wait for an agent counts.
+    pub(crate) fn serve_callee_from(&mut self, id: CallId, since: TimeMs) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Connecting(Connecting {
+            since,
+            auto_answer: false,
+        });
+        let ring_ms = self.meta.now.since(call.started_at);
+        if let Some(key) = call.campaign_key() {
+            let dialer = &mut self.campaign_row(&key).dialer;
+            dialer.profile.add_ring(ring_ms, true);
+            dialer.waiting.push(id);
+        }
+        self.set_fate(id, Fate::Waiting);
+        self.at(since.plus(limits::CONNECT_MS), Deadline::Call(id));
+    }
+
+    /// Rings an agent for each waiting callee who has none, and records the agents who have answered.
+    pub(crate) fn match_callees(&mut self, rows: &mut dyn Rows) {
+        for id in std::mem::take(&mut self.batch.tasks.connected) {
+            self.record_task_agent(rows, id);
+        }
+        let waiting = self
+            .campaigns
+            .iter()
+            .flat_map(|(key, row)| row.dialer.waiting.iter().map(move |id| (key.clone(), *id)));
+        let waiting: Vec<(Of<CampaignName>, CallId)> = waiting.collect();
+        for (key, id) in waiting {
+            if self.calls.get(&id).is_some_and(CallRow::is_connecting) {
+                self.ring_for_callee(&key, id);
+            } else {
+                self.campaign_row(&key)
+                    .dialer
+                    .waiting
+                    .retain(|other| *other != id);
+            }
+        }
+    }
+
+    /// The agents of a campaign who are signed in and have not asked for Not ready.
+    pub(crate) fn campaign_agents<'a>(
+        &'a self,
+        key: &'a Of<CampaignName>,
+    ) -> impl Iterator<Item = (&'a Of<AgentId>, &'a AgentRow)> {
+        let both = self.site(&key.0).zip(self.campaign_spec(key));
+        self.agents.iter().filter(move |((tenant, id), row)| {
+            row.signed_in
+                && row.paused.is_none()
+                && *tenant == key.0
+                && both.is_some_and(|(site, spec)| {
+                    site.agents.get(id).is_some_and(|own| spec.invites(id, own))
+                })
+        })
+    }
+
+    fn ring_for_callee(&mut self, key: &Of<CampaignName>, id: CallId) -> Option<()> {
+        let call = self.calls.get(&id).filter(|call| call.seeks_agent())?;
+        let Stage::Connecting(Connecting { since, .. }) = call.stage else {
+            return None;
+        };
+        if self.meta.now.since(since) + limits::CONNECT_LEFT_MS > limits::CONNECT_MS {
+            return None;
+        }
+        let ready = self
+            .campaign_agents(key)
+            .filter(|(agent, row)| row.answers_promptly && self.is_ready_now(agent));
+        let reachable = ready.filter_map(|(_, row)| {
+            let station = (key.0.clone(), row.extension.clone()?);
+            let targets = self.extension_targets(&station);
+            (!targets.is_empty()).then_some((row, station.1, targets))
+        });
+        let (row, extension, targets) = reachable.min_by_key(|(row, ..)| row.idle_since)?;
+        if call.legs.len() + targets.len() > limits::LEGS_PER_CALL {
+            return None;
+        }
+        let agent = row.id.clone();
+        let auto_answer =
+            self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.seated_by_other;
+        let call = self.calls.get_mut(&id)?;
+        call.stage = Stage::Connecting(Connecting { since, auto_answer });
+        call.task.as_mut()?.agent = agent;
+        for target in targets {
+            self.add_leg(id, LegRole::Extension(extension.clone()), target);
+        }
+        Some(())
+    }
+
+    fn record_task_agent(&mut self, rows: &mut dyn Rows, id: CallId) -> Option<()> {
+        let call = self.calls.get(&id)?;
+        let own = call.task.as_ref()?;
+        let before = read_task(rows, &call.tenant, own.id)?;
+        let mut task = before.clone();
+        task.attempt_mut(id)?.agent = own.agent.clone();
+        if let TaskState::Dialling { agent, .. } = &mut task.state {
+            agent.clone_from(&own.agent);
+        }
+        self.task_event("task.connected", &task, Some(id));
+        self.write_task(rows, Some(&before), task);
+        Some(())
+    }
+}

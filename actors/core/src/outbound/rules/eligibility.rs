@@ -1,0 +1,284 @@
+//! The one check before any campaign contacts anybody: do-not-call, attempts, calling hours, routes and spending limits.
+
+use std::collections::BTreeMap;
+
+use crate::call::Caller;
+use crate::crm::customer::read_customer;
+use crate::ids::{CampaignName, Extension, TaskId, TrunkName};
+use crate::limits;
+use crate::number::E164;
+use crate::outbound::rules::call_list::campaign_of;
+use crate::outbound::task::{Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_at};
+use crate::pbx::dial_plan::{Destination, beyond};
+use crate::ports::{Rows, Table};
+use crate::security::spending::Limit;
+use crate::site::{CampaignSpec, DiallingMode, Site, local_ms};
+use crate::state::command::Refusal;
+use crate::state::{Of, State};
+use crate::time::TimeMs;
+
+/// How a customer is to be contacted.
+#[derive(Clone, Copy)]
+pub(crate) enum Outreach<'a> {
+    /// By the agent at this extension.
+    Agent(&'a Of<Extension>),
+    /// By a call without an agent.
+    Call,
+    /// By a message.
+    Text,
+}
+
+/// A task that is eligible now.
+pub(crate) struct Found {
+    pub(crate) task: Task,
+    /// Its number as a phone would dial it.
+    pub(crate) to: String,
+    /// An earlier call was abandoned, so a surplus call is not allowed.
+    pub(crate) needs_agent: bool,
+}
+
+/// The next step with a task that is due.
+enum Verdict {
+    /// Call this number, as the agent's phone would dial it.
+    Call(String),
+    /// Look at it again then, for this reason.
+    Later(TimeMs, &'static str),
+    /// It has ended, for this reason.
+    Over(TaskState, &'static str),
+    /// Nobody can be called for the campaign now.
+    Stop(Refusal),
+}
+
+impl State {
+    /// The first eligible task of a campaign. Those before it are deferred, or end.
+    pub(crate) fn next_eligible(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, name): &Of<CampaignName>,
+        how: Outreach<'_>,
+    ) -> Result<Found, Refusal> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(&site, name)?;
+        let nobody = || Refusal::NobodyDue(format!("no task of campaign {name} is due"));
+        if !self.is_calling(&site, name, spec) {
+            return Err(nobody());
+        }
+        let list = keys::waiting(tenant, name);
+        let mut after: Option<Vec<u8>> = None;
+        for _ in 0..limits::TASKS_LOOKED_AT {
+            let next = rows
+                .scan(Table::TaskIndex, &list, after.as_deref(), 1)
+                .pop();
+            let next =
+                next.filter(|(key, _)| keys::time_of(key).is_some_and(|due| due <= self.meta.now));
+            let (key, _) = next.ok_or_else(nobody)?;
+            if let Some(task) = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id))
+                && let Some(found) = self.judge_task(rows, (&*site, spec), task, how)?
+            {
+                return Ok(found);
+            }
+            after = Some(key);
+        }
+        Err(nobody())
+    }
+
+    /// Returns a task if it can be called now. Otherwise it is put off, or ends.
+    pub(crate) fn judge_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        (site, spec): (&Site, &CampaignSpec),
+        before: Task,
+        how: Outreach<'_>,
+    ) -> Result<Option<Found>, Refusal> {
+        let mut task = before.clone();
+        let customer = task.customer.as_ref().filter(|_| task.is_main_number);
+        let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+        let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
+        task.number = main.unwrap_or(task.number);
+        match self.verdict(rows, (site, spec), &task, how) {
+            Verdict::Call(to) => {
+                if task != before {
+                    self.write_task(rows, Some(&before), task.clone());
+                }
+                let needs_agent = spec.pace == DiallingMode::Predictive
+                    && calls_with(rows, site, &task, self.meta.now).was_abandoned;
+                return Ok(Some(Found {
+                    task,
+                    to,
+                    needs_agent,
+                }));
+            }
+            Verdict::Later(at, why) => {
+                task.due = at;
+                why.clone_into(&mut task.note);
+            }
+            Verdict::Over(state, why) => {
+                let kind = format!("task.{}", state.as_str());
+                task.state = state;
+                why.clone_into(&mut task.note);
+                self.task_event(&kind, &task, None);
+            }
+            Verdict::Stop(refusal) => return Err(refusal),
+        }
+        self.write_task(rows, Some(&before), task);
+        Ok(None)
+    }
+
+    fn verdict(
+        &self,
+        rows: &dyn Rows,
+        (site, spec): (&Site, &CampaignSpec),
+        task: &Task,
+        how: Outreach<'_>,
+    ) -> Verdict {
+        let now = self.meta.now;
+        if is_do_not_call(rows, site, &task.campaign, task.number) {
+            return Verdict::Over(TaskState::Never, "the number is among the opt-outs");
+        }
+        if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
+            return Verdict::Over(TaskState::Done, "called as often as the campaign allows");
+        }
+        if let Some(opens) = self.calling_hours_open_at(site, spec, task.number) {
+            return Verdict::Later(opens, "outside the hours of the campaign");
+        }
+        let others = calls_with(rows, site, task, now);
+        if others.is_dialled {
+            let at = now.plus(limits::TASK_REST_MS);
+            return Verdict::Later(at, "the customer is being called for another task");
+        }
+        if others.today >= spec.calls_per_customer {
+            let at = next_day(site, now);
+            return Verdict::Later(at, "the customer has had enough calls for today");
+        }
+        self.way_to_customer((site, spec), task.number, how)
+    }
+
+    /// How the agent's phone would dial the number of a task, unless a limit refuses that.
+    fn way_to_customer(
+        &self,
+        (site, spec): (&Site, &CampaignSpec),
+        number: E164,
+        how: Outreach<'_>,
+    ) -> Verdict {
+        let station = match how {
+            Outreach::Agent(station) => Some(station),
+            Outreach::Call => None,
+            Outreach::Text => return Verdict::Call(number.to_string()),
+        };
+        let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
+        let party = Caller {
+            number: number.to_string(),
+            display: String::new(),
+            extension: None,
+            trunk: None,
+            e164: Some(number),
+            hidden: false,
+        };
+        let from = extension.cloned().map(Caller::at_extension);
+        let way = self.dialled_back(tenant, &party).and_then(|to| {
+            let leads_out = from.as_ref().is_none_or(|from| {
+                matches!(
+                    self.dial_leads(tenant, from, &to),
+                    Destination::Trunk { .. }
+                )
+            });
+            let (rule, beyond) = beyond(site, &to).filter(|_| leads_out)?;
+            let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
+            let is_way = spec.trunk.as_ref().is_none_or(is_named);
+            is_way.then_some((to, beyond))
+        });
+        let later = self.meta.now.plus(limits::TASK_REST_MS);
+        let Some((to, beyond)) = way else {
+            return Verdict::Later(
+                later,
+                "no route of the site leads to the number, or it is closed",
+            );
+        };
+        let client = site.client_of_campaign(spec);
+        match self.foresee_limit_for(tenant, (extension, client), &beyond) {
+            Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
+            Some((_, Limit::Price)) => {
+                Verdict::Later(later, "no [[rate]] of the site says what the call costs")
+            }
+            Some((payer, limit)) => {
+                Verdict::Stop(Refusal::Conflict(format!("{payer} {}", limit.words())))
+            }
+            None => match station {
+                Some(station) if !self.may_call_out(station) => {
+                    let extension = &station.1;
+                    let what = format!("extension {extension} has as many calls outside as it may");
+                    Verdict::Stop(Refusal::Conflict(what))
+                }
+                Some(_) if spec.pace != DiallingMode::Predictive => Verdict::Call(to),
+                Some(_) | None => self.trunk_verdict((site, spec), to),
+            },
+        }
+    }
+
+    /// Holds a call back unless a trunk would take it now, so that congestion does not use up the call list.
+    fn trunk_verdict(&self, (site, spec): (&Site, &CampaignSpec), to: String) -> Verdict {
+        let mut is_temporary = false;
+        let (trunks, number) = beyond(site, &to)
+            .map(|(rule, number)| (rule.trunks.clone(), number))
+            .unwrap_or_default();
+        for choice in trunks {
+            if spec.trunk.as_ref().is_some_and(|only| *only != choice.what) {
+                continue;
+            }
+            let trunk = (site.tenant.clone(), choice.what);
+            let is_off = self.trunks.get(&trunk).is_some_and(|row| row.is_off);
+            match self.trunk_limit(&trunk, &number) {
+                None if !is_off && self.has_channel(site, &trunk) => return Verdict::Call(to),
+                Some(Limit::Numbers | Limit::Price) => {}
+                None | Some(_) => is_temporary = true,
+            }
+        }
+        if is_temporary {
+            let what = "the campaign's trunks are full, disabled or at a spending limit";
+            return Verdict::Stop(Refusal::Conflict(what.to_owned()));
+        }
+        Verdict::Later(
+            self.meta.now.plus(limits::TASK_REST_MS),
+            "the trunk's limits bar the number",
+        )
+    }
+}
+
+/// The calls of campaigns with the customer of a task.
+struct OtherCalls {
+    /// Attempts today, for whichever task.
+    today: u32,
+    /// One is under way.
+    is_dialled: bool,
+    /// One was abandoned: for this task, or recently for another.
+    was_abandoned: bool,
+}
+
+fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCalls {
+    let tenant = &site.tenant;
+    let of_customer = task.customer.as_ref();
+    let of_customer = of_customer.map(|customer| keys::of_customer(tenant, customer));
+    let prefixes = std::iter::once(keys::of_number(tenant, task.number)).chain(of_customer);
+    let found =
+        prefixes.flat_map(|prefix| tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let all: BTreeMap<TaskId, Task> = found.map(|task| (task.id, task)).collect();
+    let today = site.tariff.periods(now).day;
+    let is_today = |attempt: &&Attempt| site.tariff.periods(attempt.at).day == today;
+    let attempts = all.values().flat_map(|task| &task.attempts);
+    let recent = attempts
+        .clone()
+        .filter(|one| now.since(one.at) < limits::RESERVED_REDIAL_MS);
+    OtherCalls {
+        was_abandoned: recent.chain(&task.attempts).any(|one| one.is_abandoned),
+        today: u32::try_from(attempts.filter(is_today).count()).unwrap_or(u32::MAX),
+        is_dialled: all.values().any(|task| task.call().is_some()),
+    }
+}
+
+/// The beginning of the next day by the clock of the site.
+fn next_day(site: &Site, now: TimeMs) -> TimeMs {
+    let day_ms = i64::try_from(limits::DAY_MS).unwrap_or(i64::MAX);
+    let gone = local_ms(&site.tariff.offsets, now).rem_euclid(day_ms);
+    now.plus(u64::try_from(day_ms - gone).unwrap_or(limits::DAY_MS))
+}

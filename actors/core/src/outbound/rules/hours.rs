@@ -1,0 +1,63 @@
+//! When a campaign may call at all, and when it may call a number.
+
+use crate::ids::CampaignName;
+use crate::limits;
+use crate::number::E164;
+use crate::outbound::calling_hours::is_open_anywhere;
+use crate::pbx::business_hours::HoursSpec;
+use crate::site::{CampaignSpec, Site};
+use crate::state::State;
+use crate::time::TimeMs;
+
+impl State {
+    /// True while a campaign has calls left for today, and some of its hours are open.
+    pub fn is_calling(&self, site: &Site, name: &CampaignName, spec: &CampaignSpec) -> bool {
+        let now = self.meta.now;
+        let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
+        let today = site.tariff.periods(now).day;
+        let calls = row.map_or(0, |row| row.calls_on(today));
+        let mut hours = spec.all_hours();
+        spec.is_valid_at(now)
+            && !row.is_some_and(|row| row.is_paused)
+            && spec.calls_per_day.is_none_or(|most| calls < most)
+            && (hours.any(|hours| self.is_open(&site.tenant, hours))
+                || self
+                    .local_hours(site, spec)
+                    .is_some_and(|hours| is_open_anywhere(hours, now)))
+    }
+
+    /// When to try a number again that is outside its calling hours; `None` if it may be called now.
+    pub fn calling_hours_open_at(
+        &self,
+        site: &Site,
+        spec: &CampaignSpec,
+        number: E164,
+    ) -> Option<TimeMs> {
+        let now = self.meta.now;
+        if let Some(hours) = self.local_hours(site, spec)
+            && spec.hours_abroad(number).is_none()
+            && let Some(opens) = site.records.callee_zones.opening(hours, number, now)
+        {
+            return (opens > now).then_some(opens);
+        }
+        let hours = spec.hours_of(number);
+        if self.is_open(&site.tenant, hours) {
+            return None;
+        }
+        let row = self.hours.get(&(site.tenant.clone(), hours.clone()));
+        let opens = row.and_then(|row| row.next_change(now));
+        Some(opens.unwrap_or(now.plus(limits::TASK_REST_MS)))
+    }
+
+    /// The schedule that applies in each callee's zone. An override can close it everywhere, but cannot open it.
+    fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
+        let hours = site
+            .hours
+            .get(&spec.hours)
+            .filter(|_| spec.dialer.local_hours)?;
+        let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;
+        row.overridden(self.meta.now)
+            .is_none_or(|set| set.open)
+            .then_some(hours)
+    }
+}

@@ -1,0 +1,204 @@
+//! Predictive dialling: the plan that a queue's actor makes, and its admission in `apply`.
+//!
+//! Agents whom no surplus call covers get a progressive call. That is how a campaign earns its allowance, and how the
+//! dialer learns whose phone answers in time.
+
+use crate::acd::agent::{Activity, AgentRow};
+use crate::ids::{AgentId, CampaignName, TenantId};
+use crate::limits;
+use crate::outbound::pacing::{Load, calls_to_add};
+use crate::outbound::rules::eligibility::Outreach;
+use crate::outbound::task::{keys, tasks_at};
+use crate::ports::Rows;
+use crate::site::{CampaignSpec, DiallingMode};
+use crate::state::command::{Pace, Refusal};
+use crate::state::{Of, State};
+use crate::time::TimeMs;
+
+impl State {
+    /// The calls that a predictive campaign should start at `now`, if any. Not for use in `apply`.
+    pub fn plan_pace(&self, key: &Of<CampaignName>, now: TimeMs) -> Option<Pace> {
+        let (spec, dialer) = (self.predictive_spec(key)?, &self.campaigns.get(key)?.dialer);
+        let (mut pool, mut loads, mut idle, mut reserved) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for (agent, row) in self.campaign_agents(key) {
+            if self.is_blended_out(agent, &key.1, spec) {
+                continue;
+            }
+            match (self.can_take_task(agent), row.answers_promptly) {
+                (true, true) => {
+                    idle.push(row);
+                    pool.push(agent.clone());
+                }
+                (true, false) => reserved.push(agent.1.clone()),
+                (false, true) => {
+                    if let Some(load) = self
+                        .load_of(row, spec, now)
+                        .filter(|_| self.callers_for(agent) == 0)
+                    {
+                        loads.push(load);
+                        pool.push(agent.clone());
+                    }
+                }
+                (false, false) => {}
+            }
+        }
+        let busy = loads.len();
+        loads.extend(
+            self.surplus_calls_for(&pool)
+                .map(|call| match call.callee() {
+                    Some(_) => Load::Talking {
+                        wrap_ms: spec.wrap_ms,
+                    },
+                    None => Load::Ringing {
+                        age_ms: now.since(call.started_at),
+                    },
+                }),
+        );
+        let limit = (spec.dialer.abandon_max_percent, self.surplus_allowance(key));
+        // One call per agent and round at most, in case calls fail at once.
+        let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
+        let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
+        idle.sort_by_key(|row| row.idle_since);
+        reserved.extend(idle.iter().take(uncovered).map(|row| row.id.clone()));
+        (surplus > 0 || !reserved.is_empty()).then(|| Pace {
+            campaign: key.1.clone(),
+            after: dialer.last_call,
+            surplus,
+            reserved,
+        })
+    }
+
+    /// The agents who could take a call of a campaign now, longest idle first.
+    pub fn ready_for_campaign(&self, key: &Of<CampaignName>) -> Vec<Of<AgentId>> {
+        let spec = self.campaign_spec(key);
+        let ready = self.campaign_agents(key).filter(|(agent, _)| {
+            self.can_take_task(agent)
+                && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
+        });
+        let mut ready: Vec<_> = ready.collect();
+        ready.sort_by_key(|(_, row)| row.idle_since);
+        ready.into_iter().map(|(agent, _)| agent.clone()).collect()
+    }
+
+    /// Starts the calls of a plan. If it starts none, the refusal says why.
+    pub(crate) fn pace_campaign(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        pace: &Pace,
+    ) -> Result<(), Refusal> {
+        let key = (tenant.clone(), pace.campaign.clone());
+        let last_call = |state: &Self| {
+            state
+                .campaigns
+                .get(&key)
+                .and_then(|row| row.dialer.last_call)
+        };
+        if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
+            return Err(Refusal::Stale);
+        }
+        let (mut result, mut started, mut surplus) = (Ok(()), 0, pace.surplus);
+        for agent in self.ready_for_campaign(&key) {
+            let is_planned = pace.reserved.contains(&agent.1);
+            if !is_planned && !self.has_promised_call(rows, &agent, &key.1) {
+                continue;
+            }
+            result = self.dial_reserved(rows, &agent, &key.1);
+            started += usize::from(result.is_ok());
+            if result.is_ok() && !is_planned {
+                // The plan counted on this agent.
+                surplus = 0;
+            }
+            if started == limits::CALLS_PER_PACE {
+                break;
+            }
+        }
+        let result = self.dial_surplus(rows, &key, surplus).and(result);
+        if last_call(self) == pace.after {
+            result
+        } else {
+            Ok(())
+        }
+    }
+
+    fn dial_surplus(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &Of<CampaignName>,
+        calls: usize,
+    ) -> Result<(), Refusal> {
+        for _ in 0..calls.min(limits::CALLS_PER_PACE) {
+            if self.surplus_allowance(key) == 0 {
+                let what = "the abandon limit admits no further surplus call";
+                return Err(Refusal::Conflict(what.to_owned()));
+            }
+            let found = self.next_eligible(rows, key, Outreach::Call)?;
+            if found.needs_agent {
+                // The task heads the list, so the next free agent gets it. The plan is void after that.
+                let mut result = Ok(());
+                for agent in self.ready_for_campaign(key) {
+                    result = self.dial_reserved(rows, &agent, &key.1);
+                    if result.is_ok() {
+                        break;
+                    }
+                }
+                return result;
+            }
+            let call = self
+                .anchor()
+                .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            call.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
+        }
+        Ok(())
+    }
+
+    fn dial_reserved(
+        &mut self,
+        rows: &mut dyn Rows,
+        agent: &Of<AgentId>,
+        campaign: &CampaignName,
+    ) -> Result<(), Refusal> {
+        self.take_next(rows, agent, Some(campaign), (true, false))
+            .map(drop)
+    }
+
+    fn has_promised_call(
+        &self,
+        rows: &dyn Rows,
+        (tenant, agent): &Of<AgentId>,
+        campaign: &CampaignName,
+    ) -> bool {
+        let promised = tasks_at(
+            rows,
+            tenant,
+            (&keys::promised(tenant, agent), None),
+            limits::TASKS_OF_ONE,
+        );
+        promised
+            .iter()
+            .any(|task| task.campaign == *campaign && task.due <= self.meta.now)
+    }
+
+    /// The configuration of a predictive campaign that is calling.
+    fn predictive_spec(&self, key: &Of<CampaignName>) -> Option<&CampaignSpec> {
+        let (site, spec) = (self.site(&key.0)?, self.campaign_spec(key)?);
+        (spec.pace == DiallingMode::Predictive && self.is_calling(site, &key.1, spec))
+            .then_some(spec)
+    }
+
+    /// What a busy agent is doing, if its end can be predicted.
+    fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<Load> {
+        if let Activity::WrapUp(until) = agent.activity {
+            return Some(Load::WrapUp {
+                left_ms: until.since(now),
+            });
+        }
+        self.call_at(agent)
+            .filter(|call| call.task.is_some() && call.answered_at.is_some())?;
+        let own = self.site(&agent.tenant)?.agents.get(&agent.id)?.wrap_ms;
+        Some(Load::Talking {
+            wrap_ms: own.unwrap_or(spec.wrap_ms),
+        })
+    }
+}

@@ -1,0 +1,115 @@
+//! Dials a campaign task without an agent. One commit records the attempt and creates the call, so nobody is dialled twice.
+
+use crate::acd::stages::callback_dial::Anchor;
+use crate::call::stage::{Outdial, Stage};
+use crate::call::{CallRow, Caller, Cause, Disposition, LegRow};
+use crate::crm::rules::customers::{attach, customers_with};
+use crate::ids::{AgentId, CallId};
+use crate::operations::event::Value;
+use crate::outbound::rules::eligibility::Found;
+use crate::ports::Rows;
+use crate::site::{CampaignSpec, Site, Target};
+use crate::state::command::CallArrived;
+use crate::state::{Deadline, State};
+
+impl CallRow {
+    /// True for a campaign call in which no agent is the caller.
+    pub fn is_unattended(&self) -> bool {
+        self.task.is_some() && self.from.extension.is_none()
+    }
+
+    /// The callee of such a call, once answered.
+    pub fn callee(&self) -> Option<&LegRow> {
+        self.caller()
+            .filter(|leg| self.is_unattended() && leg.answered_at.is_some() && !leg.late)
+    }
+}
+
+impl State {
+    /// Dials an eligible task. `None` if no trunk took the call, which then is no attempt.
+    pub(crate) fn dial_unattended(
+        &mut self,
+        rows: &mut dyn Rows,
+        Found { task, to, .. }: Found,
+        (address, epoch, node): Anchor,
+    ) -> Option<CallId> {
+        let site = self.site(&task.tenant).cloned()?;
+        let spec = site.campaign(&task.campaign)?;
+        let from = Caller {
+            number: calling_number(&site, spec),
+            display: String::new(),
+            extension: None,
+            trunk: None,
+            e164: None,
+            hidden: false,
+        };
+        let fields = [
+            ("from", Value::from(from.number.as_str())),
+            ("to", to.as_str().into()),
+        ];
+        let arrived = CallArrived {
+            tenant: task.tenant.clone(),
+            address,
+            node,
+            epoch,
+            from,
+            to,
+            sip_call_id: String::new(),
+            remote: None,
+            called: Some(task.number),
+            checkpoint: None,
+            replaces: None,
+            known_as: Vec::new(),
+            data: Default::default(),
+            is_stranger: false,
+            source: None,
+            ack: Default::default(),
+        };
+        let client = site.client_of_campaign(spec);
+        let mut known = customers_with(rows, &task.tenant, task.number).into_iter();
+        let known = known.find(|one| task.customer.is_none() && one.is_known_to(client));
+        let mut call = self.new_call(arrived);
+        let (id, until) = (call.id, self.meta.now.plus(spec.dialer.ring_ms));
+        call.stage = Stage::Outdial(Outdial { until });
+        call.legs.clear();
+        self.event("call.dialled", id, fields);
+        if let Some(customer) = &known {
+            attach(&mut call, &site, customer);
+            self.event(
+                "call.customer",
+                id,
+                [("customer", Value::from(customer.profile.id.as_str()))],
+            );
+        }
+        self.calls.insert(call);
+        self.begin_task(rows, task, id, (&AgentId::from(""), true));
+        if self.dial_out(id, None).is_err() {
+            self.close_call(id, (Disposition::Failed, Cause::CONGESTION));
+            return None;
+        }
+        self.at(until, Deadline::Call(id));
+        Some(id)
+    }
+}
+
+/// The campaign's caller ID, or else the number that is best for calling back: preferably its queue's, never another client's.
+fn calling_number(site: &Site, spec: &CampaignSpec) -> String {
+    let client = site.client_of_campaign(spec);
+    let numbers = site.numbers.iter().filter(|(number, _)| {
+        site.client_of_number(number)
+            .is_none_or(|owner| Some(owner) == client)
+    });
+    let best = numbers.min_by_key(|(_, number)| {
+        let is_own =
+            matches!(&number.target, Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
+        (!is_own, !number.public)
+    });
+    let number = spec
+        .caller_id
+        .as_ref()
+        .or(best.map(|(number, _)| number))
+        .cloned();
+    number
+        .or_else(|| site.extensions.keys().next().map(ToString::to_string))
+        .unwrap_or_default()
+}

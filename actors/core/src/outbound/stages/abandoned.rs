@@ -1,0 +1,112 @@
+//! An abandoned call: the callee hears the campaign's message and the opt-out offer. The opt-out digit works throughout.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{AbandonMessage, AbandonStep, Stage};
+use crate::call::stages::Step;
+use crate::call::{CallRow, Cause, Disposition, LegRow};
+use crate::call_state::CallState;
+use crate::ids::CallId;
+use crate::ivr::speech::{Announcement, Key};
+use crate::limits;
+use crate::state::{Deadline, State};
+
+/// How an abandoned call ends.
+pub(super) const ABANDONED: (Disposition, Cause) = (Disposition::Abandoned, Cause::NORMAL);
+/// The digit that the prompt `opt-out-offer` names.
+const OPT_OUT_DIGIT: char = '9';
+
+impl CallRow {
+    /// True if this digit adds the callee to the do-not-call list.
+    pub(crate) fn accepts_opt_out(&self, key: Key) -> bool {
+        key.as_char() == OPT_OUT_DIGIT && matches!(self.stage, Stage::AbandonMessage(_))
+    }
+}
+
+impl Step for AbandonMessage {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Announcing
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
+        match self.step {
+            _ if !call.is_callers(leg) => Audio::Silence,
+            AbandonStep::Message(Some(message)) => Audio::MenuPrompt(message, 0),
+            AbandonStep::Message(None) => Audio::Say(self.language, Announcement::NoAgent),
+            AbandonStep::Offer => Audio::Say(self.language, Announcement::OptOutOffer),
+            AbandonStep::Input => Audio::Silence,
+        }
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(ABANDONED)
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            self.played(state, call);
+        }
+    }
+
+    fn played(&self, state: &mut State, call: CallId) {
+        let (step, timeout_ms) = match self.step {
+            AbandonStep::Message(_) => (AbandonStep::Offer, limits::TELLING_MS),
+            AbandonStep::Offer => (AbandonStep::Input, limits::OPT_OUT_WAIT_MS),
+            AbandonStep::Input => return state.clear_call(call, ABANDONED),
+        };
+        let until = state.meta.now.plus(timeout_ms);
+        state.enter_abandon_step(
+            call,
+            Self {
+                step,
+                until,
+                language: self.language,
+            },
+        );
+    }
+
+    fn key(&self, state: &mut State, call: CallId, key: Key) {
+        if let Some(row) = state
+            .calls
+            .get(&call)
+            .filter(|row| row.accepts_opt_out(key))
+            && let Some(task) = &row.task
+        {
+            state
+                .batch
+                .tasks
+                .opt_outs
+                .push((row.tenant.clone(), task.number, call));
+            state.tell(call, (self.language, Announcement::OptedOut), ABANDONED);
+        }
+    }
+}
+
+impl State {
+    /// Starts the message, in the language of the campaign's queue.
+    pub(super) fn play_abandon_message(&mut self, id: CallId) {
+        let Some(key) = self.calls.get(&id).and_then(CallRow::campaign_key) else {
+            return;
+        };
+        let spec = self.campaign_spec(&key);
+        let queue = spec.and_then(|spec| self.site(&key.0)?.queues.get(spec.queue.as_ref()?));
+        let stage = AbandonMessage {
+            step: AbandonStep::Message(spec.and_then(|spec| spec.dialer.abandon_message)),
+            language: queue
+                .map(|queue| queue.treatment.language)
+                .unwrap_or_default(),
+            until: self.meta.now.plus(limits::TELLING_MS),
+        };
+        self.enter_abandon_step(id, stage);
+    }
+
+    fn enter_abandon_step(&mut self, id: CallId, stage: AbandonMessage) {
+        self.at(stage.until, Deadline::Call(id));
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.stage = Stage::AbandonMessage(stage);
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Outbound campaigns: call stages.
+
+mod abandoned;
+mod connecting;
+mod outdial;
+mod preview;

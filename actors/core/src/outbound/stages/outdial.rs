@@ -1,0 +1,68 @@
+//! A campaign's callee rings, without an agent.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::Outdial;
+use crate::call::stages::Step;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{CallId, LegId};
+use crate::state::State;
+
+impl Step for Outdial {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Ringing
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    /// The callee would be rung a second time.
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+
+    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.callee_answered(call, leg.id);
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.attempt_failed(call, leg);
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.clear_call(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+    }
+
+    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_silent(call, leg);
+    }
+}
+
+impl State {
+    /// The callee becomes the first leg, which prompts and DTMF refer to.
+    fn callee_answered(&mut self, id: CallId, callee: LegId) {
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
+        call.legs.sort_by_key(|leg| leg.id != callee);
+        for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            leg.want = if leg.id == callee {
+                Desired::Answer
+            } else {
+                Desired::End(Cause::ELSEWHERE)
+            };
+        }
+        self.serve_callee(id);
+    }
+}

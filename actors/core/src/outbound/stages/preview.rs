@@ -1,0 +1,105 @@
+//! Preview dialling: the agent's phone is connected and silent while the agent reads the screen pop. Only an explicit
+//! command or DTMF digit dials, so a phone that auto-answers cannot. Hanging up, or the timeout, skips the task.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Preview, Stage};
+use crate::call::stages::Step;
+use crate::call::{CallRow, Cause, Desired, Disposition, LegRow};
+use crate::call_state::CallState;
+use crate::ids::CallId;
+use crate::ivr::speech::Key;
+use crate::limits;
+use crate::state::{Deadline, State};
+
+const DIAL_DIGIT: char = '1';
+const SKIPPED: (Disposition, Cause) = (Disposition::Rejected, Cause::REMOVED);
+
+impl CallRow {
+    /// True until the agent dials or skips a previewed task.
+    pub fn is_preview(&self) -> bool {
+        self.task.as_ref().is_some_and(|task| task.is_preview) && !self.is_over()
+    }
+
+    /// True if this digit dials the previewed task.
+    pub(crate) fn dials_preview(&self, key: Key) -> bool {
+        key.as_char() == DIAL_DIGIT && self.is_preview()
+    }
+}
+
+impl Step for Preview {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_takeover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(SKIPPED)
+    }
+
+    fn due(&self, state: &mut State, call: CallId) {
+        if self.until <= state.meta.now {
+            state.clear_call(call, SKIPPED);
+        }
+    }
+
+    fn key(&self, state: &mut State, call: CallId, key: Key) {
+        if key.as_char() == DIAL_DIGIT {
+            state.dial_preview(call);
+        }
+    }
+}
+
+impl State {
+    /// Makes a requested call a preview, if the agent or the campaign wants one.
+    pub(crate) fn mark_preview(&mut self, id: CallId, is_requested: bool) {
+        if (is_requested || self.preview_ms(id).is_some())
+            && let Some(task) = self.calls.get_mut(&id).and_then(|call| call.task.as_mut())
+        {
+            task.is_preview = true;
+        }
+    }
+
+    /// The agent is on the line. False if the call is no preview, and is to be dialled at once.
+    pub(crate) fn begin_preview(&mut self, id: CallId) -> bool {
+        let until = self
+            .meta
+            .now
+            .plus(self.preview_ms(id).unwrap_or(limits::PREVIEW_MS));
+        let Some(call) = self.calls.get_mut(&id).filter(|call| call.is_preview()) else {
+            return false;
+        };
+        call.stage = Stage::Preview(Preview { until });
+        if let Some(agent) = call.legs.first_mut() {
+            agent.want = Desired::Answer;
+        }
+        self.at(until, Deadline::Call(id));
+        true
+    }
+
+    /// Dials a previewed task: now, or as soon as the agent's phone has answered.
+    pub(crate) fn dial_preview(&mut self, id: CallId) -> Option<()> {
+        let call = self.calls.get_mut(&id)?;
+        let task = call.task.as_mut()?;
+        task.is_preview = false;
+        let number = task.number;
+        if !call.is_prompting() {
+            self.rings_on(id);
+            let ending = self.dial_on(id, Some(number))?;
+            self.clear_call(id, ending);
+        }
+        Some(())
+    }
+
+    fn preview_ms(&self, id: CallId) -> Option<u64> {
+        self.campaign_spec(&self.calls.get(&id)?.campaign_key()?)?
+            .dialer
+            .preview_ms
+    }
+}

@@ -1,0 +1,182 @@
+//! The queue actor's job for its campaigns: predictive pacing and blending. It only proposes; `apply` rechecks everything.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_core::ids::{AgentId, CampaignName, QueueName};
+use strowger_core::site::DiallingMode;
+use strowger_core::state::command::{Command, CrmChange, Pace, Refusal, Reply, TaskChange};
+use strowger_core::state::{Of, State};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use crate::context::ActorContext;
+use crate::limits;
+
+/// Without calls or log entries, the service level and the call list are checked this often.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+/// A refused plan, for example with full trunks, is repeated after a delay that doubles between these.
+const RETRY: (Duration, Duration) = (Duration::from_millis(400), Duration::from_secs(10));
+/// A command defers a limited number of ineligible tasks. The next one follows after this delay.
+const DEFER_INTERVAL: Duration = Duration::from_millis(50);
+/// So many of them per round, so that other campaigns get their turn.
+const DEFER_COMMANDS: usize = 10;
+
+/// The campaigns that a queue's actor paces or blends, in the order of the site file.
+pub(super) fn campaigns(state: &State, (tenant, queue): &Of<QueueName>) -> Vec<Of<CampaignName>> {
+    let all = state
+        .site(tenant)
+        .into_iter()
+        .flat_map(|site| &site.records.campaigns);
+    let own = all.filter(|(_, spec)| {
+        spec.queue.as_ref() == Some(queue)
+            && (spec.pace == DiallingMode::Predictive || spec.dialer.blend_below_percent.is_some())
+    });
+    let mut own: Vec<_> = own.collect();
+    own.sort_by_key(|(_, spec)| spec.place);
+    own.into_iter()
+        .map(|(name, _)| (tenant.clone(), name.clone()))
+        .collect()
+}
+
+/// Runs a round on every tick while there is work.
+pub(super) async fn run(
+    context: Arc<ActorContext>,
+    queue: Of<QueueName>,
+    campaigns: Vec<Of<CampaignName>>,
+) {
+    context.until_dnc_checked().await;
+    let mut applied = context.effects.applied();
+    let pacers = campaigns.into_iter().map(|campaign| Pacer {
+        campaign,
+        last: None,
+    });
+    let mut pacers: Vec<Pacer> = pacers.collect();
+    loop {
+        applied.mark_unchanged();
+        let mut is_active = false;
+        for pacer in &mut pacers {
+            if context.effects.has_lease() {
+                pacer.blend(&context, &queue).await;
+                pacer.pace(&context).await;
+            }
+            is_active |= pacer.is_dialling(&context.state.read());
+        }
+        if !is_active {
+            let next_entry = async {
+                let _turn = context.idle_dialers.acquire().await;
+                applied.changed().await
+            };
+            let _ = timeout(IDLE_INTERVAL, next_entry).await;
+        }
+        sleep_until(context.tick_after(Duration::ZERO)).await;
+    }
+}
+
+struct Pacer {
+    campaign: Of<CampaignName>,
+    /// The last plan, when it was proposed, and the delay before it is repeated.
+    last: Option<(Pace, Instant, Duration)>,
+}
+
+impl Pacer {
+    fn is_dialling(&self, state: &State) -> bool {
+        state
+            .campaigns
+            .get(&self.campaign)
+            .is_some_and(|row| row.counts.dialling > 0)
+    }
+
+    async fn blend(&self, context: &ActorContext, queue: &Of<QueueName>) {
+        let blends = context
+            .state
+            .read()
+            .campaign_spec(&self.campaign)
+            .is_some_and(|spec| spec.dialer.blend_below_percent.is_some());
+        // After a failover, a window that is still loading would look like a queue without callers.
+        if !blends
+            || context
+                .windows
+                .current(queue, context.effects.now())
+                .is_none()
+        {
+            return;
+        }
+        let sl_permille = context.effects.service_level(&context.windows, queue);
+        let crosses = context
+            .state
+            .read()
+            .crosses_blend_threshold(&self.campaign, sl_permille);
+        if crosses {
+            let campaign = self.campaign.1.clone();
+            self.propose(
+                context,
+                TaskChange::Blend {
+                    campaign,
+                    sl_permille,
+                },
+            )
+            .await;
+        }
+    }
+
+    async fn pace(&mut self, context: &ActorContext) {
+        for _ in 0..DEFER_COMMANDS {
+            let now = context.effects.now();
+            let plan = context.state.read().plan_pace(&self.campaign, now);
+            let Some(plan) = plan else { return };
+            let delay = match &self.last {
+                Some((last, at, delay)) if *last == plan && at.elapsed() < *delay => return,
+                Some((last, _, delay)) if *last == plan => (*delay * 2).min(RETRY.1),
+                Some(_) | None => RETRY.0,
+            };
+            if !self.has_due_task(context).await {
+                return;
+            }
+            match self.propose(context, TaskChange::Pace(plan.clone())).await {
+                Some(Reply::Refused(Refusal::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
+                // A plan that started a call never recurs, because it names the call before.
+                Some(_) | None => {
+                    self.last = Some((plan, Instant::now(), delay));
+                    return;
+                }
+            }
+        }
+    }
+
+    /// True if a task is due for anybody, or for a Ready agent who has promised the call.
+    async fn has_due_task(&self, context: &ActorContext) -> bool {
+        let (tenant, name) = &self.campaign;
+        let mut agents = vec![(tenant.clone(), AgentId::from(""))];
+        {
+            let state = context.state.read();
+            let counts = state.campaigns.get(&self.campaign).map(|row| row.counts);
+            if counts.is_none_or(|counts| counts.due + counts.again == 0) {
+                return false;
+            }
+            agents.extend(state.ready_for_campaign(&self.campaign));
+        }
+        for agent in agents {
+            let due = context
+                .effects
+                .next_task_due(agent, vec![name.clone()])
+                .await;
+            if due.is_some_and(|due| due <= context.effects.now()) {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn propose(&self, context: &ActorContext, change: TaskChange) -> Option<Reply> {
+        let command = Command::Crm {
+            id: String::new(),
+            tenant: self.campaign.0.clone(),
+            change: CrmChange::Task(change),
+        };
+        context
+            .commands
+            .propose(&command, limits::PROPOSE)
+            .await
+            .ok()
+    }
+}

@@ -1,0 +1,201 @@
+//! The dialer keys of `[[campaign]]`: preview, predictive pacing, blending and local calling hours.
+
+use strowger_core::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
+use strowger_platform::fault::{Fault, code};
+
+use super::keys::SiteKey;
+use super::phones::zone::Zone;
+use super::read::{Part, Reading};
+
+type CampaignKey = SiteKey<CampaignSpec>;
+
+const CALLEE_ZONES: &str = include_str!("callee_zones.txt");
+
+pub(super) const DIALER: &[CampaignKey] = &[
+    CampaignKey::number(
+        "abandon_max_percent",
+        "3",
+        1..=50,
+        "hard limit of a [predictive](../supervisors/dialer.md) campaign: abandoned calls among those answered, per 30 days",
+        |campaign| &mut campaign.dialer.abandon_max_percent,
+    ),
+    CampaignKey::sound(
+        "abandon_message",
+        "\"hello.wav\"",
+        "played on an abandoned call for up to a minute, before the opt-out offer; name your company and its number",
+        |campaign| &mut campaign.dialer.abandon_message,
+    ),
+    CampaignKey::seconds(
+        "ring_s",
+        "25",
+        15..=60,
+        "ring timeout of calls that are dialled without an agent",
+        |campaign| &mut campaign.dialer.ring_ms,
+    ),
+    CampaignKey::seconds(
+        "preview_s",
+        "120",
+        5..=3_600,
+        "makes every call that an agent requests a preview, which is skipped after this time",
+        |campaign| &mut campaign.dialer.preview_ms,
+    ),
+    CampaignKey::flag(
+        "local_hours",
+        "true",
+        "apply `hours` in the time zone of the callee's number; on by default unless `pace` is `preview` or `progressive`",
+        |campaign| &mut campaign.dialer.local_hours,
+    ),
+    CampaignKey::number(
+        "blend_below_percent",
+        "80",
+        1..=99,
+        "service level of `queue` below which its agents leave the campaign",
+        |campaign| &mut campaign.dialer.blend_below_percent,
+    )
+    .needs("queue"),
+    CampaignKey::number(
+        "blend_resume_percent",
+        "90",
+        2..=100,
+        "service level at which they return; 10 points higher by default",
+        |campaign| &mut campaign.dialer.blend_resume_percent,
+    )
+    .needs("blend_below_percent"),
+];
+
+impl Reading<'_> {
+    /// Checks the dialer keys against each other, and adds their defaults.
+    pub(super) fn complete_dialer(
+        &mut self,
+        spec: &mut CampaignSpec,
+        part: &Part<'_, '_>,
+    ) -> Result<(), Fault> {
+        let invalid = |key: &str, what: &str, next: &str| {
+            let place = part.written(key).unwrap_or_else(|| part.place());
+            Err(Fault::new(code::SITE_VALUE, what.to_owned(), next.to_owned()).at(place))
+        };
+        if spec.pace == DiallingMode::Predictive && spec.queue.is_none() {
+            return invalid(
+                "pace",
+                "a predictive campaign needs a queue",
+                "set `queue` to the queue whose agents take the calls",
+            );
+        }
+        if let (Some(below), Some(resume)) = (
+            spec.dialer.blend_below_percent,
+            spec.dialer.blend_resume_percent,
+        ) && resume <= below
+        {
+            return invalid(
+                "blend_resume_percent",
+                "`blend_resume_percent` is not above `blend_below_percent`",
+                "use a higher value, or remove the key",
+            );
+        }
+        if part.written("local_hours").is_none() {
+            spec.dialer.local_hours = !rings_agent_first(spec);
+        }
+        let zones = &mut self.read.site.records.callee_zones.0;
+        if spec.dialer.local_hours && zones.is_empty() {
+            for (name, prefixes) in callee_zones() {
+                let all = zones.entry(Zone::named(name).rule).or_default();
+                all.extend([prefixes, " "]);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Warnings about dialer keys that are missing or have no effect.
+pub(super) fn warnings(site: &Site) -> Vec<String> {
+    let default = DialerSpec::default();
+    let mut lines = Vec::new();
+    for (name, spec) in &site.records.campaigns {
+        let (dialer, is_predictive) = (&spec.dialer, spec.pace == DiallingMode::Predictive);
+        if is_predictive && dialer.abandon_message.is_none() {
+            lines.push(format!(
+                "campaign {name} has no `abandon_message`: abandoned calls do not say who called"
+            ));
+        }
+        for (key, is_unused) in [
+            (
+                "abandon_message",
+                !is_predictive && dialer.abandon_message.is_some(),
+            ),
+            (
+                "abandon_max_percent",
+                !is_predictive && dialer.abandon_max_percent != default.abandon_max_percent,
+            ),
+            (
+                "ring_s",
+                rings_agent_first(spec) && dialer.ring_ms != default.ring_ms,
+            ),
+        ] {
+            let pace = spec.pace.as_str();
+            lines.extend(
+                is_unused.then(|| {
+                    format!("campaign {name}: `{key}` has no effect with pace = \"{pace}\"")
+                }),
+            );
+        }
+    }
+    lines
+}
+
+fn rings_agent_first(spec: &CampaignSpec) -> bool {
+    matches!(spec.pace, DiallingMode::Preview | DiallingMode::Progressive)
+}
+
+/// IANA zones with their prefixes.
+fn callee_zones() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lines = CALLEE_ZONES.lines().filter(|line| !line.starts_with('#'));
+    lines.filter_map(|line| line.split_once(' '))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use jiff::tz::TimeZone;
+    use strowger_core::time::TimeMs;
+
+    use super::super::read;
+    use super::*;
+
+    #[test]
+    fn every_zone_has_a_posix_rule() {
+        for (name, _) in callee_zones() {
+            assert!(TimeZone::get(name).is_ok(), "{name}");
+            assert!(TimeZone::posix(&Zone::named(name).rule).is_ok(), "{name}");
+        }
+    }
+
+    #[test]
+    fn hours_open_at_nine_in_the_callees_zone() {
+        let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+            [[hours]]\nname = \"day\"\nmon = \"09:00-17:00\"\n\
+            [[campaign]]\nname = \"c\"\nhours = \"day\"\nlocal_hours = true\n";
+        let site = read("site.toml", text, &BTreeMap::new())
+            .expect("valid")
+            .site;
+        let hours = site.hours.values().next().expect("hours");
+        // Monday, 6 July 2026, 00:00 UTC.
+        let midnight = TimeMs(1_783_296_000_000);
+        for (number, minutes) in [
+            ("+8613800138000", 60),
+            ("+919876543210", 3 * 60 + 30),
+            ("+4930123456", 7 * 60),
+            ("+12125550100", 13 * 60),
+            ("+18505550100", 14 * 60),
+            ("+14155550100", 16 * 60),
+            ("+18085550100", 19 * 60),
+        ] {
+            let opens = site.records.callee_zones.opening(
+                hours,
+                number.parse().expect("a number"),
+                midnight,
+            );
+            assert_eq!(opens, Some(midnight.plus(minutes * 60_000)), "{number}");
+        }
+    }
+}
