@@ -1,0 +1,293 @@
+//! The commands that change conversations, their reply, and their wake-ups.
+
+use serde::{Deserialize, Serialize};
+
+use super::message::within;
+use super::{Attachment, Content, MessageId, Party, Sender};
+use crate::ids::{
+    AccountId, AgentId, AttachmentId, CampaignName, CaseId, CustomerId, InteractionId, QueueName,
+};
+use crate::limits;
+
+/// What becomes of an inbound message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Routing {
+    /// An agent gets it.
+    #[default]
+    Queue,
+    /// The same, but nobody waits at the other end, so calls may interrupt it: a chat's offline form.
+    Offline,
+    /// It is stored and opens nothing, like an auto-reply or an opt-out.
+    Store,
+    /// It is unreadable for this reason, and is listed as a problem.
+    SetAside(String),
+}
+
+/// A message from an external party.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inbound {
+    /// The receiving account. A fax needs no configured account if `queue` is set.
+    pub account: AccountId,
+    /// The sender.
+    pub from: Party,
+    /// The subject of a new conversation.
+    pub subject: String,
+    /// The body.
+    pub content: Content,
+    /// The source's id, unique per account and sender. A repeated id stores only the cursor.
+    pub dedup: Option<String>,
+    /// The account's new cursor.
+    pub cursor: Option<String>,
+    /// The conversation to continue, if its account and address match.
+    pub conversation: Option<InteractionId>,
+    /// Threading keys, per account and address. The first known one selects the conversation; all then lead to it.
+    pub thread: Vec<String>,
+    /// The queue of a new conversation, instead of the account's.
+    pub queue: Option<QueueName>,
+    /// Whether an agent gets it.
+    pub routing: Routing,
+}
+
+/// A message that starts a conversation, or joins the party's open SMS or messenger conversation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outbound {
+    /// The sending account.
+    pub account: AccountId,
+    /// The recipient.
+    pub to: Party,
+    /// The subject.
+    pub subject: String,
+    /// The body.
+    pub content: Content,
+    /// Its origin. A reply is routed to that agent first.
+    pub sender: Sender,
+    /// An idempotency key, unique per account and recipient.
+    pub dedup: Option<String>,
+    /// The customer, if not the one with this address.
+    pub customer: Option<CustomerId>,
+    /// The case to link.
+    pub case: Option<CaseId>,
+    /// The campaign that sends it.
+    pub campaign: Option<CampaignName>,
+}
+
+/// The result of an attempt to send.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SendResult {
+    /// Accepted, with the provider's id of each part. Receipts and threading keys may name them.
+    Sent(Vec<String>),
+    /// Certainly not sent; try again.
+    Retry {
+        /// The backoff.
+        after_ms: u64,
+        /// The reason.
+        error: String,
+    },
+    /// Rejected permanently.
+    Failed(String),
+    /// Possibly sent.
+    Unknown(String),
+}
+
+/// An operation on one conversation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConversationAction {
+    /// Accepts the offer.
+    Accept,
+    /// Declines the offer.
+    Decline,
+    /// Adds a reply or an internal note.
+    Send {
+        /// Its origin.
+        sender: Sender,
+        /// Its body.
+        content: Content,
+        /// An idempotency key.
+        dedup: Option<String>,
+    },
+    /// Saves the draft; an empty one deletes it.
+    Draft(Content),
+    /// Transfers it to a queue, reopening it if necessary.
+    ToQueue(QueueName),
+    /// Assigns it to an agent, reopening it if necessary.
+    ToAgent(AgentId),
+    /// Links a customer or a case.
+    Link {
+        /// The customer.
+        customer: Option<CustomerId>,
+        /// The case.
+        case: Option<CaseId>,
+    },
+    /// Closes it.
+    Close {
+        /// The outcome.
+        outcome: Option<String>,
+        /// The note for the timeline.
+        note: String,
+    },
+    /// The customer ends it.
+    Leave,
+    /// The customer answers the survey, with 1 to 5.
+    Rate(u8),
+    /// Resends a failed or unknown message, or queues a set-aside one for an agent.
+    Retry(u32),
+    /// Acknowledges such a message.
+    Dismiss(u32),
+    /// Deletes it with its messages and attachments.
+    Delete,
+}
+
+/// A change of conversations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConversationChange {
+    /// Stores an inbound message.
+    Receive(Inbound),
+    /// Queues an outbound message.
+    Start(Outbound),
+    /// Operates on one conversation.
+    Act {
+        /// The conversation.
+        id: InteractionId,
+        /// The acting agent, who must hold it; `None` for supervisors and channels.
+        agent: Option<AgentId>,
+        /// The operation.
+        action: ConversationAction,
+    },
+    /// Sets an account's cursor.
+    Cursor(AccountId, String),
+    /// Claims the messages that are due.
+    Claim {
+        /// The account.
+        account: AccountId,
+        /// The batch size.
+        max: u32,
+        /// The time to settle them in.
+        lease_ms: u64,
+        /// The receiver deduplicates, so a message with an expired lease is claimed again instead of becoming unknown.
+        resend: bool,
+    },
+    /// Records the result of an attempt by this account.
+    Settle(AccountId, MessageId, SendResult),
+    /// Records a delivery receipt.
+    Receipt {
+        /// The account.
+        account: AccountId,
+        /// The provider's id.
+        part: String,
+        /// Why it was not delivered.
+        error: Option<String>,
+    },
+    /// Stores a piece of an attachment. Offset 0 mints its id.
+    Upload {
+        /// The file.
+        file: Attachment,
+        /// Its conversation, if already known.
+        conversation: Option<InteractionId>,
+        /// The position of `bytes` in the file.
+        offset: u64,
+        /// [`limits::UPLOAD_BYTES`], or the rest of the file.
+        #[serde(with = "crate::encoding::bytes")]
+        bytes: Vec<u8>,
+    },
+}
+
+impl ConversationChange {
+    /// Checks the size limits.
+    ///
+    /// # Errors
+    /// The limit that is exceeded.
+    pub fn check(&self) -> Result<(), String> {
+        match self {
+            Self::Receive(new) => {
+                check_envelope(&new.from, &new.subject, &new.content)?;
+                let keys = new.thread.iter().chain(&new.dedup).chain(&new.cursor);
+                check_keys(new.thread.len(), keys)
+            }
+            Self::Start(new) => {
+                check_envelope(&new.to, &new.subject, &new.content)?;
+                check_keys(0, new.dedup.iter())
+            }
+            Self::Act {
+                action: ConversationAction::Send { content, dedup, .. },
+                ..
+            } => content.check().and(check_keys(0, dedup.iter())),
+            Self::Act {
+                action: ConversationAction::Draft(content),
+                ..
+            } => content.check(),
+            Self::Act {
+                action: ConversationAction::Close { note, .. },
+                ..
+            } => within(&[("bytes of note", note.len(), limits::NOTE_BYTES)]),
+            Self::Cursor(_, key) | Self::Receipt { part: key, .. } => {
+                check_keys(0, std::iter::once(key))
+            }
+            Self::Settle(_, _, SendResult::Sent(parts)) => check_keys(parts.len(), parts.iter()),
+            Self::Upload { file, .. } => within(&[
+                ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
+                (
+                    "bytes of media type",
+                    file.media_type.len(),
+                    limits::LABEL_BYTES,
+                ),
+                (
+                    "bytes of attachment",
+                    usize::try_from(file.bytes).unwrap_or(usize::MAX),
+                    limits::ATTACHMENT_BYTES,
+                ),
+            ]),
+            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) => Ok(()),
+        }
+    }
+}
+
+pub(super) fn check_envelope(
+    party: &Party,
+    subject: &str,
+    content: &Content,
+) -> Result<(), String> {
+    content.check()?;
+    within(&[
+        (
+            "bytes of address",
+            party.address.len().max(party.claimed.len()),
+            limits::LABEL_BYTES,
+        ),
+        ("bytes of name", party.name.len(), limits::LABEL_BYTES),
+        ("bytes of subject", subject.len(), limits::LABEL_BYTES),
+    ])
+}
+
+fn check_keys<'k>(count: usize, keys: impl Iterator<Item = &'k String>) -> Result<(), String> {
+    let longest = keys.map(String::len).max().unwrap_or(0);
+    within(&[
+        ("ids", count, limits::THREAD_KEYS),
+        ("bytes of id", longest, limits::LABEL_BYTES),
+    ])
+}
+
+/// The reply to a [`ConversationChange`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConversationReply {
+    /// The log index of the change.
+    pub index: u64,
+    /// The message that was stored or updated.
+    pub message: MessageId,
+    /// It had been stored before.
+    pub duplicate: bool,
+    /// The claimed messages.
+    pub claimed: Vec<MessageId>,
+    /// The uploaded attachment.
+    pub attachment: AttachmentId,
+}
+
+/// The subject of a wake-up.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Topic {
+    /// A conversation or one of its messages.
+    Conversation(InteractionId),
+    /// Any conversation that this agent holds, or held until now.
+    Inbox(AgentId),
+    /// An account's outbox.
+    Outbox(AccountId),
+}

@@ -1,0 +1,101 @@
+//! The digital channels.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::AccountId;
+
+/// A digital channel. Agents have a capacity for each.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub enum Medium {
+    /// Web chat.
+    #[default]
+    Chat,
+    /// SMS.
+    Sms,
+    /// A messenger behind the connector API.
+    Connector,
+    /// E-mail.
+    Email,
+    /// Received faxes.
+    Fax,
+}
+
+impl Medium {
+    /// Every channel, the most urgent first.
+    pub const ALL: [Self; 5] = [
+        Self::Chat,
+        Self::Sms,
+        Self::Connector,
+        Self::Email,
+        Self::Fax,
+    ];
+
+    /// Its name in the site file and the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Chat => "chat",
+            Self::Sms => "sms",
+            Self::Connector => "connector",
+            Self::Email => "email",
+            Self::Fax => "fax",
+        }
+    }
+
+    /// The channel with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|medium| medium.as_str() == name)
+    }
+
+    /// Concurrent conversations of an agent without a configured `capacity`.
+    pub fn default_capacity(self) -> u16 {
+        match self {
+            Self::Chat | Self::Sms | Self::Connector => 3,
+            Self::Email | Self::Fax => 1,
+        }
+    }
+
+    /// True if a connector sends its messages. A chat visitor reads them from the conversation.
+    pub fn has_outbox(self) -> bool {
+        matches!(self, Self::Sms | Self::Connector | Self::Email)
+    }
+
+    /// The kinds of its statistics per queue and per agent, as stored in keys.
+    pub(crate) fn subject_kinds(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Chat => ("chat_queue", "chat_agent"),
+            Self::Sms => ("sms_queue", "sms_agent"),
+            Self::Connector => ("connector_queue", "connector_agent"),
+            Self::Email => ("email_queue", "email_agent"),
+            Self::Fax => ("fax_queue", "fax_agent"),
+        }
+    }
+}
+
+impl AccountId {
+    /// The account with this name, such as `email:support`.
+    pub fn new(medium: Medium, name: &str) -> Self {
+        Self::from(format!("{}:{name}", medium.as_str()))
+    }
+
+    /// Its channel.
+    pub fn medium(&self) -> Medium {
+        self.as_str()
+            .split(':')
+            .next()
+            .and_then(Medium::named)
+            .unwrap_or_default()
+    }
+
+    /// Its `name` in the site file.
+    pub fn name(&self) -> &str {
+        self.as_str().split_once(':').map_or("", |(_, name)| name)
+    }
+}
+
+impl Default for AccountId {
+    fn default() -> Self {
+        Self::from("")
+    }
+}

@@ -1,0 +1,218 @@
+//! Messages and their attachments.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{AttachmentId, InteractionId};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// The stable id of a message, printed as `int_….3`.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct MessageId {
+    /// Its conversation.
+    pub conversation: InteractionId,
+    /// Its sequence number there, from 1.
+    pub seq: u32,
+}
+
+impl MessageId {
+    /// Parses the printed form.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (conversation, seq) = text.split_once('.')?;
+        Some(Self {
+            conversation: conversation.parse().ok()?,
+            seq: seq.parse().ok()?,
+        })
+    }
+}
+
+impl fmt::Display for MessageId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}.{}", self.conversation, self.seq)
+    }
+}
+
+/// An uploaded file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attachment {
+    /// Its id.
+    pub id: AttachmentId,
+    /// The file name, as the sender gave it.
+    pub name: String,
+    /// The media type, as the sender gave it.
+    pub media_type: String,
+    /// Its size.
+    pub bytes: u64,
+}
+
+/// The stored state of an attachment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttachmentRow {
+    /// The file.
+    pub file: Attachment,
+    /// Bytes uploaded so far.
+    pub stored: u64,
+    /// When the upload began.
+    pub at: TimeMs,
+    /// The conversation that it is deleted with. Without one, it expires after a day.
+    pub conversation: Option<InteractionId>,
+}
+
+/// The body of a message or draft.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    /// Plain text.
+    pub text: String,
+    /// HTML that the channel has sanitised.
+    pub html: Option<String>,
+    /// Completed uploads.
+    pub attachments: Vec<Attachment>,
+    /// Channel-specific metadata, such as `message-id` and `references`.
+    pub headers: BTreeMap<String, String>,
+}
+
+impl Content {
+    /// A plain-text body.
+    pub fn text(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            ..Self::default()
+        }
+    }
+
+    /// True without text or attachments.
+    pub fn is_empty(&self) -> bool {
+        self.text.trim().is_empty() && self.attachments.is_empty()
+    }
+
+    /// Checks the size limits.
+    ///
+    /// # Errors
+    /// The limit that is exceeded.
+    pub fn check(&self) -> Result<(), String> {
+        let headers = self
+            .headers
+            .iter()
+            .map(|(name, value)| name.len() + value.len())
+            .sum();
+        let files = self
+            .attachments
+            .iter()
+            .fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
+        within(&[
+            ("bytes of text", self.text.len(), limits::BODY_BYTES),
+            (
+                "bytes of HTML",
+                self.html.as_ref().map_or(0, String::len),
+                limits::BODY_BYTES,
+            ),
+            ("bytes of headers", headers, limits::HEADERS_BYTES),
+            ("attachments", self.attachments.len(), limits::ATTACHMENTS),
+            (
+                "bytes of attachments",
+                usize::try_from(files).unwrap_or(usize::MAX),
+                limits::ATTACHMENT_BYTES,
+            ),
+        ])
+    }
+}
+
+/// Checks (unit, amount, limit) triples.
+pub(super) fn within(sizes: &[(&str, usize, usize)]) -> Result<(), String> {
+    match sizes.iter().find(|(_, size, max)| size > max) {
+        Some((unit, size, max)) => Err(format!("{size} {unit} exceed the limit of {max}")),
+        None => Ok(()),
+    }
+}
+
+/// The origin of a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Sender {
+    /// The external party.
+    Customer,
+    /// An agent by id, or another user by name.
+    Agent(String),
+    /// An internal note by that agent or user. The external party never sees it.
+    Note(String),
+    /// A flow, campaign, survey or acknowledgement.
+    #[default]
+    Automatic,
+}
+
+/// The delivery status of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Status {
+    /// Inbound, or an internal note.
+    Received,
+    /// Inbound and unreadable.
+    SetAside,
+    /// In the outbox.
+    Queued,
+    /// Claimed by a connector.
+    Sending,
+    /// Accepted by the provider.
+    Sent,
+    /// Confirmed by a receipt for every part.
+    Delivered,
+    /// Rejected or undeliverable.
+    Failed,
+    /// Possibly sent: the connector failed before it could commit the result.
+    Unknown,
+}
+
+impl Status {
+    /// Its name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Received => "received",
+            Self::SetAside => "set_aside",
+            Self::Queued => "queued",
+            Self::Sending => "sending",
+            Self::Sent => "sent",
+            Self::Delivered => "delivered",
+            Self::Failed => "failed",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// A stored message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    /// Its id.
+    pub id: MessageId,
+    /// When it was committed.
+    pub at: TimeMs,
+    /// Its origin.
+    pub sender: Sender,
+    /// Its body.
+    pub content: Content,
+    /// Its delivery status.
+    pub status: Status,
+    /// Why it was set aside, or why the last attempt failed.
+    pub error: Option<String>,
+    /// How often it was claimed.
+    pub attempts: u32,
+    /// While in the outbox: the time of the next attempt, or the end of the claim's lease.
+    pub due: Option<TimeMs>,
+    /// The provider's id of each part, and whether its receipt has arrived.
+    pub parts: BTreeMap<String, bool>,
+    /// Somebody has acknowledged its failure.
+    pub dismissed: bool,
+}
+
+impl Message {
+    /// True until somebody retries or dismisses a set-aside, failed or unknown message.
+    pub fn is_problem(&self) -> bool {
+        !self.dismissed
+            && matches!(
+                self.status,
+                Status::SetAside | Status::Failed | Status::Unknown
+            )
+    }
+}

@@ -1,0 +1,21 @@
+//! Conversations: interactions by web chat, e-mail, SMS, messenger or fax.
+//!
+//! Only the rows of open conversations are held in memory. Closed ones, all messages and all attachments are history
+//! rows, so replication, backup and the disk wipe after an erasure cover them like any other row.
+
+mod change;
+pub(crate) mod index;
+pub(crate) mod keys;
+mod medium;
+mod message;
+pub mod read;
+mod row;
+pub(crate) mod rules;
+
+pub use self::change::{
+    ConversationAction, ConversationChange, ConversationReply, Inbound, Outbound, Routing,
+    SendResult, Topic,
+};
+pub use self::medium::Medium;
+pub use self::message::{Attachment, AttachmentRow, Content, Message, MessageId, Sender, Status};
+pub use self::row::{AccountRow, CloseReason, ConversationRow, Inbox, Party, Phase, Slot};

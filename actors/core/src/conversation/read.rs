@@ -1,0 +1,196 @@
+//! Reads conversations, messages and attachments from stored rows.
+
+use std::collections::BTreeSet;
+
+use super::keys::{self, Alias};
+use super::{AttachmentRow, Content, ConversationRow, Message, MessageId};
+use crate::crm::customer::{customers_with, read_customer};
+use crate::crm::field::is_email;
+use crate::crm::keys::id_after;
+use crate::crm::merge::present_id;
+use crate::crm::{Customer, Person, Profile};
+use crate::encoding::decode_row;
+use crate::ids::{AccountId, AttachmentId, InteractionId, TenantId};
+use crate::limits;
+use crate::number::E164;
+use crate::ports::{RowsRead, Table};
+
+/// An open or closed conversation.
+pub fn conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
+    let open = || decode_row(&rows.get(Table::Conversation, &id.0.to_be_bytes())?);
+    // It may be reopened between the first two reads.
+    open()
+        .or_else(|| closed_conversation(rows, id))
+        .or_else(open)
+}
+
+pub(crate) fn closed_conversation(
+    rows: &(impl RowsRead + ?Sized),
+    id: InteractionId,
+) -> Option<ConversationRow> {
+    decode_closed(
+        rows,
+        &rows.get(Table::ClosedConversation, &keys::closed(id))?,
+    )
+}
+
+/// Closed conversations, newest first.
+pub fn closed_before(
+    rows: &(impl RowsRead + ?Sized),
+    before: InteractionId,
+    limit: usize,
+) -> Vec<ConversationRow> {
+    let page = rows.scan(
+        Table::ClosedConversation,
+        &[],
+        Some(&keys::closed(before)),
+        limit,
+    );
+    page.iter()
+        .filter_map(|(_, value)| decode_closed(rows, value))
+        .collect()
+}
+
+/// A customer merge does not rewrite closed conversations.
+fn decode_closed(rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Option<ConversationRow> {
+    let mut row: ConversationRow = decode_row(value)?;
+    row.customer = row
+        .customer
+        .take()
+        .map(|id| present_id(rows, &row.tenant, id));
+    Some(row)
+}
+
+/// The latest conversation with this address.
+pub fn latest(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    account: &AccountId,
+    address: &str,
+) -> Option<ConversationRow> {
+    conversation(
+        rows,
+        resolve(
+            rows,
+            &keys::alias(Alias::Address, (tenant, account, address), ""),
+        )?
+        .conversation,
+    )
+}
+
+/// The message that an alias leads to.
+pub(crate) fn resolve(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<MessageId> {
+    decode_row(&rows.get(Table::ConversationIndex, alias)?)
+}
+
+/// One message.
+pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
+    decode_row(&rows.get(Table::ConversationMessage, &keys::message_key(id))?)
+}
+
+/// The messages after a sequence number, oldest first.
+pub fn messages(
+    rows: &(impl RowsRead + ?Sized),
+    id: InteractionId,
+    after: u32,
+    limit: usize,
+) -> Vec<Message> {
+    let ids = (after.saturating_add(1)..u32::MAX)
+        .take(limit)
+        .map(|seq| MessageId {
+            conversation: id,
+            seq,
+        });
+    ids.map_while(|id| message(rows, id)).collect()
+}
+
+/// Set-aside, failed and unknown messages, newest conversation first.
+pub fn problems(
+    rows: &(impl RowsRead + ?Sized),
+    after: Option<MessageId>,
+    limit: usize,
+) -> Vec<MessageId> {
+    let page = rows.scan(
+        Table::ConversationIndex,
+        keys::PROBLEMS,
+        after.map(keys::problem).as_deref(),
+        limit,
+    );
+    page.iter()
+        .filter_map(|(_, value)| decode_row(value))
+        .collect()
+}
+
+/// The unsent reply of a conversation.
+pub fn draft(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<Content> {
+    decode_row(&rows.get(Table::ConversationDraft, &id.0.to_be_bytes())?)
+}
+
+/// An attachment's metadata.
+pub fn attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<AttachmentRow> {
+    decode_row(&rows.get(Table::Attachment, &id.0.to_be_bytes())?)
+}
+
+/// An attachment's content; `None` unless it is complete.
+pub fn attachment_bytes(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<Vec<u8>> {
+    let size = attachment(rows, id)?.file.bytes;
+    let mut bytes = Vec::with_capacity(usize::try_from(size).ok()?);
+    for offset in (0..size).step_by(limits::CHUNK_BYTES) {
+        bytes.extend(rows.get(Table::AttachmentChunk, &keys::chunk(id, offset))?);
+    }
+    Some(bytes)
+}
+
+/// A customer's e-mail addresses: every field whose value is one, in lower case.
+pub fn emails(profile: &Profile) -> BTreeSet<String> {
+    let values = profile.fields.values().filter(|value| value.contains('@'));
+    values
+        .map(|value| value.trim().to_lowercase())
+        .filter(|value| is_email(value))
+        .collect()
+}
+
+/// The number of an address that is written as E.164. Bare digits may be a messenger's user id.
+pub fn phone_number(address: &str) -> Option<E164> {
+    E164::from_digits(address.strip_prefix('+')?)
+}
+
+/// The customers with this number or e-mail address.
+pub fn customers_at(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    address: &str,
+) -> Vec<Customer> {
+    if let Some(number) = phone_number(address) {
+        return customers_with(rows, tenant, number);
+    }
+    let prefix = keys::email(tenant, address);
+    let page = rows.scan(
+        Table::ConversationIndex,
+        &prefix,
+        None,
+        limits::CUSTOMERS_PER_NUMBER,
+    );
+    page.iter()
+        .filter_map(|(key, _)| read_customer(rows, tenant, &id_after(key, prefix.len())?))
+        .collect()
+}
+
+/// True for a conversation with this person. One that is linked to another customer is not, whatever its address.
+pub fn is_with(rows: &(impl RowsRead + ?Sized), row: &ConversationRow, person: &Person) -> bool {
+    let is_theirs = |address: &str| match address.contains('@') {
+        true => person.emails.contains(&address.to_lowercase()),
+        false => person.has(address),
+    };
+    let (address, claimed) = (row.party.address.as_str(), row.party.claimed.as_str());
+    let other = || {
+        read_customer(
+            rows,
+            &row.tenant,
+            &present_id(rows, &row.tenant, row.customer.clone()?),
+        )
+    };
+    person.is_customer(row.customer.as_ref())
+        || (address.contains(['@', '+']) && is_theirs(address) || is_theirs(claimed))
+            && other().is_none()
+}

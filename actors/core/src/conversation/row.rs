@@ -1,0 +1,255 @@
+//! The rows of conversations and channel accounts, and an agent's inbox.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::Medium;
+use crate::call::Visit;
+use crate::crm::Direction;
+use crate::ids::{
+    AccountId, AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, InteractionId,
+    QueueName, TenantId,
+};
+use crate::time::TimeMs;
+
+/// The external party.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Party {
+    /// Where replies go: an e-mail address, an E.164 number, or the id of a visitor or messenger user.
+    /// Except in web chat, an e-mail address or number also identifies the customer.
+    pub address: String,
+    /// The display name, as claimed.
+    pub name: String,
+    /// An unverified e-mail address or number. It is shown to agents and never identifies a customer.
+    pub claimed: String,
+}
+
+/// Why a conversation was closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CloseReason {
+    /// By an agent or supervisor.
+    Resolved,
+    /// The customer left before an agent accepted it.
+    Abandoned,
+    /// By the idle timeout.
+    Idle,
+    /// It never needed an agent, like a notification or an opt-out.
+    Automatic,
+    /// Its message is unreadable.
+    SetAside,
+}
+
+impl CloseReason {
+    /// Its name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Resolved => "resolved",
+            Self::Abandoned => "abandoned",
+            Self::Idle => "idle",
+            Self::Automatic => "automatic",
+            Self::SetAside => "set_aside",
+        }
+    }
+}
+
+/// The routing state of a conversation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    /// Held until business hours begin, or until its queue exists again.
+    Deferred,
+    /// In its queue, and possibly offered.
+    Waiting(Box<Visit>),
+    /// With its agent, since this time.
+    Active(TimeMs),
+    /// Closed at this time.
+    Closed(TimeMs, CloseReason),
+}
+
+/// A conversation, without its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConversationRow {
+    /// Its id, which is also that of its timeline entry.
+    pub id: InteractionId,
+    /// Its tenant.
+    pub tenant: TenantId,
+    /// Its channel account.
+    pub account: AccountId,
+    /// Who wrote first.
+    pub direction: Direction,
+    /// The external party.
+    pub party: Party,
+    /// The subject; may be empty.
+    pub subject: String,
+    /// Its routing state.
+    pub phase: Phase,
+    /// The current or last queue.
+    pub queue: QueueName,
+    /// Every queue it has been in.
+    pub queues: BTreeSet<QueueName>,
+    /// The current or last agent.
+    pub agent: Option<AgentId>,
+    /// Every agent who has accepted it.
+    pub agents: BTreeSet<AgentId>,
+    /// The client of its first queue.
+    pub client: Option<ClientName>,
+    /// The customer, who may have been merged into another since.
+    pub customer: Option<CustomerId>,
+    /// The customer's VIP tier.
+    pub tier: Option<String>,
+    /// The linked case.
+    pub case: Option<CaseId>,
+    /// The campaign that started it.
+    pub campaign: Option<CampaignName>,
+    /// Its agent is offered no calls.
+    pub blocks_calls: bool,
+    /// The customer has ended it; the agent is wrapping up.
+    pub customer_left: bool,
+    /// When it began.
+    pub started_at: TimeMs,
+    /// When it was last written in or accepted.
+    pub updated_at: TimeMs,
+    /// Since when the customer has been waiting for a reply.
+    pub unanswered_since: Option<TimeMs>,
+    /// The time to the first reply by a person, ms.
+    pub first_response_ms: Option<u64>,
+    /// Completed time in queues, ms.
+    pub wait_ms: u64,
+    /// Completed time with agents, ms.
+    pub handle_ms: u64,
+    /// The sequence number of its last message.
+    pub messages: u32,
+    /// The size of its attachments.
+    pub attachment_bytes: u64,
+    /// The outcome.
+    pub outcome: Option<String>,
+    /// The closing note.
+    pub note: String,
+    /// The survey question was sent and is unanswered.
+    pub survey_pending: bool,
+    /// The survey score, 1 to 5.
+    pub score: Option<u8>,
+    /// Its next deadline.
+    pub due: Option<TimeMs>,
+    /// Rises with every change, including those of its messages.
+    pub revision: u64,
+}
+
+impl ConversationRow {
+    /// Its channel.
+    pub fn medium(&self) -> Medium {
+        self.account.medium()
+    }
+
+    /// Its queue entry, while it waits.
+    pub fn visit(&self) -> Option<&Visit> {
+        let Phase::Waiting(visit) = &self.phase else {
+            return None;
+        };
+        Some(visit)
+    }
+
+    /// When and why it was closed.
+    pub fn closed(&self) -> Option<(TimeMs, CloseReason)> {
+        let Phase::Closed(at, reason) = self.phase else {
+            return None;
+        };
+        Some((at, reason))
+    }
+
+    /// True while an agent handles it.
+    pub fn is_active(&self) -> bool {
+        matches!(self.phase, Phase::Active(_))
+    }
+
+    /// The agent who handles it or is offered it.
+    pub fn holder(&self) -> Option<&AgentId> {
+        let offered = self.visit().and_then(|visit| visit.offers.first());
+        offered
+            .map(|offer| &offer.agent)
+            .or(self.agent.as_ref().filter(|_| self.is_active()))
+    }
+
+    /// Its state in the API.
+    pub fn state(&self) -> &'static str {
+        match &self.phase {
+            Phase::Deferred => "deferred",
+            Phase::Waiting(visit) if visit.offers.is_empty() => "waiting",
+            Phase::Waiting(_) => "offered",
+            Phase::Active(_) => "active",
+            Phase::Closed(..) => "closed",
+        }
+    }
+
+    /// Its key in the ACD. Calls and conversations are minted from one sequence, so their ids never collide.
+    pub fn seeker(&self) -> CallId {
+        CallId(self.id.0)
+    }
+}
+
+/// The replicated state of a channel account. It outlives the account's configuration, so that a rollback resumes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountRow {
+    /// Its tenant.
+    pub tenant: TenantId,
+    /// Its id.
+    pub id: AccountId,
+    /// The connector's position in its source, such as UIDVALIDITY and UID.
+    pub cursor: Option<String>,
+    /// Messages in the outbox.
+    pub outbox: u64,
+    /// When the first of them is due.
+    pub next_due: Option<TimeMs>,
+    /// Set-aside, failed and unknown messages that nobody has dismissed.
+    pub problems: u64,
+    /// The size of its conversations' attachments.
+    pub attachment_bytes: u64,
+}
+
+/// The capacity that one conversation takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Slot {
+    /// Its channel.
+    pub medium: Medium,
+    /// The agent is offered no calls meanwhile.
+    pub blocks_calls: bool,
+}
+
+/// An agent's conversations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inbox {
+    /// Those that are offered or active.
+    pub slots: BTreeMap<InteractionId, Slot>,
+    /// Consecutive timeouts.
+    pub missed: u32,
+    /// Too many timeouts: no more offers until the agent presses Ready. Calls are not affected.
+    pub away: bool,
+    /// When the last one was offered.
+    pub offered_at: TimeMs,
+    /// The number of that offer.
+    pub last_offer: u64,
+    /// Conversations accepted since sign-in.
+    pub accepted: u64,
+    /// Their handle time, ms.
+    pub handle_ms: u64,
+}
+
+impl Inbox {
+    /// Offered and active conversations of a channel.
+    pub fn load(&self, medium: Medium) -> usize {
+        self.slots
+            .values()
+            .filter(|slot| slot.medium == medium)
+            .count()
+    }
+
+    /// True while a conversation may not be interrupted by a call.
+    pub fn blocks_calls(&self) -> bool {
+        self.slots.values().any(|slot| slot.blocks_calls)
+    }
+
+    /// The agent has shown a sign of life.
+    pub(crate) fn mark_present(&mut self) {
+        (self.missed, self.away) = (0, false);
+    }
+}

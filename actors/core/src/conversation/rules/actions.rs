@@ -1,0 +1,531 @@
+//! The command handler of conversations, and the operations of agents, supervisors and customers.
+
+use crate::conversation::keys::{self, Alias};
+use crate::conversation::{
+    CloseReason, Content, ConversationAction as Action, ConversationChange as Change,
+    ConversationReply, ConversationRow, Medium, MessageId, Sender, Status, read,
+};
+use crate::crm::case::{CaseChange, NewCase, read_case};
+use crate::crm::customer::read_customer;
+use crate::crm::merge::present_id;
+use crate::desktop::rules::outcomes::check_text;
+use crate::ids::{AgentId, CaseId, CustomerId, InteractionId, KindName, QueueName, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::OutcomeRule;
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::statistics::tally::Fact;
+
+impl State {
+    pub(crate) fn change_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: TenantId,
+        change: Change,
+    ) -> Result<ConversationReply, Refusal> {
+        change.check().map_err(Refusal::Conflict)?;
+        self.batch.is_continued = !change.is_audited();
+        let mut reply = self.message_reply(MessageId::default(), false);
+        match change {
+            Change::Receive(new) => reply = self.receive_message(rows, &tenant, new)?,
+            Change::Start(new) => reply = self.start_conversation(rows, &tenant, new)?,
+            Change::Act { id, agent, action } => {
+                reply = self.act_on_conversation(rows, (tenant, id), agent, action)?
+            }
+            Change::Cursor(account, cursor) => {
+                self.account_row(&tenant, &account).cursor = Some(cursor)
+            }
+            Change::Claim {
+                account,
+                max,
+                lease_ms,
+                resend,
+            } => {
+                reply.claimed =
+                    self.claim_messages(rows, &(tenant, account), max, (lease_ms, resend))
+            }
+            Change::Settle(account, id, result) => {
+                self.settle_message(rows, &(tenant, account), id, result)?
+            }
+            Change::Receipt {
+                account,
+                part,
+                error,
+            } => {
+                reply.message = self
+                    .record_receipt(rows, &(tenant, account), part, error)
+                    .unwrap_or_default()
+            }
+            Change::Upload {
+                file,
+                conversation,
+                offset,
+                bytes,
+            } => {
+                reply.attachment =
+                    self.upload_attachment(rows, (file, conversation), offset, &bytes)?
+            }
+        }
+        Ok(reply)
+    }
+
+    fn act_on_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, id): (TenantId, InteractionId),
+        agent: Option<AgentId>,
+        action: Action,
+    ) -> Result<ConversationReply, Refusal> {
+        let row = self
+            .load_conversation(rows, id)
+            .filter(|row| row.tenant == tenant);
+        let mut row = row.ok_or_else(|| Refusal::NotFound(format!("interaction {id}")))?;
+        if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
+            return Ok(self.message_reply(known, true));
+        }
+        check_actor(&row, agent.as_ref(), &action)?;
+        let is_saved = !matches!(action, Action::Delete);
+        match action {
+            Action::Accept => {
+                let agent = offered_agent(&row)?;
+                self.activate_conversation(rows, &mut row, agent);
+            }
+            Action::Decline => self.decline_conversation(&mut row)?,
+            Action::Send {
+                sender,
+                content,
+                dedup,
+            } => self.send_reply(rows, &mut row, (sender, content), dedup)?,
+            Action::Draft(content) => self.save_reply_draft(rows, &mut row, &content)?,
+            Action::ToQueue(queue) => self.transfer_conversation(rows, &mut row, queue)?,
+            Action::ToAgent(agent) => self.assign_conversation(rows, &mut row, agent)?,
+            Action::Link { customer, case } => {
+                self.link_conversation(rows, &mut row, customer, case)?
+            }
+            Action::Close { outcome, note } => {
+                self.resolve_conversation(rows, &mut row, (outcome, note), agent.is_some())?
+            }
+            Action::Leave => self.leave_conversation(rows, &mut row),
+            Action::Rate(score @ 1..=5) if row.survey_pending => {
+                self.score_conversation(rows, &mut row, score)
+            }
+            Action::Rate(_) => {
+                return Err(Refusal::Conflict(
+                    "a rating needs a pending survey and a score from 1 to 5".to_owned(),
+                ));
+            }
+            Action::Retry(seq) => self.resolve_problem(rows, &mut row, seq, true)?,
+            Action::Dismiss(seq) => self.resolve_problem(rows, &mut row, seq, false)?,
+            Action::Delete => {
+                self.remove_from_timeline(rows, &row);
+                self.delete_conversation(rows, &row);
+                self.conversation_event("interaction.deleted", &row, []);
+            }
+        }
+        let key = agent.map(|agent| (tenant, agent)).filter(|key| {
+            self.agents
+                .get(key)
+                .is_some_and(|agent| agent.inbox.missed > 0)
+        });
+        if let Some(agent) = key.and_then(|key| self.agents.get_mut(&key)) {
+            agent.inbox.mark_present();
+        }
+        let reply = self.message_reply(
+            MessageId {
+                conversation: id,
+                seq: row.messages,
+            },
+            false,
+        );
+        if is_saved {
+            self.save_conversation(rows, row);
+        }
+        Ok(reply)
+    }
+
+    fn decline_conversation(&mut self, row: &mut ConversationRow) -> Result<(), Refusal> {
+        let agent = offered_agent(row)?;
+        self.count_conversation(row, Some(&agent), |tally| tally.note(Fact::Missed));
+        self.conversation_event(
+            "interaction.missed",
+            row,
+            [("cause", Value::from("declined"))],
+        );
+        self.skip_agent(row, agent);
+        // Its maximum wait may have passed during the offer.
+        self.batch.conversations.review.insert(row.id);
+        Ok(())
+    }
+
+    fn send_reply(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        (sender, content): (Sender, Content),
+        dedup: Option<String>,
+    ) -> Result<(), Refusal> {
+        if content.is_empty() {
+            return Err(Refusal::Conflict("the message is empty".to_owned()));
+        }
+        let is_note = matches!(sender, Sender::Note(_));
+        match row.medium() {
+            Medium::Fax if !is_note => {
+                return Err(Refusal::Conflict(
+                    "a fax cannot be answered with a text message".to_owned(),
+                ));
+            }
+            Medium::Sms if !is_note && !content.attachments.is_empty() => {
+                return Err(Refusal::Conflict(
+                    "an SMS cannot have attachments".to_owned(),
+                ));
+            }
+            Medium::Chat if !is_note && row.closed().is_some() => {
+                return Err(Refusal::Conflict(format!("{} is closed", row.id)));
+            }
+            _ => {}
+        }
+        let is_from_holder = sender
+            .author()
+            .is_some_and(|name| row.holder().is_some_and(|agent| agent.as_str() == name));
+        let id = self.append_message(rows, row, sender, content)?.id;
+        if let Some(key) = dedup {
+            self.put_alias(rows, &reply_alias(row, &key), id);
+        }
+        if is_from_holder {
+            self.discard_draft(rows, row);
+        }
+        Ok(())
+    }
+
+    fn save_reply_draft(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        content: &Content,
+    ) -> Result<(), Refusal> {
+        self.bind_attachments(rows, row, content)?;
+        match content.is_empty() {
+            true => self.discard_draft(rows, row),
+            false => {
+                self.writer(rows)
+                    .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), content)
+            }
+        }
+        // The idle timeout must not close a conversation while its agent is typing.
+        row.updated_at = self.meta.now;
+        Ok(())
+    }
+
+    fn transfer_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        queue: QueueName,
+    ) -> Result<(), Refusal> {
+        if self
+            .queue_spec(&(row.tenant.clone(), queue.clone()))
+            .is_none()
+        {
+            return Err(Refusal::NotFound(format!("queue {queue}")));
+        }
+        let from = row.agent.clone().filter(|_| row.is_active());
+        self.note_conversation_transfer(row, format!("queue:{queue}"));
+        self.enqueue_conversation(rows, row, queue);
+        if let Some(agent) = from {
+            self.skip_agent(row, agent);
+        }
+        Ok(())
+    }
+
+    fn assign_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        id: AgentId,
+    ) -> Result<(), Refusal> {
+        let key = (row.tenant.clone(), id.clone());
+        self.check_signed_in(&key)?;
+        let capacity = self
+            .site(&row.tenant)
+            .and_then(|site| site.agents.get(&id))
+            .map_or(0, |spec| spec.capacity_for(row.medium()));
+        let is_available = self.agents.get(&key).is_some_and(|agent| {
+            agent.inbox.load(row.medium()) < capacity
+                && (!row.blocks_calls || self.takes_conversations(agent))
+        });
+        if !is_available && row.holder() != Some(&id) {
+            return Err(Refusal::Conflict(format!(
+                "agent {id} is unavailable or has no free {} capacity",
+                row.medium().as_str()
+            )));
+        }
+        self.note_conversation_transfer(row, format!("agent:{id}"));
+        self.activate_conversation(rows, row, id);
+        Ok(())
+    }
+
+    fn note_conversation_transfer(&mut self, row: &mut ConversationRow, to: String) {
+        if row.is_active() {
+            self.count_conversation(row, row.agent.as_ref(), |tally| {
+                tally.note(Fact::Transferred)
+            });
+        }
+        // The next agent owes a reply, so the idle timeout must not close it.
+        row.unanswered_since.get_or_insert(self.meta.now);
+        self.conversation_event("interaction.transferred", row, [("to", Value::from(to))]);
+    }
+
+    fn link_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        customer: Option<CustomerId>,
+        case: Option<CaseId>,
+    ) -> Result<(), Refusal> {
+        if let Some(id) = case.filter(|id| read_case(rows, &row.tenant, *id).is_none()) {
+            return Err(Refusal::NotFound(id.to_string()));
+        }
+        if let Some(id) = customer {
+            let present = present_id(rows, &row.tenant, id.clone());
+            if !read_customer(rows, &row.tenant, &present)
+                .is_some_and(|customer| customer.is_known_to(row.client.as_ref()))
+            {
+                return Err(Refusal::NotFound(format!("customer {id}")));
+            }
+            self.remove_from_timeline(rows, row);
+            row.customer = Some(present);
+            self.identify_party(rows, row);
+            self.write_timeline(rows, row);
+        }
+        row.case = case.or(row.case);
+        self.conversation_event("interaction.updated", row, []);
+        Ok(())
+    }
+
+    fn resolve_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        (outcome, note): (Option<String>, String),
+        by_agent: bool,
+    ) -> Result<(), Refusal> {
+        check_text("the note", &note, limits::NOTE_BYTES)?;
+        let site = self.site(&row.tenant).cloned().ok_or(Refusal::Stale)?;
+        let is_forced = site
+            .queues
+            .get(&row.queue)
+            .is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
+        if let Some(name) = &outcome {
+            self.knows_outcome(&row.tenant, name)?;
+        } else if by_agent && is_forced && !site.workplace.outcomes.is_empty() {
+            return Err(Refusal::Conflict(format!(
+                "queue {} requires an outcome",
+                row.queue
+            )));
+        }
+        if !note.is_empty() {
+            row.note = note;
+        }
+        if let Some(kind) = outcome
+            .as_ref()
+            .and_then(|name| site.workplace.cases.get(name))
+            .filter(|_| row.case.is_none())
+        {
+            self.open_conversation_case(rows, row, kind.clone())?;
+        }
+        if let Some(question) = self.survey_question(row) {
+            row.survey_pending = self
+                .append_message(rows, row, Sender::Automatic, Content::text(question))
+                .is_ok();
+        }
+        if let Some((_, reason)) = row.closed() {
+            // The idle timeout may have been faster than the agent's wrap-up.
+            self.close_conversation(rows, row, reason, outcome);
+        } else {
+            self.close_conversation(rows, row, CloseReason::Resolved, outcome);
+        }
+        Ok(())
+    }
+
+    /// Only a customer whom somebody has answered is asked, and only until they have rated.
+    fn survey_question(&self, row: &ConversationRow) -> Option<String> {
+        let is_due = row.is_active()
+            && row.first_response_ms.is_some()
+            && row.score.is_none()
+            && !row.survey_pending;
+        self.account_spec(&row.tenant, &row.account)
+            .filter(|_| is_due)?
+            .survey
+            .clone()
+    }
+
+    fn open_conversation_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        kind: KindName,
+    ) -> Result<(), Refusal> {
+        let subject = row.subject.replace(char::is_control, " ");
+        let new = NewCase {
+            subject: subject[..subject.floor_char_boundary(limits::CASE_SUBJECT_BYTES)].to_owned(),
+            customer: row
+                .customer
+                .clone()
+                .filter(|id| read_customer(rows, &row.tenant, id).is_some()),
+            client: self
+                .site(&row.tenant)
+                .and_then(|site| site.client_of_queue(&row.queue))
+                .cloned(),
+            number: read::phone_number(&row.party.address),
+            note: row.note.clone(),
+            agent: row.agent.clone(),
+            ..NewCase::of(kind)
+        };
+        if let Reply::Case { id, .. } =
+            self.change_case(rows, &row.tenant, CaseChange::Open(new))?
+        {
+            row.case = Some(id);
+        }
+        Ok(())
+    }
+
+    fn leave_conversation(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow) {
+        (row.customer_left, row.updated_at) = (true, self.meta.now);
+        row.survey_pending |= self.survey_question(row).is_some();
+        if row.is_active() || row.offline {
+            self.conversation_event("interaction.updated", row, []);
+        } else {
+            self.close_conversation(rows, row, CloseReason::Abandoned, None);
+        }
+    }
+
+    fn resolve_problem(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        seq: u32,
+        retry: bool,
+    ) -> Result<(), Refusal> {
+        let (id, now) = (
+            MessageId {
+                conversation: row.id,
+                seq,
+            },
+            self.meta.now,
+        );
+        let message =
+            read::message(rows, id).ok_or_else(|| Refusal::NotFound(format!("message {id}")))?;
+        let resend = match message.status {
+            Status::Failed | Status::Unknown if retry && !row.medium().has_outbox() => {
+                return Err(Refusal::Conflict(format!(
+                    "message {id} cannot be retried; send it again"
+                )));
+            }
+            Status::Failed | Status::Unknown => retry,
+            Status::SetAside => false,
+            status => {
+                return Err(Refusal::Conflict(format!(
+                    "message {id} is {}",
+                    status.as_str()
+                )));
+            }
+        };
+        if resend {
+            self.check_outbox(row)?;
+        } else if retry && row.closed().is_some() {
+            let queue = row.queue.clone();
+            row.unanswered_since = Some(now);
+            self.enqueue_conversation(rows, row, queue);
+        }
+        self.update_message(rows, row, message, |message| {
+            message.dismissed = !resend;
+            if resend {
+                (message.status, message.due, message.attempts) = (Status::Queued, Some(now), 0);
+            }
+        });
+        Ok(())
+    }
+}
+
+fn reply_alias(row: &ConversationRow, key: &str) -> Vec<u8> {
+    keys::alias(
+        Alias::Outbound,
+        (&row.tenant, &row.account, &row.id.to_string()),
+        key,
+    )
+}
+
+/// Recognises the retry of an operation whose response was lost.
+fn repeated(
+    rows: &dyn Rows,
+    row: &ConversationRow,
+    agent: Option<&AgentId>,
+    action: &Action,
+) -> Option<MessageId> {
+    let is_own = agent.is_none_or(|agent| row.agent.as_ref() == Some(agent));
+    let is_done = match action {
+        Action::Send { dedup, .. } => {
+            return read::resolve(rows, &reply_alias(row, dedup.as_ref()?));
+        }
+        Action::Accept => is_own && row.is_active(),
+        Action::ToAgent(to) => row.is_active() && row.agent.as_ref() == Some(to),
+        Action::ToQueue(to) => row.visit().is_some() && row.queue == *to,
+        Action::Close { outcome, note } => {
+            row.closed().is_some()
+                && (outcome.is_none() || *outcome == row.outcome)
+                && (note.is_empty() || *note == row.note)
+        }
+        Action::Leave => row.customer_left || row.closed().is_some(),
+        Action::Rate(score) => row.score == Some(*score),
+        _ => false,
+    };
+    is_done.then_some(MessageId {
+        conversation: row.id,
+        seq: row.messages,
+    })
+}
+
+fn check_actor(
+    row: &ConversationRow,
+    agent: Option<&AgentId>,
+    action: &Action,
+) -> Result<(), Refusal> {
+    if matches!(
+        action,
+        Action::Close {
+            outcome: Some(_),
+            ..
+        }
+    ) && row.closed().is_some()
+        && row.outcome.is_some()
+    {
+        return Err(Refusal::Conflict(format!(
+            "{} is closed and already has an outcome",
+            row.id
+        )));
+    }
+    let Some(agent) = agent else { return Ok(()) };
+    let was_last = row.closed().is_some() && row.agent.as_ref() == Some(agent);
+    let is_allowed = match action {
+        Action::Accept | Action::Decline => row.holder() == Some(agent),
+        Action::Retry(_) | Action::Dismiss(_) => row.agents.contains(agent),
+        Action::Close { .. } if was_last => true,
+        Action::ToAgent(to) if was_last => to == agent,
+        _ => row.is_active() && row.holder() == Some(agent),
+    };
+    match is_allowed {
+        true => Ok(()),
+        false => Err(Refusal::Conflict(format!(
+            "agent {agent} is not handling {}, which is {}",
+            row.id,
+            row.state()
+        ))),
+    }
+}
+
+fn offered_agent(row: &ConversationRow) -> Result<AgentId, Refusal> {
+    let agent = row.visit().and(row.holder()).cloned();
+    agent.ok_or_else(|| Refusal::Conflict(format!("{} is {}, not offered", row.id, row.state())))
+}

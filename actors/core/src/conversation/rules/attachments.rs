@@ -1,0 +1,149 @@
+//! Attachments are uploaded in pieces before the message that names them, and belong to one conversation.
+
+use crate::conversation::{Attachment, AttachmentRow, Content, ConversationRow, keys, read};
+use crate::ids::{AttachmentId, InteractionId};
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::State;
+use crate::state::command::Refusal;
+
+impl State {
+    pub(crate) fn upload_attachment(
+        &mut self,
+        rows: &mut dyn Rows,
+        (mut file, conversation): (Attachment, Option<InteractionId>),
+        offset: u64,
+        bytes: &[u8],
+    ) -> Result<AttachmentId, Refusal> {
+        let mut stored = if offset == 0 {
+            file.id = AttachmentId(self.mint());
+            AttachmentRow {
+                file,
+                stored: 0,
+                at: self.meta.now,
+                uploader: self.batch.author.clone(),
+                conversation: None,
+            }
+        } else {
+            read::attachment(rows, file.id)
+                .ok_or_else(|| Refusal::NotFound(format!("attachment {}", file.id)))?
+        };
+        let (id, expected) = (
+            stored.file.id,
+            (stored.file.bytes - stored.stored).min(limits::UPLOAD_BYTES as u64),
+        );
+        if offset != stored.stored || bytes.len() as u64 != expected {
+            return Err(Refusal::Stale);
+        }
+        stored.stored += expected;
+        if let Some(conversation) = conversation.filter(|_| offset == 0) {
+            let row = self.load_conversation(rows, conversation);
+            let mut row =
+                row.ok_or_else(|| Refusal::NotFound(format!("interaction {conversation}")))?;
+            check_total(&row, stored.file.bytes)?;
+            self.bind_attachment(rows, &mut row, &mut stored);
+            self.save_conversation(rows, row);
+        }
+        let mut writer = self.writer(rows);
+        writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
+        writer.put_bytes(
+            Table::ConversationIndex,
+            &keys::attachment_entry(stored.conversation, id),
+            Vec::new(),
+        );
+        for (offset, chunk) in (offset..)
+            .step_by(limits::CHUNK_BYTES)
+            .zip(bytes.chunks(limits::CHUNK_BYTES))
+        {
+            writer.put_bytes(
+                Table::AttachmentChunk,
+                &keys::chunk(id, offset),
+                chunk.to_vec(),
+            );
+        }
+        Ok(id)
+    }
+
+    /// Binds the attachments of a body to a conversation, all or none. Only its uploader can use an unbound one.
+    pub(crate) fn bind_attachments(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        content: &Content,
+    ) -> Result<(), Refusal> {
+        let mut unbound = Vec::new();
+        for file in &content.attachments {
+            let stored = read::attachment(rows, file.id).filter(|stored| {
+                let is_own = stored
+                    .conversation
+                    .map_or(stored.uploader == self.batch.author, |id| id == row.id);
+                is_own && stored.file == *file && stored.stored == file.bytes
+            });
+            let stored =
+                stored.ok_or_else(|| Refusal::NotFound(format!("attachment {}", file.id)))?;
+            if stored.conversation.is_none() && !unbound.contains(&stored) {
+                unbound.push(stored);
+            }
+        }
+        check_total(row, unbound.iter().map(|stored| stored.file.bytes).sum())?;
+        for mut stored in unbound {
+            self.bind_attachment(rows, row, &mut stored);
+        }
+        Ok(())
+    }
+
+    fn bind_attachment(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        stored: &mut AttachmentRow,
+    ) {
+        let id = stored.file.id;
+        stored.conversation = Some(row.id);
+        row.attachment_bytes += stored.file.bytes;
+        self.account_row(&row.tenant, &row.account).attachment_bytes += stored.file.bytes;
+        let mut writer = self.writer(rows);
+        writer.put(Table::Attachment, &id.0.to_be_bytes(), &*stored);
+        writer.delete(Table::ConversationIndex, &keys::attachment_entry(None, id));
+        writer.put_bytes(
+            Table::ConversationIndex,
+            &keys::attachment_entry(Some(row.id), id),
+            Vec::new(),
+        );
+    }
+
+    /// Deletes the uploads of a duplicate message.
+    pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &Content) {
+        for file in &content.attachments {
+            if let Some(stored) = read::attachment(rows, file.id)
+                && stored.conversation.is_none()
+                && stored.uploader == self.batch.author
+            {
+                self.delete_attachment(rows, &stored);
+            }
+        }
+    }
+
+    pub(crate) fn delete_attachment(&mut self, rows: &mut dyn Rows, stored: &AttachmentRow) {
+        let (id, mut writer) = (stored.file.id, self.writer(rows));
+        writer.delete(Table::Attachment, &id.0.to_be_bytes());
+        writer.delete(
+            Table::ConversationIndex,
+            &keys::attachment_entry(stored.conversation, id),
+        );
+        for offset in (0..stored.stored).step_by(limits::CHUNK_BYTES) {
+            writer.delete(Table::AttachmentChunk, &keys::chunk(id, offset));
+        }
+    }
+}
+
+fn check_total(row: &ConversationRow, more: u64) -> Result<(), Refusal> {
+    if row.attachment_bytes + more > limits::CONVERSATION_BYTES {
+        return Err(Refusal::Conflict(format!(
+            "the attachments of {} would exceed {} MiB",
+            row.id,
+            limits::CONVERSATION_BYTES >> 20
+        )));
+    }
+    Ok(())
+}

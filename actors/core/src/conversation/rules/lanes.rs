@@ -1,0 +1,253 @@
+//! Each channel has its own instance of the ACD's pools, a lane. Membership, skills, loans and both orders are those of
+//! calls; only an agent's readiness differs.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use crate::acd::agent::{AgentRow, AgentState};
+use crate::acd::assignment::TurnFactors;
+use crate::acd::dispatch::{Dispatch, Pool, Presence, Search, Seeker};
+use crate::acd::rules::queues::claim;
+use crate::acd::waiting_line::Line;
+use crate::conversation::index::ConversationIndex;
+use crate::conversation::{ConversationRow, Medium, Phase};
+use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
+use crate::site::AccountSpec;
+use crate::state::{Of, State};
+
+impl State {
+    /// The configuration of a channel account.
+    pub fn account_spec(&self, tenant: &TenantId, account: &AccountId) -> Option<&AccountSpec> {
+        self.site(tenant)?.accounts.get(account)
+    }
+
+    /// False outside an account's business hours.
+    pub fn account_is_open(&self, tenant: &TenantId, account: &AccountId) -> bool {
+        let hours = self
+            .account_spec(tenant, account)
+            .and_then(|spec| spec.hours.as_ref());
+        hours.is_none_or(|hours| self.is_open(tenant, hours))
+    }
+
+    /// True if an agent is at work who could get the account's conversations.
+    pub fn account_is_staffed(&self, tenant: &TenantId, account: &AccountId) -> bool {
+        let spec = self.account_spec(tenant, account);
+        spec.is_some_and(|spec| {
+            self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium())
+        })
+    }
+
+    /// A queue's waiting and offered conversations of one channel.
+    pub fn conversations_waiting(&self, queue: &Of<QueueName>, medium: Medium) -> usize {
+        self.conversation_index
+            .lines
+            .get(&(queue.clone(), medium))
+            .map_or(0, Line::len)
+    }
+
+    /// The position of a conversation among them, from 1.
+    pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
+        let (visit, queue) = (row.visit()?, (row.tenant.clone(), row.queue.clone()));
+        let claim = claim(visit, self.queue_spec(&queue)?);
+        let line = self.conversation_index.lines.get(&(queue, row.medium()))?;
+        u64::try_from(line.ahead(visit.priority, &claim, self.meta.now) + 1).ok()
+    }
+
+    /// Why a conversation is not offered to anybody, as the API names it.
+    pub fn conversation_delay(&self, row: &ConversationRow) -> Option<&'static str> {
+        if row.phase == Phase::Deferred {
+            return Some(if self.account_is_open(&row.tenant, &row.account) {
+                "no_queue"
+            } else {
+                "closed_hours"
+            });
+        }
+        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
+        let pool = self.conversation_pool(row)?;
+        let is_ready = |agent: &AgentId| {
+            self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium())
+                .is_some_and(|one| one.ready.is_some())
+        };
+        Some(match () {
+            () if visit.meant_until.is_some() => "kept",
+            () if pool
+                .ready
+                .iter()
+                .any(|(_, agent)| visit.missed_by(agent).is_some()) =>
+            {
+                "missed"
+            }
+            () if pool
+                .unfit
+                .iter()
+                .take(crate::limits::EXPLAINED_AGENTS)
+                .any(is_ready) =>
+            {
+                "skills"
+            }
+            () if pool.working.is_empty() => "nobody_at_work",
+            () => "nobody_free",
+        })
+    }
+
+    /// The settings of a conversation's account, or the channel's defaults if it is not configured.
+    pub(crate) fn conversation_settings(&self, row: &ConversationRow) -> Cow<'_, AccountSpec> {
+        self.account_spec(&row.tenant, &row.account)
+            .map_or_else(|| Cow::Owned(AccountSpec::new(row.medium())), Cow::Borrowed)
+    }
+
+    pub(crate) fn conversation_pool(&self, row: &ConversationRow) -> Option<&Pool> {
+        let step = row.visit().map_or(0, |visit| visit.step);
+        self.lane_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
+    }
+
+    fn lane_pool(&self, queue: &Of<QueueName>, medium: Medium, step: usize) -> Option<&Pool> {
+        let lane = self.conversation_index.lanes.get(&medium)?;
+        lane.pool(lane.pool_of(queue, step)?)
+    }
+
+    pub(crate) fn lane_is_staffed(&self, queue: &Of<QueueName>, medium: Medium) -> bool {
+        let steps = self.queue_spec(queue).map_or(0, |spec| spec.relax.len());
+        (0..=steps)
+            .filter_map(|step| self.lane_pool(queue, medium, step))
+            .any(|pool| !pool.working.is_empty())
+    }
+
+    /// True if only capacity limits an agent's offers. Conversations need no phone.
+    pub(crate) fn takes_conversations(&self, agent: &AgentRow) -> bool {
+        !agent.inbox.away
+            && matches!(
+                agent.voice_state(self.phone_state_by_rows(agent)),
+                AgentState::Ready | AgentState::NoPhone
+            )
+    }
+
+    /// An agent as a lane sees them; `None` unless at work on that channel.
+    pub(crate) fn lane_presence(&self, key: &Of<AgentId>, medium: Medium) -> Option<Presence> {
+        let (agent, spec) = (
+            self.agents.get(key)?,
+            self.site(&key.0)?.agents.get(&key.1)?,
+        );
+        let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
+        let working = agent.signed_in && agent.paused.is_none() && !inbox.away && capacity > 0;
+        let is_ready = working && inbox.load(medium) < capacity && self.takes_conversations(agent);
+        let factors = TurnFactors {
+            idle_since: inbox.offered_at,
+            last_offer: inbox.last_offer,
+            calls: inbox.accepted,
+            talk_ms: inbox.handle_ms,
+            place: spec.place,
+        };
+        working.then_some(Presence {
+            working,
+            ready: is_ready.then_some(factors),
+        })
+    }
+
+    /// Updates an agent in every lane, and has the conversations reviewed that depend on an unavailable one.
+    pub(crate) fn place_in_lanes(&mut self, key: &Of<AgentId>) {
+        if self.conversation_index.lanes.is_empty() {
+            return;
+        }
+        let mut lanes = std::mem::take(&mut self.conversation_index.lanes);
+        for (medium, lane) in &mut lanes {
+            let presence = self.lane_presence(key, *medium);
+            if presence.is_none() {
+                self.batch
+                    .conversations
+                    .review
+                    .extend(lane.meant_for(key).map(|seeker| InteractionId(seeker.0)));
+            }
+            lane.place_agent(key, presence);
+        }
+        self.conversation_index.lanes = lanes;
+        if let Some(agent) = self
+            .agents
+            .get(key)
+            .filter(|agent| !self.takes_conversations(agent))
+        {
+            self.batch
+                .conversations
+                .review
+                .extend(agent.inbox.slots.keys());
+        }
+    }
+
+    pub(crate) fn lane_seeker(&self, row: &ConversationRow, lane: &Dispatch) -> Option<Seeker> {
+        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
+        self.seeker_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
+    }
+
+    /// Rebuilds the lanes after a change of the site or a loan, and has every open conversation reviewed.
+    pub(crate) fn rebuild_lanes(&mut self) {
+        self.conversation_index = self.derived_conversation_index();
+        self.stir_lanes();
+        self.batch
+            .conversations
+            .review
+            .extend(self.conversations.keys());
+    }
+
+    pub(crate) fn stir_lanes(&mut self) {
+        self.conversation_index
+            .lanes
+            .values_mut()
+            .for_each(Dispatch::stir_all);
+    }
+
+    /// The searches of a lane in which a match may have become possible.
+    pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<Search> {
+        self.conversation_index
+            .lanes
+            .get_mut(&medium)
+            .map(Dispatch::take_stirred)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn derived_conversation_index(&self) -> ConversationIndex {
+        let mut index = ConversationIndex::default();
+        let sites = || self.sites.values().map(|row| &*row.site);
+        let accounts = sites()
+            .flat_map(|site| site.accounts.keys())
+            .chain(self.accounts.keys().map(|key| &key.1));
+        for medium in accounts.map(AccountId::medium).collect::<BTreeSet<_>>() {
+            let mut lane = Dispatch::new(sites(), &self.agents);
+            for key in self.agents.keys() {
+                lane.place_agent(key, self.lane_presence(key, medium));
+            }
+            for row in self
+                .conversations
+                .values()
+                .filter(|row| row.medium() == medium)
+            {
+                let seeker = self.lane_seeker(row, &lane);
+                lane.place_call(row.seeker(), seeker);
+            }
+            lane.take_stirred();
+            index.lanes.insert(medium, lane);
+        }
+        self.conversations
+            .values()
+            .for_each(|row| index.insert(row));
+        index
+    }
+
+    /// Conversations and their agents name each other, and a restart would derive the same indexes.
+    pub(crate) fn check_conversations(&self, broken: &mut Vec<String>) {
+        let held: BTreeSet<_> = self
+            .conversations
+            .values()
+            .filter_map(|row| Some((row.holder()?, row.id)))
+            .collect();
+        let slots = self
+            .agents
+            .values()
+            .flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
+        if held != slots.collect::<BTreeSet<_>>() {
+            broken.push("the inboxes of agents differ from the conversations".to_owned());
+        }
+        if self.conversation_index != self.derived_conversation_index() {
+            broken.push("the indexes of conversations differ from the rows".to_owned());
+        }
+    }
+}

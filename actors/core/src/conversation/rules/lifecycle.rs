@@ -1,0 +1,345 @@
+//! The transitions of a conversation: queued, accepted, closed; with their statistics and the timeline entry.
+
+use super::save::subjects;
+use crate::acd::survey::{SATISFIED, SCORE};
+use crate::call::{Disposition, Visit};
+use crate::conversation::read::customers_at;
+use crate::conversation::{CloseReason, ConversationRow, Medium, Phase};
+use crate::crm::customer::read_customer;
+use crate::crm::{Channel, Customer, Interaction, keys};
+use crate::ids::{AgentId, QueueName};
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::Target;
+use crate::state::State;
+use crate::statistics::tally::Fact;
+
+impl State {
+    /// Links the customer with the party's address, unless several have it. A chat visitor is never matched.
+    pub(crate) fn identify_party(
+        &self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+    ) -> Option<Customer> {
+        let customer = match &row.customer {
+            Some(id) => read_customer(rows, &row.tenant, id)?,
+            None if row.medium() == Medium::Chat => return None,
+            None => {
+                let mut found = customers_at(rows, &row.tenant, &row.party.address);
+                found.retain(|customer| customer.is_known_to(row.client.as_ref()));
+                found.pop().filter(|_| found.is_empty())?
+            }
+        };
+        row.customer = Some(customer.profile.id.clone());
+        row.tier = customer.tier().map(ToString::to_string);
+        Some(customer)
+    }
+
+    /// The queue that a conversation can enter now: its own, or the account's if its own was removed.
+    pub(crate) fn admitting_queue(&self, row: &ConversationRow) -> Option<QueueName> {
+        // Business hours gate new work, not transfers.
+        let is_new = matches!(row.phase, Phase::Deferred | Phase::Closed(..));
+        let site = self
+            .site(&row.tenant)
+            .filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
+        let fallback = site.accounts.get(&row.account).map(|spec| &spec.queue);
+        std::iter::once(&row.queue)
+            .chain(fallback)
+            .find(|queue| site.queues.contains_key(*queue))
+            .cloned()
+    }
+
+    /// Ends the current phase, and puts the conversation into a queue or defers it.
+    pub(crate) fn enqueue_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        queue: QueueName,
+    ) {
+        self.end_conversation_phase(row, Fact::Overflowed);
+        let (now, is_reopened) = (self.meta.now, row.closed().is_some());
+        let is_new = is_reopened || row.phase == Phase::Deferred;
+        (row.queue, row.survey_pending) = (queue, false);
+        row.queues.insert(row.queue.clone());
+        let (Some(queue), Some(site)) =
+            (self.admitting_queue(row), self.site(&row.tenant).cloned())
+        else {
+            row.phase = Phase::Deferred;
+            return self.conversation_event("interaction.deferred", row, []);
+        };
+        row.queues.insert(queue.clone());
+        row.queue = queue.clone();
+        let customer = self.identify_party(rows, row);
+        // The pools need `order` to rise with `since`. A requeued conversation keeps its seniority.
+        let (order, since) = if is_reopened {
+            (self.mint(), now)
+        } else {
+            (row.id.0, row.started_at)
+        };
+        let spec = site.queues.get(&queue);
+        let own_agent_ms = site
+            .tier_spec(row.tier.as_deref())
+            .and_then(|tier| tier.own_agent_ms);
+        let sticky_ms = own_agent_ms
+            .or(spec.map(|spec| spec.sticky_ms))
+            .unwrap_or(0);
+        let (preferred, sticky_ms) = match &row.agent {
+            Some(agent) => (
+                Some(agent),
+                sticky_ms.max(self.conversation_settings(row).accept_ms),
+            ),
+            None => (customer.as_ref().and_then(Customer::preferred), sticky_ms),
+        };
+        let is_working = |agent: &&AgentId| {
+            self.conversation_pool(row)
+                .is_some_and(|pool| pool.working.contains(*agent))
+        };
+        let preferred = preferred
+            .filter(|_| is_new && sticky_ms > 0)
+            .filter(is_working)
+            .cloned();
+        row.phase = Phase::Waiting(Box::new(Visit {
+            queue,
+            order,
+            entered_at: now,
+            since,
+            priority: row
+                .tier
+                .as_ref()
+                .and_then(|tier| site.tiers.get(tier))
+                .copied()
+                .unwrap_or(0),
+            step: spec.map_or(0, |spec| spec.step_at(0)),
+            meant_until: preferred.as_ref().map(|_| now.plus(sticky_ms)),
+            preferred,
+            offers: Vec::new(),
+            passed_over: Vec::new(),
+            music: None,
+            advert: None,
+            adverts: 0,
+            expected_ms: None,
+            forwarded_by: Vec::new(),
+            put_back: 0,
+        }));
+        self.count_conversation(row, None, |tally| tally.note(Fact::Entered));
+        self.conversation_event("interaction.queued", row, []);
+        if let Some(queue) = self.conversation_overflow(row, true) {
+            self.enqueue_conversation(rows, row, queue);
+        }
+    }
+
+    /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
+    pub(crate) fn conversation_overflow(
+        &self,
+        row: &ConversationRow,
+        is_entering: bool,
+    ) -> Option<QueueName> {
+        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let rules = &self.queue_spec(&queue)?.treatment;
+        let unstaffed = rules
+            .unstaffed
+            .as_ref()
+            .filter(|_| is_entering && !self.lane_is_staffed(&queue, row.medium()));
+        let full = rules.max_length.as_ref().filter(|(max, _)| {
+            is_entering && self.conversations_waiting(&queue, row.medium()) >= *max as usize
+        });
+        let late = rules
+            .max_wait
+            .as_ref()
+            .filter(|(ms, _)| self.meta.now.since(visit.entered_at) >= *ms);
+        [
+            unstaffed,
+            full.map(|rule| &rule.1),
+            late.map(|rule| &rule.1),
+        ]
+        .into_iter()
+        .find_map(|target| match target {
+            Some(Target::Queue(queue)) if !row.queues.contains(queue) => Some(queue.clone()),
+            _ => None,
+        })
+    }
+
+    /// Ends the current phase, and gives the conversation to an agent.
+    pub(crate) fn activate_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        agent: AgentId,
+    ) {
+        if let Some(visit) = row.visit() {
+            let wait_ms = self.meta.now.since(visit.entered_at);
+            let fact = Fact::Answered {
+                wait_ms,
+                in_target: wait_ms <= self.conversation_settings(row).sl_ms,
+            };
+            self.count_conversation(row, Some(&agent), |tally| tally.note(fact));
+            row.wait_ms += wait_ms;
+        }
+        self.end_handling(row);
+        if let Some(agent) = self.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
+            agent.inbox.accepted += 1;
+        }
+        self.identify_party(rows, row);
+        row.agents.insert(agent.clone());
+        (row.agent, row.phase, row.updated_at) =
+            (Some(agent), Phase::Active(self.meta.now), self.meta.now);
+        self.conversation_event("interaction.accepted", row, []);
+    }
+
+    /// Counts the time in a queue, which ends as `departure`, or with an agent.
+    fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
+        if let Some(visit) = row.visit() {
+            row.wait_ms += self.meta.now.since(visit.entered_at);
+            self.count_conversation(row, None, |tally| tally.note(departure));
+        }
+        self.end_handling(row);
+    }
+
+    fn end_handling(&mut self, row: &mut ConversationRow) {
+        let (Phase::Active(since), Some(agent)) = (&row.phase, row.agent.clone()) else {
+            return;
+        };
+        let talk_ms = self.meta.now.since(*since);
+        row.handle_ms += talk_ms;
+        self.count_conversation(row, Some(&agent), |tally| {
+            tally.note(Fact::Talked {
+                talk_ms,
+                hold_ms: 0,
+            })
+        });
+        if let Some(agent) = self.agents.get_mut(&(row.tenant.clone(), agent)) {
+            agent.inbox.handle_ms += talk_ms;
+        }
+    }
+
+    pub(crate) fn close_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        reason: CloseReason,
+        outcome: Option<String>,
+    ) {
+        let now = self.meta.now;
+        let wait_ms = row.visit().map_or(0, |visit| now.since(visit.entered_at));
+        let in_target = wait_ms <= self.conversation_settings(row).sl_ms;
+        let short_ms = self
+            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
+            .map_or(0, |spec| spec.short_abandon_ms);
+        // Spam that a supervisor closes in the queue does not count against the service level.
+        let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
+        self.end_conversation_phase(row, Fact::Abandoned { in_target, short });
+        let agent = row.agent.clone().filter(|_| row.is_active());
+        if agent.is_some() {
+            self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
+        }
+        if let Some(name) = &outcome {
+            for subject in subjects(row, agent.as_ref()) {
+                self.count_outcome_now((row.tenant.clone(), subject), name);
+            }
+        }
+        row.outcome = outcome.or(row.outcome.take());
+        (row.phase, row.unanswered_since) = (Phase::Closed(now, reason), None);
+        self.discard_draft(rows, row);
+        self.write_timeline(rows, row);
+        let fields = [
+            ("reason", Value::from(reason.as_str())),
+            ("outcome", row.outcome.clone().into()),
+        ];
+        self.conversation_event("interaction.closed", row, fields);
+    }
+
+    pub(crate) fn discard_draft(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
+        if rows
+            .get(Table::ConversationDraft, &row.id.0.to_be_bytes())
+            .is_some()
+        {
+            self.writer(rows)
+                .delete(Table::ConversationDraft, &row.id.0.to_be_bytes());
+        }
+    }
+
+    pub(crate) fn score_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        score: u8,
+    ) {
+        (row.score, row.survey_pending) = (Some(score), false);
+        self.count_conversation(row, row.agent.as_ref(), |tally| {
+            tally.note(Fact::Surveyed {
+                satisfied: score >= SATISFIED,
+            })
+        });
+        self.write_timeline(rows, row);
+        self.conversation_event(
+            "interaction.surveyed",
+            row,
+            [("score", Value::from(u64::from(score)))],
+        );
+    }
+
+    /// Writes or replaces the timeline entry of a closed conversation.
+    pub(crate) fn write_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
+        let customer = row
+            .customer
+            .as_ref()
+            .and_then(|id| read_customer(rows, &row.tenant, id));
+        let (Some(mut customer), Some((closed_at, reason))) = (customer, row.closed()) else {
+            return;
+        };
+        let (tenant, id) = (&row.tenant, customer.profile.id.clone());
+        let entry = Interaction {
+            id: row.id,
+            tenant: tenant.clone(),
+            customer: id.clone(),
+            at: row.started_at,
+            channel: Channel::Digital(row.medium()),
+            direction: row.direction,
+            call: None,
+            queue: Some(row.queue.clone()).filter(|queue| !queue.as_str().is_empty()),
+            agent: row.agent.clone(),
+            disposition: match reason {
+                CloseReason::Resolved | CloseReason::Idle => Disposition::Answered,
+                CloseReason::Abandoned => Disposition::Abandoned,
+                CloseReason::Automatic => Disposition::SelfService,
+                CloseReason::SetAside => Disposition::Failed,
+            },
+            wait_ms: row.wait_ms,
+            talk_ms: row.handle_ms,
+            survey: row
+                .score
+                .iter()
+                .map(|score| (SCORE.to_owned(), score.to_string()))
+                .collect(),
+            outcome: row.outcome.clone(),
+            note: row.note.clone(),
+            offer: None,
+            guides: String::new(),
+            message: None,
+            campaign: row.campaign.clone(),
+        };
+        if customer.last_contact_at <= Some(closed_at) {
+            customer.last_contact_at = Some(closed_at);
+            customer.last_agent = row.agent.clone().or(customer.last_agent.take());
+        }
+        let mut writer = self.writer(rows);
+        writer.put(
+            Table::Interaction,
+            &keys::interaction(tenant, &id, row.started_at, row.id),
+            &entry,
+        );
+        writer.put(Table::Customer, &keys::customer(tenant, &id), &customer);
+        self.touch(tenant, &id);
+    }
+
+    pub(crate) fn remove_from_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
+        if let Some(customer) = &row.customer {
+            self.writer(rows).delete(
+                Table::Interaction,
+                &keys::interaction(&row.tenant, customer, row.started_at, row.id),
+            );
+            self.touch(&row.tenant, customer);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! The rules of conversations. A rule changes a copy of the row and ends with `save_conversation`, which updates
+//! everything that follows from it. It refuses before its first side effect.
+
+mod actions;
+mod attachments;
+mod email_index;
+mod intake;
+mod lanes;
+mod lifecycle;
+mod outbox;
+mod retention;
+mod routing;
+mod save;

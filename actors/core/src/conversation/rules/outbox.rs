@@ -1,0 +1,323 @@
+//! Messages and their delivery: queued, claimed under a lease, settled, confirmed by receipts.
+//!
+//! A claimed message stays in the outbox, due at the end of its lease. The next claim finds it there if its connector
+//! has failed, so no message leaves the outbox without a status.
+
+use std::collections::BTreeMap;
+
+use crate::conversation::keys::{self, Alias};
+use crate::conversation::{
+    Content, ConversationRow, Medium, Message, MessageId, SendResult, Sender, Status, Topic, read,
+};
+use crate::ids::{AccountId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::state::command::Refusal;
+use crate::state::engine::store::cut;
+use crate::state::{Of, State, Wake, decode_row};
+use crate::time::TimeMs;
+
+impl State {
+    /// Appends a message, and queues it if it is outbound.
+    pub(crate) fn append_message(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        sender: Sender,
+        content: Content,
+    ) -> Result<Message, Refusal> {
+        let (now, is_outbound) = (
+            self.meta.now,
+            matches!(sender, Sender::Agent(_) | Sender::Automatic),
+        );
+        if row.messages >= limits::CONVERSATION_MESSAGES {
+            return Err(Refusal::Conflict(format!(
+                "{} has reached the limit of {} messages",
+                row.id, row.messages
+            )));
+        }
+        if is_outbound {
+            self.check_outbox(row)?;
+        }
+        self.bind_attachments(rows, row, &content)?;
+        let status = match row.medium() {
+            _ if !is_outbound => Status::Received,
+            Medium::Chat => Status::Sent,
+            Medium::Fax => Status::Sending,
+            Medium::Sms | Medium::Connector | Medium::Email => Status::Queued,
+        };
+        let agent = row.agent.clone().filter(|_| row.is_active());
+        self.count_conversation(row, agent.as_ref(), |tally| {
+            tally.messages_in += u64::from(sender == Sender::Customer);
+            tally.messages_out += u64::from(is_outbound);
+        });
+        if matches!(sender, Sender::Agent(_))
+            && let Some(since) = row.unanswered_since.take()
+            && row.first_response_ms.is_none()
+        {
+            row.first_response_ms = Some(now.since(since));
+            self.count_conversation(row, agent.as_ref(), |tally| {
+                tally.first_responses += 1;
+                tally.first_response_ms += now.since(since);
+            });
+        }
+        (row.messages, row.updated_at) = (row.messages + 1, now);
+        let fields = [
+            ("seq", Value::from(u64::from(row.messages))),
+            ("sender", sender.as_str().into()),
+        ];
+        self.conversation_event("interaction.message", row, fields);
+        let message = Message {
+            id: MessageId {
+                conversation: row.id,
+                seq: row.messages,
+            },
+            at: now,
+            sender,
+            content,
+            status,
+            error: None,
+            attempts: 0,
+            due: (status == Status::Queued).then_some(now),
+            parts: BTreeMap::new(),
+            dismissed: false,
+        };
+        self.writer(rows).put(
+            Table::ConversationMessage,
+            &keys::message_key(message.id),
+            &message,
+        );
+        self.index_message(rows, row, &message, true);
+        Ok(message)
+    }
+
+    pub(crate) fn check_outbox(&self, row: &ConversationRow) -> Result<(), Refusal> {
+        let account = &row.account;
+        if row.medium() != Medium::Fax && self.account_spec(&row.tenant, account).is_none() {
+            return Err(Refusal::Conflict(format!(
+                "account {account} is not in the site configuration"
+            )));
+        }
+        let queued = self
+            .accounts
+            .get(&(row.tenant.clone(), account.clone()))
+            .map_or(0, |row| row.outbox);
+        if queued >= limits::OUTBOX_MESSAGES {
+            return Err(Refusal::Conflict(format!(
+                "the outbox of {account} is full, with {queued} messages"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Changes a stored message. Every change of status passes here.
+    pub(crate) fn update_message(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        mut message: Message,
+        change: impl FnOnce(&mut Message),
+    ) {
+        let before = message.status;
+        self.index_message(rows, row, &message, false);
+        change(&mut message);
+        message.error = message.error.take().map(cut);
+        self.writer(rows).put(
+            Table::ConversationMessage,
+            &keys::message_key(message.id),
+            &message,
+        );
+        self.index_message(rows, row, &message, true);
+        if message.status != before && message.due.is_none() {
+            let fields = [
+                ("seq", Value::from(u64::from(message.id.seq))),
+                ("status", message.status.as_str().into()),
+            ];
+            self.conversation_event("interaction.delivery", row, fields);
+        }
+    }
+
+    /// Adds a message to the outbox or the problem list, as its status requires, or removes it.
+    pub(crate) fn index_message(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+        add: bool,
+    ) {
+        let key = match message.due {
+            Some(due) => keys::outbox_entry(row, due, message.id),
+            None if message.is_problem() => keys::problem(message.id),
+            None => return,
+        };
+        match add {
+            true => self
+                .writer(rows)
+                .put(Table::ConversationIndex, &key, &message.id),
+            false => self.writer(rows).delete(Table::ConversationIndex, &key),
+        }
+        let (account, change) = (
+            self.account_row(&row.tenant, &row.account),
+            if add { 1 } else { -1 },
+        );
+        let Some(due) = message.due else {
+            account.problems = account.problems.saturating_add_signed(change);
+            return;
+        };
+        account.outbox = account.outbox.saturating_add_signed(change);
+        let from = account.next_due.map_or(due, |next| next.min(due));
+        account.next_due = match account.outbox {
+            0 => None,
+            _ if add || from < due => Some(from),
+            _ => outbox_page(rows, (&row.tenant, &row.account), from, 1)
+                .first()
+                .map(|(due, _)| *due),
+        };
+        self.batch
+            .wakes
+            .push(Wake::Conversation(Topic::Outbox(row.account.clone())));
+    }
+
+    pub(crate) fn claim_messages(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &Of<AccountId>,
+        max: u32,
+        (lease_ms, resend): (u64, bool),
+    ) -> Vec<MessageId> {
+        let (now, mut claimed) = (self.meta.now, Vec::new());
+        let Some(from) = self.accounts.get(account).and_then(|row| row.next_due) else {
+            return claimed;
+        };
+        let page = outbox_page(
+            rows,
+            (&account.0, &account.1),
+            from,
+            limits::CONVERSATION_BATCH.min(max as usize),
+        );
+        for (_, id) in page.into_iter().take_while(|(due, _)| *due <= now) {
+            let Ok((row, message)) = self.load_message(rows, account, id) else {
+                continue;
+            };
+            self.update_message(rows, &row, message, |message| {
+                if message.status == Status::Sending && !resend {
+                    (message.status, message.due) = (Status::Unknown, None);
+                    message.error = Some("the connector was interrupted while sending".to_owned());
+                } else {
+                    (message.status, message.due) = (Status::Sending, Some(now.plus(lease_ms)));
+                    message.attempts += 1;
+                    claimed.push(id);
+                }
+            });
+            self.save_conversation(rows, row);
+        }
+        claimed
+    }
+
+    pub(crate) fn settle_message(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &Of<AccountId>,
+        id: MessageId,
+        result: SendResult,
+    ) -> Result<(), Refusal> {
+        let (row, message) = self.load_message(rows, account, id)?;
+        let is_late_success =
+            message.status == Status::Queued && matches!(result, SendResult::Sent(_));
+        if !is_late_success && !matches!(message.status, Status::Sending | Status::Unknown) {
+            return Ok(());
+        }
+        let (status, due, error, parts) = match result {
+            SendResult::Sent(parts) => (Status::Sent, None, None, parts),
+            SendResult::Retry { after_ms, error } => (
+                Status::Queued,
+                Some(self.meta.now.plus(after_ms)),
+                Some(error),
+                Vec::new(),
+            ),
+            SendResult::Failed(error) => (Status::Failed, None, Some(error), Vec::new()),
+            SendResult::Unknown(error) => (Status::Unknown, None, Some(error), Vec::new()),
+        };
+        for part in &parts {
+            self.put_alias(
+                rows,
+                &keys::alias(Alias::Part, (&row.tenant, &row.account, ""), part),
+                id,
+            );
+        }
+        if status == Status::Sent {
+            self.count_conversation(&row, None, |tally| {
+                tally.message_parts += parts.len().max(1) as u64
+            });
+        }
+        self.update_message(rows, &row, message, |message| {
+            (message.status, message.due, message.error) = (status, due, error);
+            message.parts = parts.into_iter().map(|part| (part, false)).collect();
+        });
+        self.save_conversation(rows, row);
+        Ok(())
+    }
+
+    /// Records a delivery receipt; `None` if no message has this part.
+    pub(crate) fn record_receipt(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &Of<AccountId>,
+        part: String,
+        error: Option<String>,
+    ) -> Option<MessageId> {
+        let id = read::resolve(
+            rows,
+            &keys::alias(Alias::Part, (&account.0, &account.1, ""), &part),
+        )?;
+        let (row, message) = self.load_message(rows, account, id).ok()?;
+        // Otherwise it is a repetition, or belongs to an earlier attempt.
+        if message.status == Status::Sent && message.parts.contains_key(&part) {
+            self.update_message(rows, &row, message, |message| {
+                message.parts.insert(part, true);
+                if error.is_some() {
+                    (message.status, message.error, message.dismissed) =
+                        (Status::Failed, error, false);
+                } else if message.parts.values().all(|confirmed| *confirmed) {
+                    message.status = Status::Delivered;
+                }
+            });
+            self.save_conversation(rows, row);
+        }
+        Some(id)
+    }
+
+    fn load_message(
+        &self,
+        rows: &dyn Rows,
+        account: &Of<AccountId>,
+        id: MessageId,
+    ) -> Result<(ConversationRow, Message), Refusal> {
+        let row = self
+            .load_conversation(rows, id.conversation)
+            .filter(|row| row.tenant == account.0 && row.account == account.1);
+        row.zip(read::message(rows, id))
+            .ok_or_else(|| Refusal::NotFound(format!("message {id}")))
+    }
+}
+
+/// Starting at `from` skips the tombstones of sent messages.
+fn outbox_page(
+    rows: &dyn Rows,
+    (tenant, account): (&TenantId, &AccountId),
+    from: TimeMs,
+    limit: usize,
+) -> Vec<(TimeMs, MessageId)> {
+    let prefix = keys::outbox(tenant, account);
+    let after = [prefix.as_slice(), &from.0.to_be_bytes()].concat();
+    let page = rows.scan(Table::ConversationIndex, &prefix, Some(&after), limit);
+    let due = |key: &[u8]| {
+        Some(TimeMs(u64::from_be_bytes(
+            *key.get(prefix.len()..)?.first_chunk::<8>()?,
+        )))
+    };
+    page.iter()
+        .filter_map(|(key, value)| Some((due(key)?, decode_row(value)?)))
+        .collect()
+}

@@ -1,0 +1,134 @@
+//! Deletes conversations: after the retention period, for an erasure, or on request.
+
+use crate::conversation::{ConversationRow, MessageId, keys, read};
+use crate::crm::Person;
+use crate::ids::{AttachmentId, InteractionId, TenantId};
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::{Deadline, State};
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+
+/// Messages and attachment chunks after which a command stops pruning.
+const PRUNED_ROWS: u64 = 256;
+
+impl State {
+    /// Deletes a conversation with everything but its statistics and timeline entry.
+    pub(crate) fn delete_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
+        let (id, key) = (row.id, row.id.0.to_be_bytes());
+        for seq in 1..=row.messages {
+            let Some(message) = read::message(
+                rows,
+                MessageId {
+                    conversation: id,
+                    seq,
+                },
+            ) else {
+                continue;
+            };
+            self.index_message(rows, row, &message, false);
+            self.writer(rows)
+                .delete(Table::ConversationMessage, &keys::message_key(message.id));
+        }
+        let prefix = keys::aliases_of(id);
+        for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
+            let alias = entry.get(prefix.len()..).unwrap_or_default();
+            // A newer conversation may have taken the alias over.
+            if read::resolve(rows, alias).is_some_and(|message| message.conversation == id) {
+                self.writer(rows).delete(Table::ConversationIndex, alias);
+            }
+            self.writer(rows).delete(Table::ConversationIndex, &entry);
+        }
+        for (entry, _) in rows.scan(
+            Table::ConversationIndex,
+            &keys::attachments_of(id),
+            None,
+            usize::MAX,
+        ) {
+            if let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&entry))) {
+                self.delete_attachment(rows, &stored);
+            }
+        }
+        for (entry, _) in rows.scan(Table::Explanation, &key, None, usize::MAX) {
+            self.writer(rows).delete(Table::Explanation, &entry);
+        }
+        let account = self.account_row(&row.tenant, &row.account);
+        account.attachment_bytes = account
+            .attachment_bytes
+            .saturating_sub(row.attachment_bytes);
+        if row.visit().is_some() {
+            let fact = Fact::Abandoned {
+                in_target: false,
+                short: true,
+            };
+            self.count_conversation(row, None, |tally| tally.note(fact));
+        }
+        self.replace_conversation(rows, id, None);
+        // An erasure also has to wipe the former versions of rows that are already gone.
+        let mut writer = self.writer(rows);
+        writer.delete(Table::ConversationDraft, &key);
+        writer.delete(Table::Conversation, &key);
+        writer.delete(Table::ClosedConversation, &keys::closed(id));
+    }
+
+    /// Deletes a person's open conversations. The erasure's search finds the closed ones.
+    pub(crate) fn erase_open_conversations(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        person: &Person,
+    ) {
+        let theirs = self
+            .conversations
+            .values()
+            .filter(|row| row.tenant == *tenant && read::is_with(rows, row, person));
+        for row in theirs.cloned().collect::<Vec<_>>() {
+            self.delete_conversation(rows, &row);
+            self.conversation_event("interaction.deleted", &row, []);
+        }
+    }
+
+    /// Deletes some expired conversations and abandoned uploads, and schedules the rest.
+    pub(crate) fn prune_conversations(&mut self, rows: &mut dyn Rows) {
+        let (now, chunk) = (self.meta.now, limits::CHUNK_BYTES as u64);
+        let (mut pruned, mut after) = (0, None::<Vec<u8>>);
+        while pruned < PRUNED_ROWS
+            && let Some((key, _)) = rows
+                .scan(Table::ConversationIndex, keys::EXPIRY, after.as_deref(), 1)
+                .pop()
+        {
+            let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
+            after = Some(key);
+            let Some(row) = row else { continue };
+            let days = self
+                .site(&row.tenant)
+                .map_or(limits::RECORDS_DAYS, |site| site.records_days);
+            if row
+                .closed()
+                .is_some_and(|(at, _)| now.since(at) > u64::from(days) * limits::DAY_MS)
+            {
+                self.delete_conversation(rows, &row);
+                pruned += 1 + u64::from(row.messages) + row.attachment_bytes / chunk;
+            } else {
+                // The client's other conversations are younger.
+                after = Some(keys::expiry(&row, TimeMs(u64::MAX)));
+            }
+        }
+        while pruned < PRUNED_ROWS
+            && let Some((key, _)) = rows
+                .scan(Table::ConversationIndex, keys::UPLOADS, None, 1)
+                .pop()
+            && let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&key)))
+            && now.since(stored.at) > limits::DAY_MS
+        {
+            self.delete_attachment(rows, &stored);
+            pruned += 1 + stored.stored / chunk;
+        }
+        if pruned >= PRUNED_ROWS {
+            self.at(
+                now.plus(limits::RECORDS_PRUNE_AGAIN_MS),
+                Deadline::ConversationRetention,
+            );
+        }
+    }
+}

@@ -1,0 +1,374 @@
+//! The follow-up rules of conversations: timeouts, unavailable agents, and offers.
+//!
+//! They look only at what the command has changed. Whatever they leave undone becomes a deadline, so that a restarted
+//! node decides like the others.
+
+use std::mem::take;
+
+use crate::acd::assignment::Precedence;
+use crate::acd::dispatch::{Cursor, Search};
+use crate::acd::explanation::{Exclusion, Explanation};
+use crate::acd::rules::offer::Wish;
+use crate::acd::rules::queues::claim;
+use crate::call::{Offer, PassedOver};
+use crate::conversation::{CloseReason, ConversationRow, Medium, Phase};
+use crate::ids::{AgentId, InteractionId, LegId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::state::{Deadline, State};
+use crate::statistics::tally::Fact;
+use crate::time::TimeMs;
+
+/// How often a conversation that has yielded to a waiting call is tried again.
+const YIELD_MS: u64 = 1_000;
+
+/// A conversation and the agent to offer it to.
+struct Match {
+    precedence: Precedence,
+    id: InteractionId,
+    search: Search,
+    agent: AgentId,
+}
+
+impl State {
+    /// Applies timeouts, and changes of agents and the site. True if a conversation was reviewed.
+    pub(crate) fn review_conversations(&mut self, rows: &mut dyn Rows) -> bool {
+        let ids = take(&mut self.batch.conversations.review);
+        for id in &ids {
+            let Some(mut row) = self.conversations.get(id).cloned() else {
+                continue;
+            };
+            row.due.take_if(|due| *due <= self.meta.now);
+            self.review_active(rows, &mut row);
+            self.review_waiting(rows, &mut row);
+            let is_sooner = self
+                .conversation_deadline(&row)
+                .is_some_and(|due| row.due.is_none_or(|set| due < set));
+            if is_sooner || self.conversations.get(id) != Some(&row) {
+                self.save_conversation(rows, row);
+            }
+        }
+        !ids.is_empty()
+    }
+
+    fn review_active(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow) {
+        let Some(agent) = row.agent.clone().filter(|_| row.is_active()) else {
+            return;
+        };
+        let is_present = self
+            .agents
+            .get(&(row.tenant.clone(), agent.clone()))
+            .is_some_and(|agent| agent.signed_in)
+            && self
+                .site(&row.tenant)
+                .is_some_and(|site| site.agents.contains_key(&agent));
+        let is_due = self
+            .conversation_deadline(row)
+            .is_some_and(|due| due <= self.meta.now);
+        let queue = row.queue.clone();
+        if row.awaits_reply().is_none() && (is_due || !is_present && row.customer_left) {
+            self.close_conversation(rows, row, CloseReason::Idle, None);
+        } else if !is_present {
+            self.enqueue_conversation(rows, row, queue);
+        } else if is_due {
+            self.count_timeout(row, &agent, "no_reply");
+            self.enqueue_conversation(rows, row, queue);
+            self.skip_agent(row, agent);
+        }
+    }
+
+    fn review_waiting(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
+        let now = self.meta.now;
+        let Some(visit) = row.visit() else { return };
+        let Some(spec) = self.queue_spec(&(row.tenant.clone(), row.queue.clone())) else {
+            let queue = row.queue.clone();
+            return self.enqueue_conversation(rows, row, queue);
+        };
+        let step = spec.step_at(now.since(visit.entered_at));
+        let is_working = |agent: &AgentId| {
+            self.conversation_pool(row)
+                .is_some_and(|pool| pool.working.contains(agent))
+        };
+        let is_kept = visit.preferred.as_ref().is_some_and(is_working);
+        // An offer to an agent who has become unavailable is withdrawn without penalty.
+        let offer = visit.offers.first().cloned().filter(|offer| {
+            self.agents
+                .get(&(row.tenant.clone(), offer.agent.clone()))
+                .is_some_and(|agent| self.takes_conversations(agent))
+        });
+        if let Phase::Waiting(visit) = &mut row.phase {
+            visit.step = step;
+            visit.offers = offer.iter().cloned().collect();
+            visit.meant_until.take_if(|until| *until <= now || !is_kept);
+            for passed in &mut visit.passed_over {
+                passed.until.take_if(|until| *until <= now);
+            }
+        }
+        if let Some(Offer { agent, .. }) = offer.filter(|offer| offer.until <= now) {
+            self.count_conversation(row, Some(&agent), |tally| tally.note(Fact::Missed));
+            self.count_timeout(row, &agent, "timeout");
+            self.skip_agent(row, agent);
+        }
+        if let Some(queue) = self.conversation_overflow(row, false) {
+            self.enqueue_conversation(rows, row, queue);
+        }
+    }
+
+    /// Unlike missed calls, timeouts do not make an agent Not ready: one who has no desktop must still get calls.
+    fn count_timeout(&mut self, row: &ConversationRow, agent: &AgentId, cause: &str) {
+        self.conversation_event("interaction.missed", row, [("cause", Value::from(cause))]);
+        let max = self
+            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
+            .map_or(0, |spec| spec.missed_max);
+        if let Some(agent) = self.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
+            agent.inbox.missed += 1;
+            agent.inbox.away |= max > 0 && agent.inbox.missed >= max;
+        }
+    }
+
+    /// Withdraws the offer, and has the other agents asked before this one.
+    pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
+        if let Phase::Waiting(visit) = &mut row.phase {
+            visit.offers.clear();
+            visit.passed_over.retain(|passed| passed.agent != agent);
+            visit.passed_over.push(PassedOver {
+                agent,
+                until: Some(self.meta.now.plus(limits::REOFFER_MS)),
+            });
+        }
+    }
+
+    /// Offers conversations to the agents whom no call has taken. True if agents may have changed.
+    pub(crate) fn route_conversations(&mut self, rows: &mut dyn Rows) -> bool {
+        if self.conversation_index.lanes.is_empty() {
+            return false;
+        }
+        let reviewed = self.review_conversations(rows);
+        self.release_deferred(rows);
+        let (mut offers, mut yielded) = (0, false);
+        for medium in Medium::ALL {
+            let searches = self.take_lane_searches(medium);
+            while let Some(best) = searches
+                .iter()
+                .filter_map(|search| self.next_match(medium, search, &mut yielded))
+                .max_by_key(|found| found.precedence)
+            {
+                if offers == limits::CONVERSATION_BATCH {
+                    self.route_later(limits::CONVERSATION_BATCH_MS);
+                    break;
+                }
+                self.offer_conversation(rows, best);
+                offers += 1;
+            }
+            // An offer makes no other match possible.
+            self.take_lane_searches(medium);
+        }
+        if yielded {
+            self.route_later(YIELD_MS);
+        }
+        reviewed || offers > 0
+    }
+
+    /// Rounding merges the deadlines of many commands into one.
+    fn route_later(&mut self, within_ms: u64) {
+        self.at(
+            TimeMs((self.meta.now.0 / within_ms + 1) * within_ms),
+            Deadline::ConversationRouting,
+        );
+    }
+
+    fn release_deferred(&mut self, rows: &mut dyn Rows) {
+        let groups = self.conversation_index.deferred.values();
+        let admitted = groups.filter(|ids| {
+            ids.first()
+                .and_then(|id| self.admitting_queue(self.conversations.get(id)?))
+                .is_some()
+        });
+        let ids: Vec<InteractionId> = admitted
+            .flatten()
+            .take(limits::CONVERSATION_BATCH)
+            .copied()
+            .collect();
+        if ids.len() == limits::CONVERSATION_BATCH {
+            self.route_later(limits::CONVERSATION_BATCH_MS);
+        }
+        for id in ids {
+            let Some(mut row) = self.conversations.get(&id).cloned() else {
+                continue;
+            };
+            let queue = row.queue.clone();
+            self.enqueue_conversation(rows, &mut row, queue);
+            self.save_conversation(rows, row);
+        }
+    }
+
+    /// The first conversation of a search that an agent can take.
+    fn next_match(&self, medium: Medium, search: &Search, yielded: &mut bool) -> Option<Match> {
+        let (lane, now) = (self.conversation_index.lanes.get(&medium)?, self.meta.now);
+        let mut cursor = Cursor::Start;
+        loop {
+            let (precedence, seeker, next) = lane.next_caller(search, cursor, now)?;
+            let row = self.conversations.get(&InteractionId(seeker.0))?;
+            let mut waits_for_call = false;
+            // Overlapping chats would otherwise keep an agent from a waiting call for ever.
+            let mut is_free = |agent: &&AgentId| {
+                let yields = row.blocks_calls
+                    && self
+                        .dispatch
+                        .best_claim_on(&(row.tenant.clone(), (*agent).clone()), now)
+                        > Some(precedence);
+                waits_for_call |= yields;
+                !yields
+            };
+            let agent = match search {
+                Search::Agent(key) => {
+                    Some(lane.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
+                }
+                Search::Pool(id) => self
+                    .suitable(
+                        lane.pool(*id).filter(|pool| !pool.ready.is_empty())?,
+                        seeker,
+                    )
+                    .find(&mut is_free),
+            };
+            if let Some(agent) = agent {
+                return Some(Match {
+                    precedence,
+                    id: row.id,
+                    search: search.clone(),
+                    agent: agent.clone(),
+                });
+            }
+            if waits_for_call {
+                *yielded = true;
+                return None;
+            }
+            cursor = next;
+        }
+    }
+
+    fn offer_conversation(&mut self, rows: &mut dyn Rows, found: Match) {
+        let Some(mut row) = self.conversations.get(&found.id).cloned() else {
+            return;
+        };
+        let (now, number) = (self.meta.now, self.mint());
+        if let Some(mut explanation) = self.explain_match(&row, &found) {
+            explanation.leg = LegId(number);
+            self.writer(rows)
+                .put(Table::Explanation, &explanation.key(), &explanation);
+        }
+        if let Some(agent) = self
+            .agents
+            .get_mut(&(row.tenant.clone(), found.agent.clone()))
+        {
+            (agent.inbox.offered_at, agent.inbox.last_offer) = (now, number);
+        }
+        let (accept_ms, auto_accept) = {
+            let settings = self.conversation_settings(&row);
+            (settings.accept_ms, settings.auto_accept)
+        };
+        if let Phase::Waiting(visit) = &mut row.phase {
+            visit.meant_until = None;
+            visit.offers.push(Offer {
+                agent: found.agent.clone(),
+                until: now.plus(accept_ms),
+            });
+        }
+        self.count_conversation(&row, Some(&found.agent), |tally| tally.note(Fact::Offered));
+        self.conversation_event("interaction.offered", &row, []);
+        if auto_accept {
+            self.activate_conversation(rows, &mut row, found.agent);
+        }
+        self.save_conversation(rows, row);
+    }
+
+    /// The ACD's explanation, with the figures and exclusions of this channel.
+    fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<Explanation> {
+        let (visit, queue, pool) = (
+            row.visit()?,
+            (row.tenant.clone(), row.queue.clone()),
+            self.conversation_pool(row)?,
+        );
+        let wish = Wish {
+            seeker: row.seeker(),
+            claim: claim(visit, self.queue_spec(&queue)?),
+            queue,
+            step: visit.step,
+            priority: visit.priority,
+        };
+        let mut why = self.explain_in(
+            pool,
+            row.seeker(),
+            &wish,
+            &found.search,
+            std::slice::from_ref(&found.agent),
+        )?;
+        for candidate in &mut why.candidates {
+            let inbox = &self
+                .agents
+                .get(&(row.tenant.clone(), candidate.agent.clone()))?
+                .inbox;
+            if inbox.last_offer > 0 {
+                candidate.idle_ms = self.meta.now.since(inbox.offered_at);
+            }
+            (candidate.calls, candidate.talk_ms, candidate.last_offer) =
+                (inbox.accepted, inbox.handle_ms, inbox.last_offer);
+        }
+        why.excluded
+            .retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
+        for id in pool
+            .members
+            .iter()
+            .take(limits::EXPLAINED_AGENTS)
+            .filter(|id| **id != found.agent && visit.missed_by(id).is_none())
+        {
+            let key = (row.tenant.clone(), id.clone());
+            let agent = self.agents.get(&key)?;
+            let reason = match self
+                .lane_presence(&key, row.medium())
+                .and_then(|presence| presence.ready)
+            {
+                Some(_) if why.meant => Exclusion::Meant,
+                Some(_) => continue,
+                None if self.takes_conversations(agent) => Exclusion::Capacity,
+                None if agent.signed_in && agent.inbox.away => Exclusion::Away,
+                None => Exclusion::State(self.agent_state(agent)),
+            };
+            why.excluded.push((id.clone(), reason));
+        }
+        why.bound();
+        Some(why)
+    }
+
+    /// The last rule: sends what other rules have queued, does housekeeping, and schedules unfinished routing.
+    pub(crate) fn finish_conversations(&mut self, rows: &mut dyn Rows) {
+        for (tenant, outbound) in take(&mut self.batch.conversations.outbound) {
+            let account = outbound.account.clone();
+            if let Err(refusal) = self.start_conversation(rows, &tenant, outbound) {
+                self.event(
+                    "interaction.rejected",
+                    account,
+                    [("why", Value::from(refusal.to_string()))],
+                );
+            }
+        }
+        for tenant in take(&mut self.batch.conversations.backfill) {
+            self.backfill_emails(rows, tenant);
+        }
+        if take(&mut self.batch.conversations.prune) {
+            self.prune_conversations(rows);
+        }
+        for id in take(&mut self.batch.conversations.review) {
+            self.at(
+                self.meta.now.plus(limits::CONVERSATION_BATCH_MS),
+                Deadline::Conversation(id),
+            );
+        }
+        for medium in Medium::ALL {
+            if !self.take_lane_searches(medium).is_empty() {
+                self.route_later(limits::CONVERSATION_BATCH_MS);
+            }
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Stores a conversation, and keeps its agent's inbox, its deadline and the indexes in step. Also its events and counters.
+
+use crate::conversation::keys;
+use crate::conversation::read::closed_conversation;
+use crate::conversation::{
+    AccountRow, ConversationReply, ConversationRow, MessageId, Phase, Slot, Topic,
+};
+use crate::ids::{AccountId, AgentId, InteractionId, TenantId};
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::state::{Deadline, State, Wake};
+use crate::statistics::tally::{Subject, Tally};
+use crate::time::TimeMs;
+
+impl State {
+    /// A copy of an open or closed conversation.
+    pub(crate) fn load_conversation(
+        &self,
+        rows: &dyn Rows,
+        id: InteractionId,
+    ) -> Option<ConversationRow> {
+        self.conversations
+            .get(&id)
+            .cloned()
+            .or_else(|| closed_conversation(rows, id))
+    }
+
+    pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
+        row.revision += 1;
+        // A deadline that moves later stays, and is renewed when it fires. So most messages write no timer.
+        let pending = row.due.filter(|due| *due > self.meta.now);
+        row.due = self
+            .conversation_deadline(&row)
+            .map(|due| pending.map_or(due, |pending| pending.min(due)));
+        self.replace_conversation(rows, row.id, Some(row));
+    }
+
+    /// Replaces a conversation's row, or removes it.
+    pub(crate) fn replace_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: InteractionId,
+        new: Option<ConversationRow>,
+    ) {
+        let old = self.conversations.remove(&id);
+        if let Some(old) = &old {
+            self.conversation_index.remove(old);
+        } else if let Some(closed) = closed_conversation(rows, id)
+            && let Some((at, _)) = closed.closed()
+        {
+            let mut writer = self.writer(rows);
+            writer.delete(Table::ClosedConversation, &keys::closed(id));
+            writer.delete(Table::ConversationIndex, &keys::expiry(&closed, at));
+        }
+        let (before, after) = (
+            old.as_ref().and_then(|row| row.due),
+            new.as_ref().and_then(|row| row.due),
+        );
+        if let Some(due) = before.filter(|_| before != after) {
+            self.not_at(due, Deadline::Conversation(id));
+        }
+        if let Some(due) = after {
+            self.at(due, Deadline::Conversation(id));
+        }
+        if let Some(row) = new.as_ref().or(old.as_ref()) {
+            let lane = self.conversation_index.lanes.get(&row.medium());
+            let seeker = new
+                .as_ref()
+                .zip(lane)
+                .and_then(|(new, lane)| self.lane_seeker(new, lane));
+            if let Some(lane) = self.conversation_index.lanes.get_mut(&row.medium()) {
+                lane.place_call(row.seeker(), seeker);
+            }
+            let holders = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::holder));
+            for agent in holders.into_iter().flatten() {
+                self.set_inbox_slot(row, agent, holders[1] == Some(agent));
+            }
+        }
+        self.batch
+            .wakes
+            .push(Wake::Conversation(Topic::Conversation(id)));
+        let Some(row) = new else { return };
+        if let Some((at, _)) = row.closed() {
+            let mut writer = self.writer(rows);
+            writer.put(Table::ClosedConversation, &keys::closed(id), &row);
+            writer.put_bytes(
+                Table::ConversationIndex,
+                &keys::expiry(&row, at),
+                Vec::new(),
+            );
+        } else {
+            self.conversation_index.insert(&row);
+            self.conversations.insert(row);
+        }
+    }
+
+    fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, holds: bool) {
+        self.batch
+            .wakes
+            .push(Wake::Conversation(Topic::Inbox(agent.clone())));
+        let key = (row.tenant.clone(), agent.clone());
+        let slot = holds.then_some(Slot {
+            medium: row.medium(),
+            blocks_calls: row.blocks_calls,
+        });
+        if self
+            .agents
+            .get(&key)
+            .is_none_or(|agent| agent.inbox.slots.get(&row.id) == slot.as_ref())
+        {
+            return;
+        }
+        if let Some(agent) = self.agents.get_mut(&key) {
+            match slot {
+                Some(slot) => agent.inbox.slots.insert(row.id, slot),
+                None => agent.inbox.slots.remove(&row.id),
+            };
+        }
+        self.place_in_lanes(&key);
+    }
+
+    /// When a conversation next needs a review.
+    pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
+        match &row.phase {
+            Phase::Deferred | Phase::Closed(..) => None,
+            Phase::Active(accepted) => {
+                let settings = self.conversation_settings(row);
+                let (from, timeout) = match row.awaits_reply() {
+                    Some(since) => (since.max(*accepted), settings.reply_ms),
+                    None => (row.updated_at, settings.idle_ms),
+                };
+                (timeout > 0).then(|| from.plus(timeout))
+            }
+            Phase::Waiting(visit) => {
+                let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
+                let waits = spec
+                    .relax
+                    .iter()
+                    .map(|step| step.after_ms)
+                    .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
+                // Those that have passed are applied by a review that is already scheduled.
+                let waits = waits
+                    .map(|ms| visit.entered_at.plus(ms))
+                    .filter(|due| *due > self.meta.now || row.due == Some(*due));
+                let offers = visit.offers.iter().map(|offer| offer.until);
+                let passed = visit.passed_over.iter().filter_map(|passed| passed.until);
+                waits
+                    .chain(offers)
+                    .chain(passed)
+                    .chain(visit.meant_until)
+                    .min()
+            }
+        }
+    }
+
+    /// The row of an account, created on first use.
+    pub(crate) fn account_row(&mut self, tenant: &TenantId, id: &AccountId) -> &mut AccountRow {
+        let key = (tenant.clone(), id.clone());
+        let new = || AccountRow {
+            tenant: tenant.clone(),
+            id: id.clone(),
+            cursor: None,
+            outbox: 0,
+            next_due: None,
+            problems: 0,
+            attachment_bytes: 0,
+        };
+        if !self.conversation_index.lanes.contains_key(&id.medium()) {
+            self.accounts.get_or_insert_with(&key, new);
+            self.rebuild_lanes();
+        }
+        self.accounts.get_or_insert_with(&key, new)
+    }
+
+    /// Makes an external id lead to a message.
+    pub(crate) fn put_alias(&mut self, rows: &mut dyn Rows, alias: &[u8], id: MessageId) {
+        let mut writer = self.writer(rows);
+        writer.put(Table::ConversationIndex, alias, &id);
+        writer.put_bytes(
+            Table::ConversationIndex,
+            &[keys::aliases_of(id.conversation).as_slice(), alias].concat(),
+            Vec::new(),
+        );
+    }
+
+    pub(crate) fn message_reply(&self, message: MessageId, duplicate: bool) -> ConversationReply {
+        ConversationReply {
+            index: self.meta.index,
+            message,
+            duplicate,
+            ..ConversationReply::default()
+        }
+    }
+
+    /// Events carry no text or address, so they need neither masking nor erasure.
+    pub(crate) fn conversation_event(
+        &mut self,
+        kind: &str,
+        row: &ConversationRow,
+        more: impl IntoIterator<Item = (&'static str, Value)>,
+    ) {
+        let agent = row.holder().or(row.closed().and(row.agent.as_ref()));
+        let fields = [
+            ("channel", Value::from(row.medium().as_str())),
+            ("account", row.account.as_str().into()),
+            ("queue", row.queue.as_str().into()),
+            ("agent", agent.map(AgentId::as_str).into()),
+            (
+                "client",
+                row.client.as_ref().map(|client| client.as_str()).into(),
+            ),
+        ];
+        self.event(kind, row.id, fields.into_iter().chain(more));
+    }
+
+    /// Counts for a conversation's queue, and for an agent.
+    pub(crate) fn count_conversation(
+        &mut self,
+        row: &ConversationRow,
+        agent: Option<&AgentId>,
+        change: impl Fn(&mut Tally),
+    ) {
+        for subject in subjects(row, agent) {
+            self.count_with((row.tenant.clone(), subject), &change);
+        }
+    }
+}
+
+pub(super) fn subjects(row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
+    let queue = (!row.queue.as_str().is_empty())
+        .then(|| Subject::ChannelQueue(row.medium(), row.queue.clone()));
+    queue
+        .into_iter()
+        .chain(agent.map(|agent| Subject::ChannelAgent(row.medium(), agent.clone())))
+        .collect()
+}

@@ -1,0 +1,34 @@
+//! Limits of conversations. Input beyond a size limit is rejected, never truncated.
+
+/// The text of a message, and its HTML. Both fit into one log entry.
+pub const BODY_BYTES: usize = 256 << 10;
+/// The channel-specific metadata of a message.
+pub const HEADERS_BYTES: usize = 32 << 10;
+/// An address, name, subject, file name or external id. Most of these are held in memory.
+pub const LABEL_BYTES: usize = 1 << 10;
+/// Threading keys or provider ids of a message; each is an index row.
+pub const THREAD_KEYS: usize = 255;
+/// Attachments of a message.
+pub const ATTACHMENTS: usize = 50;
+/// The attachments of a message together. An upload or download holds one in memory.
+pub const ATTACHMENT_BYTES: usize = 32 << 20;
+/// The attachments of a conversation, which one entry must be able to delete.
+pub const CONVERSATION_BYTES: u64 = 256 << 20;
+/// Attachment data per command, so that a call's commit never waits behind a large one.
+pub const UPLOAD_BYTES: usize = 128 << 10;
+/// Attachment data per row, which bounds the memory of a page in a table scan.
+pub const CHUNK_BYTES: usize = 16 << 10;
+/// Messages of a conversation. A further inbound message starts a new conversation.
+pub const CONVERSATION_MESSAGES: u32 = 5_000;
+/// Open conversations per account. Further ones are refused and stay at their source.
+pub const OPEN_CONVERSATIONS: usize = 10_000;
+/// Unsent messages per account. Further ones are refused.
+pub const OUTBOX_MESSAGES: u64 = 100_000;
+/// Conversations or messages that one command routes, claims or expires. The rest follow in later commands.
+pub const CONVERSATION_BATCH: usize = 64;
+/// The delay before such a follow-up command.
+pub const CONVERSATION_BATCH_MS: u64 = 20;
+/// An agent who missed or declined a conversation is not offered it again for this long.
+pub const REOFFER_MS: u64 = 30_000;
+/// An agent's capacity for one channel.
+pub const CAPACITY_MAX: u16 = 100;

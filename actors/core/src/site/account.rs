@@ -1,0 +1,67 @@
+//! Channel accounts: the `[[chat]]`, `[[email]]`, `[[sms]]` and `[[connector]]` sections.
+
+use serde::{Deserialize, Serialize};
+
+use super::AgentSpec;
+use crate::conversation::Medium;
+use crate::ids::{HoursName, QueueName};
+
+/// The settings of a channel account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountSpec {
+    /// The queue of its conversations.
+    pub queue: QueueName,
+    /// Outside these hours, conversations are deferred.
+    pub hours: Option<HoursName>,
+    /// Its agents are still offered calls.
+    pub interruptible: bool,
+    /// Conversations are assigned without an offer.
+    pub auto_accept: bool,
+    /// The timeout of an offer.
+    pub accept_ms: u64,
+    /// The service-level target.
+    pub sl_ms: u64,
+    /// A conversation is requeued if its agent leaves the customer unanswered for this long; 0 = never.
+    pub reply_ms: u64,
+    /// An answered conversation is closed after this long without a message; 0 = never.
+    pub idle_ms: u64,
+    /// A reply reopens a closed conversation for this long.
+    pub reopen_ms: u64,
+    /// The survey question, sent when an agent closes a conversation.
+    pub survey: Option<String>,
+}
+
+impl AccountSpec {
+    /// The defaults of a channel.
+    pub fn new(medium: Medium) -> Self {
+        let [accept_s, sl_s, reply_s, idle_s, reopen_s]: [u64; 5] = match medium {
+            Medium::Chat => [30, 30, 300, 900, 0],
+            Medium::Sms | Medium::Connector => [60, 300, 1_800, 3_600, 259_200],
+            Medium::Email | Medium::Fax => [120, 14_400, 14_400, 3_600, 2_592_000],
+        };
+        Self {
+            queue: QueueName::from(""),
+            hours: None,
+            interruptible: medium != Medium::Chat,
+            auto_accept: false,
+            accept_ms: accept_s * 1_000,
+            sl_ms: sl_s * 1_000,
+            reply_ms: reply_s * 1_000,
+            idle_ms: idle_s * 1_000,
+            reopen_ms: reopen_s * 1_000,
+            survey: None,
+        }
+    }
+}
+
+impl AgentSpec {
+    /// How many conversations of a channel the agent handles at once.
+    pub fn capacity_for(&self, medium: Medium) -> usize {
+        usize::from(
+            self.capacity
+                .get(&medium)
+                .copied()
+                .unwrap_or(medium.default_capacity()),
+        )
+    }
+}

@@ -1,0 +1,235 @@
+//! Conversations: interactions by web chat, e-mail, SMS, messenger or fax.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A conversation, without its messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Conversation {
+    /// `int_…`.
+    pub id: String,
+    /// `chat`, `email`, `sms`, `connector` or `fax`.
+    pub channel: String,
+    /// The channel account, such as `email:support`.
+    pub account: String,
+    /// `in` or `out`.
+    pub direction: String,
+    /// `deferred`, `waiting`, `offered`, `active` or `closed`.
+    pub state: String,
+    /// The external party's address.
+    pub address: String,
+    /// The display name, as claimed.
+    pub name: String,
+    /// An unverified e-mail address or number.
+    pub claimed: Option<String>,
+    /// The subject.
+    pub subject: String,
+    /// The current or last queue.
+    pub queue: String,
+    /// The position among the queue's waiting conversations of this channel, from 1.
+    pub position: Option<u64>,
+    /// Why it waits: `closed_hours`, `no_queue`, `kept`, `nobody_at_work`, `nobody_free`, `skills` or `missed`.
+    pub waits_for: Option<String>,
+    /// The agent who is offered it, handles it, or closed it.
+    pub agent: Option<String>,
+    /// When the offer times out.
+    pub offer_ends_at: Option<String>,
+    /// The client.
+    pub client: Option<String>,
+    /// The customer.
+    pub customer: Option<String>,
+    /// The customer's VIP tier.
+    pub tier: Option<String>,
+    /// The linked case.
+    pub case: Option<String>,
+    /// The campaign that started it.
+    pub campaign: Option<String>,
+    /// The customer has ended it.
+    pub customer_left: bool,
+    /// When it began.
+    pub started_at: String,
+    /// When it was last written in or accepted.
+    pub updated_at: String,
+    /// Since when the customer has been waiting for a reply.
+    pub unanswered_at: Option<String>,
+    /// When it was closed.
+    pub closed_at: Option<String>,
+    /// `resolved`, `abandoned`, `idle`, `automatic` or `set_aside`.
+    pub close_reason: Option<String>,
+    /// Time in queues.
+    pub wait_ms: u64,
+    /// Time with agents.
+    pub handle_ms: u64,
+    /// Time to the first reply by a person.
+    pub first_response_ms: Option<u64>,
+    /// The sequence number of its last message.
+    pub messages: u32,
+    /// The outcome.
+    pub outcome: Option<String>,
+    /// The closing note.
+    pub note: String,
+    /// The survey score, 1 to 5.
+    pub score: Option<u8>,
+    /// Rises with every change, including those of its messages.
+    pub revision: u64,
+}
+
+/// A message of a conversation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ConversationMessage {
+    /// The conversation.
+    pub interaction: String,
+    /// Its sequence number, from 1.
+    pub seq: u32,
+    /// When it was committed.
+    pub at: String,
+    /// `customer`, `agent`, `note` or `automatic`.
+    pub sender: String,
+    /// The agent or user who wrote it.
+    pub author: Option<String>,
+    /// Plain text.
+    pub text: String,
+    /// Sanitised HTML.
+    pub html: Option<String>,
+    /// Channel-specific metadata.
+    pub headers: BTreeMap<String, String>,
+    /// Its attachments.
+    pub attachments: Vec<MessageAttachment>,
+    /// `received`, `set_aside`, `queued`, `sending`, `sent`, `delivered`, `failed` or `unknown`.
+    pub status: String,
+    /// Why it was set aside, or why the last attempt failed.
+    pub error: Option<String>,
+}
+
+/// An attachment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MessageAttachment {
+    /// `att_…`.
+    pub id: String,
+    /// The file name.
+    pub name: String,
+    /// The media type that the sender claims.
+    pub media_type: String,
+    /// Its size.
+    pub bytes: u64,
+}
+
+/// A reply, internal note or draft.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewConversationMessage {
+    /// An idempotency key: a repeated request stores nothing.
+    pub id: Option<String>,
+    /// Plain text.
+    pub text: String,
+    /// The ids of uploaded attachments.
+    pub attachments: Vec<String>,
+    /// An internal note, which is not sent.
+    pub note: bool,
+}
+
+/// The unsent reply of a conversation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ConversationDraft {
+    /// Plain text.
+    pub text: String,
+    /// Its attachments.
+    pub attachments: Vec<MessageAttachment>,
+}
+
+/// An outbound e-mail, SMS or messenger message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewConversation {
+    /// An idempotency key: a repeated request sends nothing.
+    pub id: Option<String>,
+    /// The account, such as `sms:main`.
+    pub account: String,
+    /// The recipient; by default, the address of the customer or case.
+    pub to: String,
+    /// The subject of an e-mail.
+    pub subject: String,
+    /// Plain text.
+    pub text: String,
+    /// The customer to link.
+    pub customer: Option<String>,
+    /// The case to link.
+    pub case: Option<String>,
+}
+
+/// An operation on a conversation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+pub enum ConversationCommand {
+    /// Accepts the offer.
+    Accept,
+    /// Declines the offer.
+    Decline,
+    /// Transfers it to either a queue or an agent. A closed conversation is reopened.
+    Transfer {
+        /// The queue.
+        queue: Option<String>,
+        /// The agent.
+        agent: Option<String>,
+    },
+    /// Links a customer or a case.
+    Link {
+        /// The customer.
+        customer: Option<String>,
+        /// The case.
+        case: Option<String>,
+    },
+    /// Closes it.
+    Close {
+        /// The outcome.
+        outcome: Option<String>,
+        /// The note for the timeline.
+        note: Option<String>,
+    },
+    /// Resends a failed or unknown message, or queues a set-aside one for an agent.
+    Retry {
+        /// The message.
+        seq: u32,
+    },
+    /// Acknowledges such a message.
+    Dismiss {
+        /// The message.
+        seq: u32,
+    },
+}
+
+/// An agent's offered and active conversations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AgentInbox {
+    /// Changes with the content; pass it as `after` to wait for a change.
+    pub version: String,
+    /// Offers are suspended after too many timeouts, until the agent presses Ready.
+    pub away: bool,
+    /// Capacity by channel.
+    pub capacity: BTreeMap<String, u64>,
+    /// The accounts of the agent's queues.
+    pub accounts: Vec<String>,
+    /// The conversations, oldest first.
+    pub interactions: Vec<Conversation>,
+}
+
+/// A set-aside, failed or unknown message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MessageProblem {
+    /// The conversation.
+    pub interaction: String,
+    /// The message.
+    pub seq: u32,
+    /// When it was committed.
+    pub at: String,
+    /// The channel account.
+    pub account: String,
+    /// The external party's address.
+    pub address: String,
+    /// `set_aside`, `failed` or `unknown`.
+    pub status: String,
+    /// The reason.
+    pub error: Option<String>,
+}
