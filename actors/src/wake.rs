@@ -19,6 +19,7 @@ pub struct WakeHub {
     copies: Arc<Waiting>,
     deletions: Arc<Waiting>,
     cards: Arc<Waiting>,
+    conversations: Arc<Waiting>,
     entities: Arc<Waiting>,
     phones: Arc<Waiting>,
     cluster: watch::Sender<u64>,
@@ -82,6 +83,13 @@ impl WakeHub {
         }
     }
 
+    /// Wake-ups about conversations, inboxes and outboxes.
+    pub fn conversations(&self) -> WakeReader {
+        WakeReader {
+            waiting: Arc::clone(&self.conversations),
+        }
+    }
+
     /// Changes when nodes or service addresses may have.
     pub fn cluster(&self) -> watch::Receiver<u64> {
         self.cluster.subscribe()
@@ -129,6 +137,7 @@ impl WakeHub {
             &self.copies,
             &self.deletions,
             &self.cards,
+            &self.conversations,
             &self.entities,
             &self.phones,
         ];
@@ -158,6 +167,7 @@ impl WakeHub {
                     self.deletions.add(wake);
                 }
                 Wake::Card(_) => self.cards.add(wake),
+                Wake::Conversation(_) => self.conversations.add(wake),
                 Wake::Agent(_) | Wake::Queue(_) | Wake::Trunk(_) => self.entities.add(wake),
                 Wake::Phone(_) => self.phones.add(wake),
             }

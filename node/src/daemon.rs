@@ -408,6 +408,10 @@ impl Node {
             commands: context.commands.clone(),
             look_ups: Arc::clone(&telephony.shared().look_ups),
         };
+        let hub = cards_wanted.clone();
+        context.spawn("conversation-push", move |context| {
+            context.conversations.clone().dispatch(hub.conversations())
+        });
         strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
             connector::screen_pop::run(cards, cards_wanted.clone())
         });

@@ -150,6 +150,12 @@ minted_id!(
     "One contact with a customer over any channel, such as a call."
 );
 minted_id!(
+    AttachmentId,
+    "att_",
+    "an attachment id such as att_0000000001A43",
+    "An attachment of a message."
+);
+minted_id!(
     TokenId,
     "tok_",
     "a token id such as tok_0000000001A44",
@@ -262,6 +268,7 @@ name!(
     "A company with an exchange, by the name in its site file."
 );
 name!(AgentId, "An agent, by the id in the site file.");
+name!(AccountId, "A channel account, such as `email:support`.");
 name!(QueueName, "A queue, by the name in the site file.");
 name!(Extension, "The number of an internal line, as dialled.");
 name!(TrunkName, "A trunk, by the name in the site file.");

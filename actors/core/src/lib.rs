@@ -10,6 +10,7 @@ pub mod acd;
 pub mod call;
 pub mod clients;
 pub mod cluster;
+pub mod conversation;
 pub mod crm;
 pub mod desktop;
 pub mod emergency;

@@ -2,12 +2,14 @@
 
 mod campaigns;
 mod clients;
+mod conversations;
 mod crm;
 mod erasure;
 mod pbx;
 
 pub use self::campaigns::*;
 pub use self::clients::*;
+pub use self::conversations::*;
 pub use self::crm::*;
 pub use self::erasure::*;
 pub use self::pbx::*;

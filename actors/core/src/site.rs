@@ -2,6 +2,7 @@
 //! Reading TOML, files and line numbers happens before, in the daemon; a [`Site`] can be applied
 //! without further checks.
 
+mod account;
 mod callback;
 mod campaign;
 mod cases;
@@ -38,6 +39,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::account::AccountSpec;
 pub use self::callback::{Callback, RungFirst};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit, Quotas};
@@ -73,10 +75,11 @@ pub use self::trunk::{
 pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
 pub use self::webhook::WebhookSpec;
 use crate::acd::skill::SkillRule;
+use crate::conversation::Medium;
 use crate::ids::{
-    AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName, HoursName,
-    LookUpName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId,
-    TrunkName, WebhookName,
+    AccountId, AgentId, BlobId, ClientName, CopyName, CrmName, Extension, FlowName, GroupName,
+    HoursName, LookUpName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName,
+    TenantId, TrunkName, WebhookName,
 };
 use crate::ivr::speech::{Key, Language};
 use crate::limits;
@@ -513,6 +516,9 @@ pub struct AgentSpec {
     /// Phones are asked to answer the calls of queues by themselves.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
+    /// Concurrent conversations by channel, where not the default.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub capacity: BTreeMap<Medium, u16>,
     /// Whether the agent's calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
@@ -534,6 +540,7 @@ impl Default for AgentSpec {
             // Two silences in a row are noticed within 8 s.
             qualify_s: 4,
             auto_answer: false,
+            capacity: BTreeMap::new(),
             record: None,
         }
     }
@@ -632,6 +639,9 @@ pub struct Site {
     pub numbers: BTreeMap<String, NumberSpec>,
     /// Queues by name.
     pub queues: BTreeMap<QueueName, QueueSpec>,
+    /// Channel accounts.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub accounts: BTreeMap<AccountId, AccountSpec>,
     /// Opening hours by name.
     pub hours: BTreeMap<HoursName, HoursSpec>,
     /// Agents by id.
@@ -773,6 +783,7 @@ impl Default for Site {
             imported: BTreeSet::new(),
             numbers: BTreeMap::new(),
             queues: BTreeMap::new(),
+            accounts: BTreeMap::new(),
             hours: BTreeMap::new(),
             agents: BTreeMap::new(),
             pauses: Vec::new(),

@@ -128,8 +128,8 @@ pub enum CustomerVerb {
         /// Customer ID
         #[arg(required_unless_present = "number", conflicts_with = "number")]
         id: Option<String>,
-        /// Phone number of a person without a customer record
-        #[arg(long, value_name = "N")]
+        /// Phone number or e-mail address of a person without a customer record
+        #[arg(long, visible_alias = "email", value_name = "N")]
         number: Option<String>,
         /// Output file; overwritten if it exists
         #[arg(value_name = "FILE.zip")]
@@ -141,8 +141,8 @@ pub enum CustomerVerb {
         /// Customer ID
         #[arg(required_unless_present = "number", conflicts_with = "number")]
         id: Option<String>,
-        /// Phone number of a person without a customer record
-        #[arg(long, value_name = "N")]
+        /// Phone number or e-mail address of a person without a customer record
+        #[arg(long, visible_alias = "email", value_name = "N")]
         number: Option<String>,
         /// Skip confirmation and erase even if work is pending for this person; required without a terminal
         #[arg(long)]

@@ -40,7 +40,10 @@ pub fn erase(
                 next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
             });
         }
-        let people = people(session, customer.as_deref(), number.as_deref())?;
+        let people = match &number {
+            Some(address) if address.contains('@') => clean(address).to_string(),
+            _ => people(session, customer.as_deref(), number.as_deref())?,
+        };
         let question = format!("{people}\nPermanently erase this person? This cannot be undone.");
         if !agreed(&question)? {
             session.print("nothing was erased\n")?;

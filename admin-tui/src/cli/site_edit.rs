@@ -14,7 +14,7 @@ use crate::render::{self, Output, Shape, shape};
 use crate::{limits, text};
 
 /// Keys whose entries have paths of their own, such as `agent.a1.skills.french`.
-const TABLE_KEYS: [&str; 3] = ["skills", "keys", "retry"];
+const TABLE_KEYS: [&str; 4] = ["skills", "capacity", "keys", "retry"];
 
 const SETTING: Shape = Shape {
     table: &[("NAME", "name"), ("KEY", "key"), ("VALUE", "value")],

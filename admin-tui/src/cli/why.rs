@@ -21,7 +21,7 @@ pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     let mut parts: Vec<String> = Vec::new();
     parts.extend(first.map(|words| format!("{}\n", text::clean(words))));
     let mut items: Vec<Value> = session.client.get(&path)?;
-    if items.is_empty() {
+    if items.is_empty() && !call.starts_with("int_") {
         let words = without_offer(session, call)?;
         parts.push(format!("{}\n", text::clean(&words)));
         return session.print(&parts.concat());

@@ -84,6 +84,10 @@ tables! {
     Blocklist = 16, "blocklist";
     /// Active outage notices.
     Outage = 17, "outage";
+    /// Open conversations, by id.
+    Conversation = 18, "conversation";
+    /// Cursors and counts of channel accounts, by tenant and account.
+    Account = 19, "account";
     /// How extensions use the trunks, by tenant and extension.
     Usage = 31, "usage";
     /// Spending on calls outside, by tenant and who pays.
@@ -149,6 +153,18 @@ tables! {
     CustomerByName = 71, "customer_by_name";
     /// Contacts of customers, by tenant, customer and time, newest first.
     Interaction = 72, "interaction";
+    /// Closed conversations, newest first.
+    ClosedConversation = 120, "closed_conversation";
+    /// Messages, by conversation and sequence number.
+    ConversationMessage = 121, "conversation_message";
+    /// The outbox, external ids, customers by e-mail address, and other indexes of conversations.
+    ConversationIndex = 122, "conversation_index";
+    /// Unsent replies, by conversation.
+    ConversationDraft = 123, "conversation_draft";
+    /// Attachments, by id.
+    Attachment = 124, "attachment";
+    /// Their content, by id and offset.
+    AttachmentChunk = 125, "attachment_chunk";
     /// Imports of customers and the lines they refused, by tenant, import and line.
     CustomerImport = 73, "customer_import";
     /// Former versions of customers and records, by tenant, thing and number, newest first.

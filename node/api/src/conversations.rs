@@ -153,6 +153,8 @@ pub struct NewConversation {
     pub subject: String,
     /// Plain text.
     pub text: String,
+    /// The ids of attachments from `POST /v1/attachments`.
+    pub attachments: Vec<String>,
     /// The customer to link.
     pub customer: Option<String>,
     /// The case to link.

@@ -76,6 +76,6 @@ pub struct Considered {
 pub struct Excluded {
     /// The agent.
     pub agent: String,
-    /// `skills`, `missed_this_caller`, `caller_waits_for_another` or the agent's state.
+    /// `skills`, `missed_this_caller`, `caller_waits_for_another`, `at_capacity`, `away` or the agent's state.
     pub reason: String,
 }

@@ -12,6 +12,7 @@ mod blocklist;
 mod board;
 mod cases;
 mod columns;
+mod conversations;
 mod counted;
 mod customers;
 mod dead_letters;
@@ -64,6 +65,10 @@ pub use self::cases::{
     Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,
 };
 pub use self::columns::{customer_column, values_in};
+pub use self::conversations::{
+    AgentInbox, Conversation, ConversationCommand, ConversationDraft, ConversationMessage,
+    MessageAttachment, MessageProblem, NewConversation, NewConversationMessage,
+};
 pub use self::counted::Counted;
 pub use self::customers::{
     CardTest, ConfirmedField, Customer, CustomerCard, CustomerCopy, CustomerImport, CustomerLine,

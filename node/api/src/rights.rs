@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 pub struct ErasureWish {
     /// Id of the customer.
     pub customer: Option<String>,
-    /// Phone number, in E.164 or national format.
+    /// Phone number, in E.164 or national format, or an e-mail address.
     pub number: Option<String>,
     /// Proceed even if the person has open items.
     pub sure: bool,

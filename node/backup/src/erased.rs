@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use strowger_cluster::copy::RowsFile;
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::conversation::ConversationRow;
 use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark};
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::limits::ERASURES;
@@ -128,6 +129,12 @@ impl<'a> Again<'a> {
                 let mark = self.keys.get(&row.tenant).map(|key| key.of_customer(&id));
                 self.erase(&row.tenant, mark, |wish| wish.customer = Some(id));
             }
+            Table::Conversation | Table::ClosedConversation => {
+                if let Some(row) = decode_row::<ConversationRow>(value) {
+                    self.look_at_address(&row.tenant, row.party.address);
+                    self.look_at_address(&row.tenant, row.party.claimed);
+                }
+            }
             Table::Cdr => {
                 let Some(row) = decode_row::<CdrRow>(value) else {
                     return;
@@ -143,6 +150,20 @@ impl<'a> Again<'a> {
         }
     }
 
+    fn look_at_address(&mut self, tenant: &TenantId, address: String) {
+        let key = self.keys.get(tenant);
+        if address.contains('@') {
+            let mark = key.map(|key| key.of_email(&address));
+            return self.erase(tenant, mark, |wish| wish.email = Some(address));
+        }
+        let number = self
+            .sites
+            .get(tenant)
+            .and_then(|site| numbering::e164(&site.numbering, &address));
+        let mark = key.zip(number).map(|(key, number)| key.of_number(number));
+        self.erase(tenant, mark, |wish| wish.number = number);
+    }
+
     /// Has somebody erased if the mark says so. `name` names the person.
     fn erase(&mut self, tenant: &TenantId, mark: Option<Mark>, name: impl FnOnce(&mut EraseWish)) {
         let person = mark.and_then(|mark| Some((mark, self.people.get(&mark)?)));
@@ -156,6 +177,7 @@ impl<'a> Again<'a> {
         let mut wish = EraseWish {
             customer: None,
             number: None,
+            email: None,
             marks: marks.to_vec(),
             key: key.unwrap_or_default(),
         };

@@ -13,6 +13,7 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::conversation::{ConversationRow, read};
 use strowger_core::crm::history::versions;
 use strowger_core::crm::personal_data::{Trace, Traces};
 use strowger_core::crm::record::records_of;
@@ -36,10 +37,10 @@ use zip::ZipWriter;
 use zip::write::{SimpleFileOptions, StreamWriter};
 
 use super::page::Page;
-use crate::limits;
+use crate::{conversations, limits};
 
 /// The parts of the file: the name for programs, the title, and an explanation.
-const PARTS: [(&str, &str, &str); 15] = [
+const PARTS: [(&str, &str, &str); 16] = [
     (
         "customer",
         "Customer record",
@@ -77,6 +78,11 @@ const PARTS: [(&str, &str, &str); 15] = [
         "recordings",
         "Recordings",
         "Each entry gives the location of its audio file.",
+    ),
+    (
+        "conversations",
+        "Chats, e-mails, text messages and faxes",
+        "Their attachments are in the folder attachments.",
     ),
     ("messages", "Voicemail messages", ""),
     (
@@ -286,6 +292,7 @@ struct Dossier<'a> {
     handle: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
     found: Found,
+    conversations: Vec<ConversationRow>,
     /// The parts that are already there, by name.
     ready: BTreeMap<&'static str, Vec<Value>>,
     messages: Vec<RecordingId>,
@@ -301,6 +308,7 @@ impl<'a> Dossier<'a> {
             subject,
             handle,
             found: Found::search(&*rows, subject),
+            conversations: conversations::find(context, &*rows, subject),
             rows,
             ready,
             messages,
@@ -312,6 +320,7 @@ impl<'a> Dossier<'a> {
         let mut file = ZipWriter::new_stream(BufWriter::with_capacity(64 << 10, pipe));
         let recordings = self.write_sounds(&mut file)?;
         self.ready.insert("recordings", recordings);
+        self.write_attachments(&mut file)?;
         let made_at = self.context.now().rfc3339();
         file.start_file("data.json", options())?;
         write!(file, "{{\"made_at\":{}", json!(made_at))?;
@@ -396,6 +405,23 @@ impl<'a> Dossier<'a> {
         Ok(name)
     }
 
+    fn write_attachments(&self, archive: &mut Archived) -> io::Result<()> {
+        let messages = self
+            .conversations
+            .iter()
+            .flat_map(|row| conversations::messages(&*self.rows, row));
+        let mut written = BTreeSet::new();
+        for file in messages.flat_map(|message| message.content.attachments) {
+            if written.insert(file.id)
+                && let Some(bytes) = read::attachment_bytes(&*self.rows, file.id)
+            {
+                archive.start_file(conversations::path(&file), options())?;
+                archive.write_all(&bytes)?;
+            }
+        }
+        Ok(())
+    }
+
     fn blocklist(&self) -> Vec<Value> {
         let (state, person) = (self.context.state.read(), &self.subject.person);
         let keys = person
@@ -420,6 +446,13 @@ impl<'a> Dossier<'a> {
             "tasks" => &self.found.tasks,
             "audit" => &self.found.audit,
             "events" => &self.found.events,
+            "conversations" => {
+                return self
+                    .conversations
+                    .iter()
+                    .map(|row| conversations::describe(self.context, rows, row))
+                    .try_for_each(give);
+            }
             "blocklist" => return self.blocklist().into_iter().try_for_each(give),
             "opt_outs" => {
                 let person = &self.subject.person;

@@ -9,6 +9,7 @@
 //!
 //! The fate of each row is decided when it is erased (`strowger_core::crm::personal_data`).
 
+mod conversations;
 pub mod export;
 pub mod limits;
 mod page;

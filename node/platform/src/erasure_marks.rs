@@ -41,6 +41,11 @@ impl MarksKey {
         self.mark("customer", id.as_str())
     }
 
+    /// The mark of an e-mail address.
+    pub fn of_email(&self, address: &str) -> Mark {
+        self.mark("email", &address.to_lowercase())
+    }
+
     /// The mark of a number.
     pub fn of_number(&self, number: E164) -> Mark {
         self.mark("number", &number.to_string())

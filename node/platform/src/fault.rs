@@ -259,6 +259,12 @@ pub mod code {
     pub const CHANNEL_QUOTA: &str = "SW0872";
     /// Outage mode is on.
     pub const OUTAGE_MODE: &str = "SW0730";
+    /// A message or attachment exceeds a size limit.
+    pub const MESSAGE_LIMIT: &str = "SW0800";
+    /// Messages were set aside, or may not have been delivered.
+    pub const MESSAGE_PROBLEMS: &str = "SW0801";
+    /// A removed channel account has open conversations or unsent messages.
+    pub const ACCOUNT_REMOVED: &str = "SW0802";
     /// Another machine uses a service address that a node holds.
     pub const ADDRESS_USED_TWICE: &str = "SW0622";
     /// A carrier sends calls to a number that the site lacks.

@@ -122,6 +122,7 @@ impl Refused {
             | code::BUSY
             | code::DISK_FULL
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
+            code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::OUTCOME_UNKNOWN => StatusCode::GATEWAY_TIMEOUT,
             site if site.starts_with("SW02") => StatusCode::UNPROCESSABLE_ENTITY,

@@ -9,6 +9,7 @@ pub mod campaign_rule;
 pub mod cdr_search;
 pub mod clients;
 pub mod commit;
+pub mod conversations;
 pub mod customer_names;
 pub mod customers;
 pub mod desktop;
@@ -225,6 +226,8 @@ pub struct NodeContext {
     pub imports: tokio::sync::Semaphore,
     /// The readers of events that are connected.
     pub readers: event_readers::Readers,
+    /// Subscriptions to conversations, inboxes and outboxes.
+    pub conversations: conversations::Subscriptions,
     /// Clocks that are off, by node, as last reported.
     pub clocks: parking_lot::Mutex<BTreeMap<u64, i64>>,
     /// The broken invariants that the last check of the state found, as texts.
@@ -349,6 +352,7 @@ impl NodeContext {
             person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
             imports: tokio::sync::Semaphore::new(1),
             readers: event_readers::Readers::default(),
+            conversations: conversations::Subscriptions::default(),
             clocks: parking_lot::Mutex::default(),
             broken: parking_lot::Mutex::default(),
             breaches: AtomicU64::new(0),

@@ -144,7 +144,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
 impl Reading<'_> {
     /// Checks which keys of an account fit together, reads its password, and sends calls to the
     /// registrar unless the site says where else.
-    pub(super) fn account(
+    pub(super) fn trunk_account(
         &mut self,
         part: &mut Part<'_, '_>,
         name: &At<String>,

@@ -388,6 +388,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         "whether to request auto-answer for queue calls",
         |agent| &mut agent.auto_answer,
     ),
+    super::account::CAPACITY,
     recording::AGENT,
 ];
 

@@ -156,6 +156,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         &new.credentials,
         |spec| fields(&[super::credential::CREDENTIAL], spec),
     );
+    accounts(all, before, new);
     map(all, "webhook", &before.webhooks, &new.webhooks, |spec| {
         fields(&[webhook::WEBHOOK], spec)
     });
@@ -431,6 +432,19 @@ fn usual_questions(old: &WorkplaceSpec, new: &WorkplaceSpec) -> Option<String> {
         (0, new) => Some(format!("+ {new} FAQ entries")),
         (old, 0) => Some(format!("- {old} FAQ entries")),
         (old, new) => Some(format!("~ FAQ entries changed: {old} → {new}")),
+    }
+}
+
+fn accounts(lines: &mut Vec<String>, old: &Site, new: &Site) {
+    for medium in strowger_core::conversation::Medium::ALL {
+        let [old, new] = [old, new].map(|site| {
+            let accounts = site.accounts.iter().filter(|(id, _)| id.medium() == medium);
+            let keys = [super::account::ACCOUNT, super::account::keys(medium)];
+            accounts
+                .map(|(id, spec)| (id.name(), fields(&keys, spec)))
+                .collect::<BTreeMap<_, _>>()
+        });
+        map(lines, medium.as_str(), &old, &new, Fields::clone);
     }
 }
 

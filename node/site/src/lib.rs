@@ -4,6 +4,7 @@
 //! Every error names file and line. Passwords leave this module only in [`SiteRead`]. Nothing
 //! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_aloud`]).
 
+mod account;
 mod campaign;
 mod carrier;
 mod carrier_cost;

@@ -181,7 +181,7 @@ impl Reading<'_> {
         let mut spec = TrunkSpec::default();
         fill(tables::TRUNK, self, &mut part, &mut spec)?;
         let name = named(&mut part, "name")?;
-        self.account(&mut part, &name, &mut spec)?;
+        self.trunk_account(&mut part, &name, &mut spec)?;
         secure::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
         self.trunk_rental(&mut part, &name.value)?;

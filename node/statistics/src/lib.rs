@@ -573,7 +573,12 @@ fn source(state: &State, of: Of, group: Group, zone: TimeZone, now: TimeMs) -> S
         .collect();
     let queues = group.parts.iter().filter_map(|(subject, _)| match subject {
         Subject::Queue(queue) => Some((group.tenant.clone(), queue.clone())),
-        Subject::Agent(_) | Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => None,
+        Subject::Agent(_)
+        | Subject::Tier(_)
+        | Subject::Ivr(_)
+        | Subject::Client(_)
+        | Subject::ChannelQueue(..)
+        | Subject::ChannelAgent(..) => None,
     });
     let queues: Vec<_> = queues.collect();
     let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));

@@ -40,6 +40,7 @@ pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> 
         signed_in,
         qualify_s: 0,
         auto_answer: false,
+        capacity: Default::default(),
         record: None,
     }
 }

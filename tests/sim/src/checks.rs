@@ -147,7 +147,12 @@ impl World {
         let rows = state.figures.iter();
         let queue = |((_, subject), row): (&(_, Subject), &FigureRow)| match subject {
             Subject::Queue(name) => Some((name.to_string(), row.tally.clone())),
-            Subject::Agent(_) | Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => None,
+            Subject::Agent(_)
+            | Subject::Tier(_)
+            | Subject::Ivr(_)
+            | Subject::Client(_)
+            | Subject::ChannelQueue(..)
+            | Subject::ChannelAgent(..) => None,
         };
         rows.filter_map(queue).collect()
     }

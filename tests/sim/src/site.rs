@@ -134,6 +134,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             signed_in: true,
             qualify_s: 20,
             auto_answer: false,
+            capacity: Default::default(),
             record: None,
         };
         (agent_id(n), spec)

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::conversation::Inbox;
 use crate::desktop::session::Workplace;
 use crate::ids::{AgentId, CallId, Extension, QueueName, TenantId};
 use crate::site::AgentSpec;
@@ -98,6 +99,9 @@ pub struct AgentRow {
     /// The queues that the agent is lent to, and until when.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub loans: BTreeMap<QueueName, TimeMs>,
+    /// The agent's conversations.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub inbox: Inbox,
 }
 
 /// The state shown.
@@ -197,6 +201,7 @@ impl AgentRow {
             workplace: Workplace::default(),
             counted_pause: None,
             loans: BTreeMap::new(),
+            inbox: Inbox::default(),
         }
     }
 
@@ -285,8 +290,18 @@ impl AgentRow {
         self.at_work_ms + self.at_work_since.map_or(0, |since| now.since(since))
     }
 
-    /// The state to show, given what the phone and the call are doing.
+    /// The state to show. A conversation that calls may not interrupt counts like a call.
     pub fn state(&self, phone: PhoneState) -> AgentState {
+        match self.voice_state(phone) {
+            AgentState::Ready | AgentState::NoPhone if self.inbox.blocks_calls() => {
+                AgentState::Talking
+            }
+            state => state,
+        }
+    }
+
+    /// The state by phone and call alone.
+    pub fn voice_state(&self, phone: PhoneState) -> AgentState {
         match &self.activity {
             Activity::Offered(_) => AgentState::Offered,
             Activity::Talking(_) if phone == PhoneState::Held => AgentState::Held,

@@ -207,6 +207,15 @@ impl Dispatch {
         self.agents.get(key)
     }
 
+    /// The precedence of the first caller whom this agent could serve.
+    pub fn best_claim_on(&self, key: &Of<AgentId>, now: TimeMs) -> Option<Precedence> {
+        self.agents.get(key)?;
+        let pools = self.of_agent.get(key)?.iter().map(|id| Search::Pool(*id));
+        pools
+            .filter_map(|search| Some(self.next_caller(&search, Cursor::Start, now)?.0))
+            .max()
+    }
+
     /// Callers who wait for one agent.
     pub fn meant_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
         self.meant

@@ -23,6 +23,10 @@ pub enum Exclusion {
     State(AgentState),
     /// The caller waits for another agent for a while.
     Meant,
+    /// Has no free capacity for the channel.
+    Capacity,
+    /// Has let too many conversations time out.
+    Away,
 }
 
 impl Exclusion {
@@ -32,6 +36,8 @@ impl Exclusion {
             Self::Skills => "skills",
             Self::Missed => "missed_this_caller",
             Self::State(state) => state.as_str(),
+            Self::Capacity => "at_capacity",
+            Self::Away => "away",
             Self::Meant => "caller_waits_for_another",
         }
     }

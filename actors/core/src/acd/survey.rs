@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{AgentId, QueueName};
 
 /// Name of the answer that counts in the figures.
-const SCORE: &str = "score";
+pub(crate) const SCORE: &str = "score";
 /// The best score.
 const BEST: u8 = 5;
 /// The lowest score of a satisfied caller.
-const SATISFIED: u8 = 4;
+pub(crate) const SATISFIED: u8 = 4;
 
 /// The answers of a caller after the talk with an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

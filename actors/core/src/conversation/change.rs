@@ -192,6 +192,17 @@ pub enum ConversationChange {
 }
 
 impl ConversationChange {
+    /// False for routine traffic, which the transcript records and which would flood the audit log.
+    pub(crate) fn is_audited(&self) -> bool {
+        match self {
+            Self::Act { action, .. } => !matches!(
+                action,
+                ConversationAction::Send { .. } | ConversationAction::Draft(_)
+            ),
+            other => matches!(other, Self::Start(_)),
+        }
+    }
+
     /// Checks the size limits.
     ///
     /// # Errors

@@ -61,6 +61,11 @@ impl Medium {
         matches!(self, Self::Sms | Self::Connector | Self::Email)
     }
 
+    /// True if a party has one conversation at a time.
+    pub fn threads_by_address(self) -> bool {
+        matches!(self, Self::Chat | Self::Sms | Self::Connector)
+    }
+
     /// The kinds of its statistics per queue and per agent, as stored in keys.
     pub(crate) fn subject_kinds(self) -> (&'static str, &'static str) {
         match self {

@@ -59,12 +59,15 @@ pub struct AttachmentRow {
     pub stored: u64,
     /// When the upload began.
     pub at: TimeMs,
+    /// The token that uploaded it; `None` for a channel.
+    pub uploader: Option<String>,
     /// The conversation that it is deleted with. Without one, it expires after a day.
     pub conversation: Option<InteractionId>,
 }
 
 /// The body of a message or draft.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "MessageContent")]
 pub struct Content {
     /// Plain text.
     pub text: String,
@@ -142,6 +145,26 @@ pub enum Sender {
     /// A flow, campaign, survey or acknowledgement.
     #[default]
     Automatic,
+}
+
+impl Sender {
+    /// Its name in the API.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Customer => "customer",
+            Self::Agent(_) => "agent",
+            Self::Note(_) => "note",
+            Self::Automatic => "automatic",
+        }
+    }
+
+    /// The agent or user.
+    pub fn author(&self) -> Option<&str> {
+        match self {
+            Self::Agent(name) | Self::Note(name) => Some(name),
+            Self::Customer | Self::Automatic => None,
+        }
+    }
 }
 
 /// The delivery status of a message.

@@ -55,6 +55,7 @@ impl CloseReason {
 
 /// The routing state of a conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "ConversationPhase")]
 pub enum Phase {
     /// Held until business hours begin, or until its queue exists again.
     Deferred,
@@ -103,6 +104,8 @@ pub struct ConversationRow {
     pub campaign: Option<CampaignName>,
     /// Its agent is offered no calls.
     pub blocks_calls: bool,
+    /// It is an offline message, which needs a reply even after the customer has left.
+    pub offline: bool,
     /// The customer has ended it; the agent is wrapping up.
     pub customer_left: bool,
     /// When it began.
@@ -168,6 +171,12 @@ impl ConversationRow {
         offered
             .map(|offer| &offer.agent)
             .or(self.agent.as_ref().filter(|_| self.is_active()))
+    }
+
+    /// Since when a reply is owed.
+    pub fn awaits_reply(&self) -> Option<TimeMs> {
+        self.unanswered_since
+            .filter(|_| self.offline || !self.customer_left)
     }
 
     /// Its state in the API.

@@ -27,6 +27,9 @@ pub struct EraseWish {
     pub customer: Option<CustomerId>,
     /// … or the number of somebody who is no customer.
     pub number: Option<E164>,
+    /// The e-mail address of somebody who is no customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub email: Option<String>,
     /// The marks of the id and of all numbers, at most [`crate::limits::ERASURE_MARKS`].
     pub marks: Vec<Mark>,
     /// The sealed key with which the marks were made, if the exchange had none yet.

@@ -94,7 +94,7 @@ impl FieldForm {
 }
 
 /// True for an e-mail address as it is kept: without a name, and its domain in small letters.
-fn is_email(text: &str) -> bool {
+pub fn is_email(text: &str) -> bool {
     let is_strange = |letter: char| letter.is_whitespace() || letter.is_control();
     text.split_once('@').is_some_and(|(user, domain)| {
         let is_domain = !domain.is_empty()

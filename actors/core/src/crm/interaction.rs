@@ -8,6 +8,7 @@ use super::customer::line;
 use super::segmentation::OfferResult;
 use crate::call::Disposition;
 use crate::call::cdr::CdrRow;
+use crate::conversation::Medium;
 use crate::desktop::notes::Summary;
 use crate::ids::{
     AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
@@ -15,7 +16,7 @@ use crate::ids::{
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The way in which the customer and the company were in contact. Each contact is a call.
+/// The way in which the customer and the company were in contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Channel {
     /// One of the two has called the other.
@@ -26,10 +27,12 @@ pub enum Channel {
     Callback,
     /// An agent has called for a campaign.
     Campaign,
+    /// A conversation.
+    Digital(Medium),
 }
 
 impl Channel {
-    /// All of them, in the order documents list them.
+    /// The voice channels, in the order documents list them.
     pub const ALL: [Self; 4] = [Self::Call, Self::Message, Self::Callback, Self::Campaign];
 
     /// The word in lists.
@@ -39,6 +42,7 @@ impl Channel {
             Self::Message => "message",
             Self::Callback => "callback",
             Self::Campaign => "campaign",
+            Self::Digital(medium) => medium.as_str(),
         }
     }
 }
@@ -77,7 +81,7 @@ pub struct Interaction {
     pub channel: Channel,
     /// The party that began it.
     pub direction: Direction,
-    /// The call; `None` for a contact from a file.
+    /// The call; `None` for a conversation or a contact from a file.
     pub call: Option<CallId>,
     /// The queue it came through.
     pub queue: Option<QueueName>,

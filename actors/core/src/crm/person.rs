@@ -7,6 +7,7 @@ use super::Customer;
 use super::merge::former_of;
 use crate::acd::abandoned::is_same_number;
 use crate::call::{CallRow, Caller, LegRole};
+use crate::conversation::read::emails;
 use crate::crm::customer::customers_with;
 use crate::ids::CustomerId;
 use crate::number::{DIGITS_MIN, E164};
@@ -42,6 +43,9 @@ pub struct Person {
     /// that name the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shared: Vec<E164>,
+    /// E-mail addresses, in lower case.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub emails: Vec<String>,
 }
 
 impl Person {
@@ -61,6 +65,7 @@ impl Person {
             name: profile.name.clone(),
             numbers,
             shared,
+            emails: emails(profile).into_iter().collect(),
         }
     }
 
@@ -68,6 +73,14 @@ impl Person {
     pub fn at(number: E164) -> Self {
         Self {
             numbers: vec![number],
+            ..Self::default()
+        }
+    }
+
+    /// Somebody of whom only an e-mail address is known.
+    pub fn with_email(address: &str) -> Self {
+        Self {
+            emails: vec![address.to_lowercase()],
             ..Self::default()
         }
     }

@@ -9,6 +9,8 @@ use super::{Owed, Version, Versioned};
 use crate::acd::abandoned::is_same_number;
 use crate::call::cdr::{CdrRow, record_of};
 use crate::call::{LegRole, LegRow};
+use crate::conversation::ConversationRow;
+use crate::conversation::read::is_with;
 use crate::crm::customer::read_customer;
 use crate::encoding::{decode_row, encode_row, retold};
 use crate::ids::{CustomerId, Extension, TenantId};
@@ -43,7 +45,7 @@ pub enum Holds {
     /// Rows in the memory of the nodes. `State::forget_in_memory` erases them.
     Memory,
     /// Rows that belong to a customer, or lead to one. They go with the customer, by `State::delete_customer`, or with
-    /// the case or task to which they lead.
+    /// the case, task or conversation to which they lead.
     WithCustomer,
     /// Rows on the disk that may speak of anybody. [`Traces::of`] says what becomes of each.
     Texts,
@@ -62,6 +64,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Blob
         | Table::Secret
         | Table::Trunk
+        | Table::Account
         | Table::Usage
         | Table::Ban
         | Table::Failing
@@ -89,6 +92,7 @@ pub fn holds(table: Table) -> Holds {
         }
         Table::OptOut => Holds::Wishes,
         Table::Call
+        | Table::Conversation
         | Table::Agent
         | Table::Timer
         | Table::Reply
@@ -108,6 +112,9 @@ pub fn holds(table: Table) -> Holds {
         | Table::HistoryByAge
         | Table::CustomerBySegment
         | Table::CaseIndex
+        | Table::ConversationIndex
+        | Table::Attachment
+        | Table::AttachmentChunk
         | Table::TaskIndex
         | Table::Merged
         | Table::Contact => Holds::WithCustomer,
@@ -117,6 +124,9 @@ pub fn holds(table: Table) -> Holds {
         | Table::Customer
         | Table::Record
         | Table::Interaction
+        | Table::ClosedConversation
+        | Table::ConversationMessage
+        | Table::ConversationDraft
         | Table::History
         | Table::Case
         | Table::Task
@@ -219,6 +229,13 @@ impl<'a> Traces<'a> {
                     Some(record) if record.is_erased => Trace::Goes,
                     _ => Trace::Stays,
                 }
+            }
+            Table::ClosedConversation
+                if decode_row::<ConversationRow>(value).is_some_and(|row| {
+                    row.tenant == *self.tenant && is_with(rows, &row, self.person)
+                }) =>
+            {
+                Trace::Goes
             }
             Table::Case => self.in_case(value),
             Table::Task => self.in_task(value),

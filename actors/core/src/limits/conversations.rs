@@ -26,9 +26,13 @@ pub const OPEN_CONVERSATIONS: usize = 10_000;
 pub const OUTBOX_MESSAGES: u64 = 100_000;
 /// Conversations or messages that one command routes, claims or expires. The rest follow in later commands.
 pub const CONVERSATION_BATCH: usize = 64;
-/// The delay before such a follow-up command.
+/// How often a command alternates between assigning calls and conversations.
+pub const CONVERSATION_ROUNDS: usize = 3;
+/// The delay before a command that continues such work.
 pub const CONVERSATION_BATCH_MS: u64 = 20;
 /// An agent who missed or declined a conversation is not offered it again for this long.
 pub const REOFFER_MS: u64 = 30_000;
+/// A bare digit counts as the answer to a survey for a week.
+pub const SURVEY_ANSWER_MS: u64 = 7 * super::DAY_MS;
 /// An agent's capacity for one channel.
 pub const CAPACITY_MAX: u16 = 100;

@@ -92,6 +92,7 @@ impl State {
         self.check_places(&mut broken);
         self.check_callbacks(&mut broken);
         self.check_offers(&mut broken);
+        self.check_conversations(&mut broken);
         self.check_times(&mut broken);
         if self.dispatch != self.derived_dispatch() {
             broken.push(String::from("the pools differ from the rows"));

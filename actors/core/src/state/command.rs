@@ -23,6 +23,7 @@ use crate::call::data::Variables;
 use crate::call::rules::join::OtherLeg;
 use crate::call::{AckProof, Caller, Cause};
 use crate::cluster::host::{Bar, Host};
+use crate::conversation::{ConversationChange, ConversationReply};
 use crate::crm::case::CaseChange;
 use crate::crm::lead::TalkLead;
 use crate::crm::segmentation::SortStep;
@@ -362,6 +363,13 @@ pub enum Command {
     OutageStart(Box<OutageRow>),
     /// Ends the outage with this id.
     OutageEnd(String),
+    /// Changes conversations.
+    Conversation {
+        /// The tenant.
+        tenant: TenantId,
+        /// The change.
+        change: Box<ConversationChange>,
+    },
     /// Stores or deletes a secret that changes independently of the site: the public certificate, or OAuth tokens.
     SecretSet {
         /// The tenant.
@@ -734,6 +742,8 @@ pub enum Reply {
         /// The id of that.
         id: ErasureId,
     },
+    /// A conversation was changed.
+    Conversation(ConversationReply),
 }
 
 /// Why a command was refused.

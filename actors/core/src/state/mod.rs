@@ -30,6 +30,8 @@ use crate::call::CallRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::MetaRow;
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::conversation::index::ConversationIndex;
+use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
 pub use crate::encoding::{decode_row, encode_row};
@@ -103,6 +105,10 @@ pub struct State {
     pub agents: RowTable<AgentRow>,
     /// Live calls.
     pub calls: RowTable<CallRow>,
+    /// Open conversations.
+    pub conversations: RowTable<ConversationRow>,
+    /// Channel accounts that have been used.
+    pub accounts: RowTable<AccountRow>,
     /// Live figures of queues and agents.
     pub figures: RowTable<FigureRow>,
     /// Counts of this entry by quarters of an hour.
@@ -192,6 +198,8 @@ pub struct State {
     /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
     /// `registrations`.
     pub(crate) dispatch: Dispatch,
+    /// Derived from `conversations` and the same rows.
+    pub(crate) conversation_index: ConversationIndex,
     /// How far old call records are deleted.
     pub(crate) pruned: retention::Pruned,
     /// Everything that the entry being applied has touched.
@@ -201,7 +209,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 35] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 37] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -210,6 +218,8 @@ impl State {
             registrations,
             agents,
             calls,
+            conversations,
+            accounts,
             figures,
             intervals,
             trunks,
@@ -259,6 +269,7 @@ impl State {
             joined: _,
             stations: _,
             dispatch: _,
+            conversation_index: _,
             pruned: _,
         } = self;
         [
@@ -268,6 +279,8 @@ impl State {
             registrations,
             agents,
             calls,
+            conversations,
+            accounts,
             figures,
             intervals,
             trunks,

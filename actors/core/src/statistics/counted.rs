@@ -32,7 +32,11 @@ impl Counted {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
             Subject::Agent(agent) => self.agent.as_ref() == Some(agent),
             // These follow from the call, not from the fact.
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => false,
+            Subject::Tier(_)
+            | Subject::Ivr(_)
+            | Subject::Client(_)
+            | Subject::ChannelQueue(..)
+            | Subject::ChannelAgent(..) => false,
         }
     }
 }

@@ -11,6 +11,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::acd::estimator::WaitEstimator;
+use crate::conversation::Medium;
 use crate::ids::{AgentId, ClientName, QueueName, TenantId};
 use crate::time::TimeMs;
 
@@ -91,6 +92,10 @@ pub enum Subject {
     Ivr(String),
     /// A client's outbound and IVR calls. Its other calls are counted in its queues.
     Client(ClientName),
+    /// A queue's conversations of one channel.
+    ChannelQueue(Medium, QueueName),
+    /// An agent's conversations of one channel.
+    ChannelAgent(Medium, AgentId),
 }
 
 impl Subject {
@@ -102,14 +107,16 @@ impl Subject {
             Self::Tier(_) => "tier",
             Self::Ivr(_) => "ivr",
             Self::Client(_) => "client",
+            Self::ChannelQueue(medium, _) => medium.subject_kinds().0,
+            Self::ChannelAgent(medium, _) => medium.subject_kinds().1,
         }
     }
 
     /// Its name in the site file.
     pub fn name(&self) -> &str {
         match self {
-            Self::Queue(queue) => queue.as_str(),
-            Self::Agent(agent) => agent.as_str(),
+            Self::Queue(queue) | Self::ChannelQueue(_, queue) => queue.as_str(),
+            Self::Agent(agent) | Self::ChannelAgent(_, agent) => agent.as_str(),
             Self::Tier(name) | Self::Ivr(name) => name,
             Self::Client(client) => client.as_str(),
         }
@@ -279,6 +286,24 @@ pub struct Tally {
     /// Answered callers who have come to the same queue again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub called_again: u64,
+    /// Messages from customers.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub messages_in: u64,
+    /// Messages to customers.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub messages_out: u64,
+    /// Parts that a provider has accepted, such as SMS segments.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub message_parts: u64,
+    /// Conversations that were closed while an agent had them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub handled: u64,
+    /// Conversations that got their first reply.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub first_responses: u64,
+    /// The sum of their first response times.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub first_response_ms: u64,
     /// Outbound calls placed by agents.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outbound: u64,
@@ -378,6 +403,7 @@ impl Tally {
             entered answered answered_in_target abandoned abandoned_in_target short_abandoned
             overflowed callback_taken node_lost offers missed transfers answered_wait_ms talk_ms
             hold_ms wrap_ms ring_ms adverts foretold foretold_wait_ms foretold_off_ms staffed_ms
+            messages_in messages_out message_parts handled first_responses first_response_ms
             paused_ms busy_ms surveys satisfied called_again outbound outbound_connected
             outbound_talk_ms outbound_wrap_ms ivr_calls self_service
         };

@@ -78,6 +78,7 @@ fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Re
         .iter()
         .any(|(key, _)| key.ends_with(b"erased people"));
     let wish = EraseWish {
+        email: None,
         customer: customer.map(CustomerId::from),
         number: number.map(|number| number.parse().expect("a number")),
         marks: vec![[7; 16]],

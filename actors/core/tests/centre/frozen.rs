@@ -15,6 +15,9 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::address::{AddressRow, NodeRow};
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_core::conversation::{
+    AccountRow, AttachmentRow, Content as Body, ConversationRow, Message, MessageId,
+};
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::crm::segmentation::{SortingRow, StandingCounts};
 use strowger_core::crm::{
@@ -70,6 +73,13 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Site => rows!(SiteRow),
         Table::Registration => rows!(RegistrationRow),
         Table::Call => rows!(CallRow),
+        Table::Conversation => rows!(ConversationRow),
+        Table::Account => rows!(AccountRow),
+        Table::ConversationMessage => rows!(Message),
+        Table::ConversationDraft => rows!(Body),
+        Table::ConversationIndex => rows!(MessageId),
+        Table::Attachment => rows!(AttachmentRow),
+        Table::ClosedConversation | Table::AttachmentChunk => listing,
         Table::Agent => rows!(AgentRow),
         // In the key.
         Table::Timer => rows!(Deadline),

@@ -206,7 +206,11 @@ fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
         match subject {
             Subject::Queue(_) => by_queues += live.answered,
             Subject::Agent(_) => by_agents += live.answered,
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => {}
+            Subject::Tier(_)
+            | Subject::Ivr(_)
+            | Subject::Client(_)
+            | Subject::ChannelQueue(..)
+            | Subject::ChannelAgent(..) => {}
         }
     }
     let answers = by_queues + taken_over;

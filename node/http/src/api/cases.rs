@@ -544,6 +544,7 @@ async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refus
             AccessScope::Agent(own) => {
                 let at_hand = customer_at_hand(&state, own);
                 at_hand.is_some_and(|(at_hand, _)| at_hand.as_str() == customer)
+                    || bearer.scope.sees(&state, Thing::Customer(&customer))
             }
             scope => scope.sees(&state, Thing::Customer(&customer)),
         }

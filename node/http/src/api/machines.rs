@@ -110,7 +110,10 @@ pub async fn with_room(
     let is_login = ["/v1/session/", "/v1/logout", "/v1/users/"]
         .iter()
         .any(|prefix| path.starts_with(prefix));
-    let mends = pauses || is_login || mends.contains(&path);
+    // Like calls, conversations in progress can be finished.
+    let finishes = path.starts_with("/v1/interactions/")
+        && (path.ends_with("/commands") || path.ends_with("/messages"));
+    let mends = pauses || finishes || is_login || mends.contains(&path);
     if grows && !mends && !context.gauges.has_room() {
         return Refused(no_room()).into_response();
     }

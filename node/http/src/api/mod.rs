@@ -20,6 +20,7 @@ mod certificate;
 mod changes;
 mod compliance;
 mod contacts;
+mod conversations;
 mod copies;
 mod crm;
 mod customers;
@@ -397,6 +398,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .layer(DefaultBodyLimit::max(limits::IMPORT_BYTES_MAX));
     let timed = small
         .merge(upload)
+        .merge(conversations::routes())
         .merge(import)
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),

@@ -355,10 +355,13 @@ fn live_call(context: &NodeContext, id: &str) -> Result<api::Call, Refused> {
     Ok(call)
 }
 
-/// Explains the ACD routing decisions for a live or ended call, oldest first.
+/// Explains the ACD routing decisions for a call or conversation, oldest first.
 #[utoipa::path(get, path = "/v1/calls/{id}/why", params(("id" = String, Path)),
     responses((status = 200, body = [api::Explanation]), (status = 404, body = api::ErrorBody)))]
 pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api::Explanation>> {
+    if id.starts_with("int_") {
+        return super::conversations::why(&context, &id).await.map(Json);
+    }
     let missing = || Refused::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
     // A copy, since the call may end while the store is read.

@@ -11,12 +11,15 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use strowger_api as api;
+use strowger_core::conversation::read::{customers_at, is_with};
 use strowger_core::crm::case::{CaseList, Search, find_cases};
+use strowger_core::crm::field::is_email;
 use strowger_core::crm::merge::present_id;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::crm::{EraseWish, ErasureRow, Person, keys};
 use strowger_core::encoding::{encode, retold};
 use strowger_core::ids::{CustomerId, ErasureId, TenantId};
+use strowger_core::limits::ERASURE_MARKS;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::Role;
 use strowger_core::site::Site;
@@ -41,7 +44,7 @@ type Shared = State<Arc<NodeContext>>;
 pub struct Whom {
     /// Customer id.
     customer: Option<String>,
-    /// Phone number of a person without a customer record.
+    /// Phone number or e-mail address of a person without a customer record.
     number: Option<String>,
 }
 
@@ -60,6 +63,7 @@ async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
             let found = found.await?;
             found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?
         }
+        (None, Some(address)) if address.contains('@') => by_email(context, address).await?,
         (None, Some(text)) => {
             about(&text);
             let number = numbering::e164(&site.numbering, &text);
@@ -90,6 +94,28 @@ async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
         person,
         hears_all: Bearer::present()?.role == Role::Admin,
     })
+}
+
+/// The address stays out of the audit log, where an erasure would not find it.
+async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refused> {
+    let tenant = super::blocklist::level_2_site(context, "a request by e-mail address")?
+        .tenant
+        .clone();
+    if !is_email(&address.to_lowercase()) {
+        return Err(bad(format!("invalid e-mail address \"{address}\"")));
+    }
+    let person = Person::with_email(&address);
+    match reading(context, move |rows| {
+        customers_at(rows, &tenant, &address).pop()
+    })
+    .await?
+    {
+        Some(owner) => Err(Refused::bad_request(
+            format!("the address belongs to customer {}", owner.profile.id),
+            "specify the customer instead",
+        )),
+        None => Ok(person),
+    }
 }
 
 /// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
@@ -143,6 +169,15 @@ fn open(centre: &Centre, subject: &Subject) -> Vec<String> {
     let callbacks = callbacks.map(|row| format!("{} has a pending callback", row.queue));
     let unheard = unheard.map(|row| format!("unheard voicemail in {}", row.mailbox));
     calls.chain(callbacks).chain(unheard).collect()
+}
+
+fn open_conversations(context: &NodeContext, subject: &Subject) -> Vec<String> {
+    let (rows, state) = (context.cluster.rows(), context.state.read());
+    let theirs = state
+        .conversations
+        .values()
+        .filter(|row| is_with(&*rows, row, &subject.person));
+    theirs.map(|row| format!("{} is open", row.id)).collect()
 }
 
 /// The cases that wait for a person, in words; of many, the first.
@@ -210,6 +245,7 @@ pub async fn erase(
     let (tenant, person) = (subject.tenant.clone(), subject.person.clone());
     let cases = reading(&context, move |rows| open_cases(rows, &tenant, &person));
     open.extend(cases.await?);
+    open.extend(open_conversations(&context, &subject));
     if !wish.sure && !open.is_empty() {
         let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
@@ -249,7 +285,16 @@ async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Re
             Some(_) => None,
             None => person.numbers.first().copied(),
         },
-        marks: ids.chain(numbers).collect(),
+        email: person
+            .emails
+            .first()
+            .filter(|_| person.customer.is_none())
+            .cloned(),
+        marks: ids
+            .chain(numbers)
+            .chain(person.emails.iter().map(|address| key.of_email(address)))
+            .take(ERASURE_MARKS)
+            .collect(),
         key: sealed,
     };
     let command = Command::Crm {

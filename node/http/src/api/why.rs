@@ -32,13 +32,18 @@ fn person(
     name.unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
 }
 
-/// Returns a one-sentence summary of a live or ended call.
+/// Returns a one-sentence summary of a call or conversation.
 #[utoipa::path(get, path = "/v1/calls/{id}/sentence", params(("id" = String, Path)),
     responses((status = 200, body = api::Sentence), (status = 404, body = api::ErrorBody)))]
 pub async fn sentence(
     State(context): State<Arc<NodeContext>>,
     Path(id): Path<String>,
 ) -> Result<Json<api::Sentence>, Refused> {
+    if id.starts_with("int_") {
+        return super::conversations::sentence(&context, &id)
+            .await
+            .map(Json);
+    }
     let missing = || Refused::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
     let (now, scope) = (context.now(), scope());

@@ -10,7 +10,7 @@ use strowger_core::ids::{AgentId, ClientName, CustomerId, QueueName};
 use strowger_core::number::E164;
 use strowger_core::state::State;
 
-use super::{AccessScope, ClientPart, task_call};
+use super::{AccessScope, ClientPart, customers_in_inbox, task_call};
 use crate::view::desktop::unknown_caller;
 
 /// The cases that are seen. It needs no state any more, so that rows can be read with it.
@@ -26,6 +26,8 @@ pub struct CaseSight {
     queues: BTreeSet<QueueName>,
     /// Those of this customer, who has called this client company.
     customer: Option<(CustomerId, Option<ClientName>)>,
+    /// The same for the customers of an agent's conversations.
+    inbox: Vec<(CustomerId, Option<ClientName>)>,
     /// Those of a caller of whom only this number is known.
     number: Option<(E164, Option<ClientName>)>,
 }
@@ -93,6 +95,7 @@ impl AccessScope {
                 let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
                 seen.owners.extend(owners);
                 seen.customer = customer_at_hand(state, own);
+                seen.inbox = customers_in_inbox(state, own);
                 seen.number = number_at_hand(state, own);
             }
             Self::Queues(queues) => {
@@ -116,7 +119,7 @@ impl CaseSight {
         let client = client.map(|part| CaseList::Client(part.name.clone()));
         let owners = self.owners.iter().cloned().map(Some).map(CaseList::Owner);
         let queues = self.queues.iter().cloned().map(CaseList::Queue);
-        let customer = self.customer.clone();
+        let customer = self.customer.iter().chain(&self.inbox).cloned();
         let customer = customer.map(|(customer, _)| CaseList::Customer(customer));
         let number = self.number.as_ref();
         let number = number.map(|(number, _)| CaseList::Number(*number));
@@ -139,8 +142,8 @@ impl CaseSight {
             own.is_none() || called.is_none() || own == called.as_ref()
         };
         let (customer, number) = (content.customer.as_ref(), content.number);
-        let own = self.customer.as_ref();
-        let is_own = own.is_some_and(|(own, called)| customer == Some(own) && is_open_to(called));
+        let mut own = self.customer.iter().chain(&self.inbox);
+        let is_own = own.any(|(own, called)| customer == Some(own) && is_open_to(called));
         let theirs = self.number.as_ref().filter(|_| customer.is_none());
         let is_theirs =
             theirs.is_some_and(|(theirs, called)| number == Some(*theirs) && is_open_to(called));

@@ -6,6 +6,7 @@
 //! Pure functions of the state. The operations a role may use are in `operations` in `node/context`.
 
 mod cases;
+mod conversations;
 mod withheld;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,7 @@ use strowger_platform::fault::code;
 use strowger_statistics::Of;
 
 pub use self::cases::{CaseSight, customer_at_hand};
+pub use self::conversations::customers_in_inbox;
 pub use self::withheld::{ANONYMOUS, Withheld};
 use crate::limits;
 use crate::view::alarms::Finding;
@@ -222,8 +224,12 @@ impl AccessScope {
     /// True if the counts of this subject are not hidden.
     pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
-            Subject::Queue(queue) => self.sees(state, Thing::Queue(queue.as_str())),
-            Subject::Agent(agent) => self.sees(state, Thing::Agent(agent.as_str())),
+            Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
+                self.sees(state, Thing::Queue(queue.as_str()))
+            }
+            Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
+                self.sees(state, Thing::Agent(agent.as_str()))
+            }
             Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => self.is_everything(),
         }
     }
@@ -236,6 +242,10 @@ impl AccessScope {
             code::QUEUE_STARVED => self.sees(state, Thing::Queue(about)),
             code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
                 self.sees_figures(state, Of::Client, about)
+            }
+            code::MESSAGE_PROBLEMS => {
+                let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
+                accounts.any(|(id, spec)| id.as_str() == about && self.has_queue(&spec.queue))
             }
             code::VIP_WAITS => self.sees(state, Thing::Call(about)),
             code::OUTAGE_MODE => state
@@ -405,6 +415,13 @@ impl AccessScope {
                 let mut calls = state.calls.values().filter(|call| is_with(call));
                 calls.any(|call| self.has_call(state, call))
             }
+            Self::Agent(own)
+                if customers_in_inbox(state, own)
+                    .iter()
+                    .any(|(own, _)| own.as_str() == id) =>
+            {
+                true
+            }
             Self::Agent(own) => {
                 let mut agents = state.agents.values().filter(|row| row.id == *own);
                 agents.any(|row| match &row.activity {
@@ -566,6 +583,9 @@ impl Watch {
                 let named = named.map(|thing| self.scope.sees(state, thing));
                 self.sees_call(state, event, named)
             }
+            "interaction" => self
+                .scope
+                .sees_conversation_event(state, &event.entity, field),
             "case" => self.scope.of_cases(state).sees_event(field),
             _ => false,
         }

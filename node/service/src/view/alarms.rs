@@ -161,6 +161,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found.extend(emergencies::findings(state, now));
     found.extend(super::outages::findings(state));
     found.extend(super::quotas::findings(state));
+    found.extend(super::conversations::findings(state));
     trunks(state, &mut found);
     registrations(state, now, &mut found);
     let called = Called::new(state);

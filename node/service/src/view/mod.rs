@@ -51,6 +51,7 @@ mod call_data;
 pub mod call_summary;
 mod card;
 mod cases;
+pub mod conversations;
 mod current_customer;
 mod customers;
 pub mod dead_letters;

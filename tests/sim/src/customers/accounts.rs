@@ -94,6 +94,10 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::Case(..)
         | Deadline::CasesOf(..)
         | Deadline::Loans
+        | Deadline::Conversation(_)
+        | Deadline::ConversationRouting
+        | Deadline::ConversationRetention
+        | Deadline::EmailIndex(_)
         | Deadline::Merge(..) => false,
     })
 }

@@ -2,13 +2,14 @@
 
 use crate::acd::agent::{Activity, AgentState, MISSED, PhoneState};
 use crate::call::{CallRow, Cause, LegTarget};
+use crate::conversation::Topic;
 use crate::ids::{AgentId, CallId, Extension, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::rules::station::no_agent;
 use crate::security::access::Role;
 use crate::state::command::Refusal;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, Of, State, Wake};
 
 impl State {
     /// Signs an agent in at the given extension, else at the site's.
@@ -40,6 +41,7 @@ impl State {
                 agent.signed_in = true;
                 agent.calls = 0;
                 agent.talk_ms = 0;
+                (agent.inbox.accepted, agent.inbox.handle_ms) = (0, 0);
                 agent.missed = 0;
                 agent.idle_since = now;
             }
@@ -51,6 +53,7 @@ impl State {
             agent.extension = station;
             agent.seated_by_other = seated_by_other;
             agent.answers_promptly = false;
+            agent.inbox.mark_present();
         }
         self.take_station(key);
         Ok(())
@@ -272,6 +275,12 @@ impl State {
         self.may_end_wrap_up(key)?;
         let agent = self.agents.get_mut(key);
         let agent = agent.ok_or_else(|| no_agent(key))?;
+        if agent.inbox.away {
+            self.batch
+                .wakes
+                .push(Wake::Conversation(Topic::Inbox(key.1.clone())));
+        }
+        agent.inbox.mark_present();
         agent.paused = None;
         agent.unreachable_until = None;
         agent.missed = 0;

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use crate::acd::agent::{AgentRow, AgentState};
 use crate::acd::assignment::{Precedence, TurnFactors};
 use crate::acd::dispatch::{Cursor, Dispatch, Presence, Search, Seeker};
-use crate::acd::rules::queues::claim;
 use crate::call::CallRow;
 use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
@@ -78,6 +77,7 @@ impl State {
         let presence = self.presence_of(key);
         let working = presence.as_ref().is_some_and(|one| one.working);
         self.dispatch.place_agent(key, presence);
+        self.place_in_lanes(key);
         if working {
             return;
         }
@@ -139,17 +139,19 @@ impl State {
             self.keep_only_for_who_may_serve(call);
         }
         self.dispatch.stir_all();
+        self.rebuild_lanes();
     }
 
     /// How the pools see an agent; `None` when the site does not know the agent.
     fn presence_of(&self, key: &Of<AgentId>) -> Option<Presence> {
         let agent = self.agents.get(key)?;
         let spec = self.site(&key.0)?.agents.get(&key.1)?;
-        let state = agent.state(self.phone_state_by_rows(agent));
+        let state = agent.voice_state(self.phone_state_by_rows(agent));
         let at_work = agent.signed_in && agent.paused.is_none();
         Some(Presence {
             working: at_work && state != AgentState::NoPhone,
-            ready: (state == AgentState::Ready).then(|| turn_factors(agent, spec.place)),
+            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls())
+                .then(|| turn_factors(agent, spec.place)),
         })
     }
 
@@ -172,15 +174,9 @@ impl State {
             && row.unheard().is_none()
             && visit.offers.is_empty()
             && row.caller().is_some_and(|leg| leg.is_live());
-        let spec = self.queue_spec(queue).filter(|_| seeks)?;
-        let search = match (&visit.preferred, visit.meant_until) {
-            (Some(agent), Some(_)) => Search::Agent((row.tenant.clone(), agent.clone())),
-            _ => Search::Pool(dispatch.pool_of(queue, visit.step)?),
-        };
-        Some(Seeker {
-            search,
-            claim: claim(visit, spec),
-        })
+        seeks
+            .then(|| self.seeker_for(visit, queue, dispatch))
+            .flatten()
     }
 
     /// Serves callers in the order of their turns over all these searches.

@@ -22,15 +22,14 @@ use crate::statistics::tally::Fact;
 /// Candidates an explanation begins with; it keeps those that fit.
 const CANDIDATES: usize = 32;
 
-/// A caller or callback that seeks an agent, as the explanation of the choice needs it.
-struct Wish {
-    /// The call, or the callback.
-    seeker: CallId,
-    queue: Of<QueueName>,
-    claim: Claim,
+/// A call, callback or conversation that seeks an agent, as the explanation of the choice needs it.
+pub(crate) struct Wish {
+    pub(crate) seeker: CallId,
+    pub(crate) queue: Of<QueueName>,
+    pub(crate) claim: Claim,
     /// Steps of the queue's rule passed.
-    step: usize,
-    priority: i64,
+    pub(crate) step: usize,
+    pub(crate) priority: i64,
 }
 
 impl State {
@@ -196,9 +195,20 @@ impl State {
         search: &Search,
         agents: &[AgentId],
     ) -> Option<Explanation> {
-        let spec = self.queue_spec(&wish.queue)?;
         let pool = self.dispatch.pool_of(&wish.queue, wish.step);
         let pool = pool.and_then(|pool| self.dispatch.pool(pool))?;
+        self.explain_in(pool, call, wish, search, agents)
+    }
+
+    pub(crate) fn explain_in(
+        &self,
+        pool: &Pool,
+        call: CallId,
+        wish: &Wish,
+        search: &Search,
+        agents: &[AgentId],
+    ) -> Option<Explanation> {
+        let spec = self.queue_spec(&wish.queue)?;
         let now = self.meta.now;
         let claim = &wish.claim;
         let meant = matches!(search, Search::Agent(_));

@@ -4,11 +4,11 @@
 use crate::acd::agent::AgentState;
 use crate::acd::assignment::{Claim, Turn, beginning};
 use crate::acd::callback::CallbackRow;
-use crate::acd::dispatch::Pool;
+use crate::acd::dispatch::{Dispatch, Pool, Search, Seeker};
 use crate::acd::skill::SkillRule;
 use crate::acd::waiting_line::Line;
 use crate::call::{CallRow, PassedOver, Visit};
-use crate::ids::{AgentId, CallId, QueueName};
+use crate::ids::{AgentId, CallId, InteractionId, QueueName};
 use crate::operations::event::Value;
 use crate::site::{QueueSpec, Strategy};
 use crate::state::{Deadline, Of, State};
@@ -37,6 +37,24 @@ impl State {
         self.site(&queue.0)?.queues.get(&queue.1)
     }
 
+    /// Where a queued call or conversation seeks an agent.
+    pub(crate) fn seeker_for(
+        &self,
+        visit: &Visit,
+        queue: &Of<QueueName>,
+        dispatch: &Dispatch,
+    ) -> Option<Seeker> {
+        let spec = self.queue_spec(queue)?;
+        let search = match (&visit.preferred, visit.meant_until) {
+            (Some(agent), Some(_)) => Search::Agent((queue.0.clone(), agent.clone())),
+            _ => Search::Pool(dispatch.pool_of(queue, visit.step)?),
+        };
+        Some(Seeker {
+            search,
+            claim: claim(visit, spec),
+        })
+    }
+
     pub(crate) fn visit_mut(&mut self, call: CallId) -> Option<&mut Visit> {
         self.calls.get_mut(&call)?.visit.as_mut()
     }
@@ -52,6 +70,7 @@ impl State {
             return &row.passed_over;
         }
         let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
+        let visit = visit.or_else(|| self.conversations.get(&InteractionId(seeker.0))?.visit());
         visit.map_or(&[], |visit| &visit.passed_over)
     }
 
@@ -99,6 +118,8 @@ impl State {
                 .working
                 .iter()
                 .all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
+        // A conversation does not depend on a registration that may just have expired.
+        let is_conversation = self.conversations.contains_key(&InteractionId(seeker.0));
         let turns = pool
             .ready
             .range(from.clone()..)
@@ -106,7 +127,7 @@ impl State {
         turns.map(|(_, agent)| agent).filter(move |agent| {
             missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
                 && is_skilled(agent)
-                && self.is_ready_now(&(pool.queue.0.clone(), (*agent).clone()))
+                && (is_conversation || self.is_ready_now(&(pool.queue.0.clone(), (*agent).clone())))
         })
     }
 

@@ -357,6 +357,7 @@ impl State {
         self.site_duties(before.as_deref(), &site, leaving);
         self.site_owners(before.as_deref(), &site);
         self.site_rules(before.as_deref(), &site);
+        self.site_email_index(before.as_deref(), &site);
         self.site_provisioning(&site, leaving);
         for queue in site.queues.keys() {
             let key = (tenant.clone(), Subject::Queue(queue.clone()));

@@ -313,13 +313,14 @@ impl State {
     ) -> Result<(), Refusal> {
         check_text("the note", &note, limits::NOTE_BYTES)?;
         let site = self.site(&row.tenant).cloned().ok_or(Refusal::Stale)?;
+        let client = site.client_of_queue(&row.queue);
         let is_forced = site
             .queues
             .get(&row.queue)
             .is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
         if let Some(name) = &outcome {
-            self.knows_outcome(&row.tenant, name)?;
-        } else if by_agent && is_forced && !site.workplace.outcomes.is_empty() {
+            self.knows_outcome(&row.tenant, client, name)?;
+        } else if by_agent && is_forced && site.outcomes_for(client).next().is_some() {
             return Err(Refusal::Conflict(format!(
                 "queue {} requires an outcome",
                 row.queue
@@ -330,7 +331,7 @@ impl State {
         }
         if let Some(kind) = outcome
             .as_ref()
-            .and_then(|name| site.workplace.cases.get(name))
+            .and_then(|name| site.outcome_case(client, name))
             .filter(|_| row.case.is_none())
         {
             self.open_conversation_case(rows, row, kind.clone())?;
@@ -340,12 +341,11 @@ impl State {
                 .append_message(rows, row, Sender::Automatic, Content::text(question))
                 .is_ok();
         }
-        if let Some((_, reason)) = row.closed() {
-            // The idle timeout may have been faster than the agent's wrap-up.
-            self.close_conversation(rows, row, reason, outcome);
-        } else {
-            self.close_conversation(rows, row, CloseReason::Resolved, outcome);
-        }
+        // The idle timeout may have been faster than the agent's wrap-up.
+        let reason = row
+            .closed()
+            .map_or(CloseReason::Resolved, |(_, reason)| reason);
+        self.close_conversation(rows, row, reason, outcome);
         Ok(())
     }
 

@@ -61,11 +61,7 @@ impl State {
         let needs_agent =
             matches!(new.routing, Routing::Queue | Routing::Offline) && score.is_none();
         let opens = needs_agent && (is_new || row.closed().is_some());
-        let open = self
-            .conversation_index
-            .open
-            .get(&(tenant.clone(), new.account.clone()));
-        if opens && open.is_some_and(|open| *open >= limits::OPEN_CONVERSATIONS) {
+        if opens && self.open_conversations(tenant, &new.account) >= limits::OPEN_CONVERSATIONS {
             return Err(Refusal::Conflict(format!(
                 "{} has reached the limit of {} open conversations",
                 new.account,

@@ -37,6 +37,15 @@ impl State {
         })
     }
 
+    /// The open conversations of an account.
+    pub fn open_conversations(&self, tenant: &TenantId, account: &AccountId) -> usize {
+        self.conversation_index
+            .open
+            .get(&(tenant.clone(), account.clone()))
+            .copied()
+            .unwrap_or(0)
+    }
+
     /// A queue's waiting and offered conversations of one channel.
     pub fn conversations_waiting(&self, queue: &Of<QueueName>, medium: Medium) -> usize {
         self.conversation_index

@@ -100,9 +100,9 @@ impl State {
             let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
             after = Some(key);
             let Some(row) = row else { continue };
-            let days = self
-                .site(&row.tenant)
-                .map_or(limits::RECORDS_DAYS, |site| site.records_days);
+            let days = self.site(&row.tenant).map_or(limits::RECORDS_DAYS, |site| {
+                site.records_days_of(row.client.as_ref())
+            });
             if row
                 .closed()
                 .is_some_and(|(at, _)| now.since(at) > u64::from(days) * limits::DAY_MS)

@@ -138,10 +138,10 @@ impl State {
                     .iter()
                     .map(|step| step.after_ms)
                     .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
-                // Those that have passed are applied by a review that is already scheduled.
+                // A threshold in the past counts until its review, which clears `row.due`.
                 let waits = waits
                     .map(|ms| visit.entered_at.plus(ms))
-                    .filter(|due| *due > self.meta.now || row.due == Some(*due));
+                    .filter(|due| *due > self.meta.now || row.due.is_some_and(|set| set <= *due));
                 let offers = visit.offers.iter().map(|offer| offer.until);
                 let passed = visit.passed_over.iter().filter_map(|passed| passed.until);
                 waits

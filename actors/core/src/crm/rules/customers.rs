@@ -187,6 +187,7 @@ impl State {
         for (table, key) in index_rows(tenant, &known.profile) {
             writer.delete(table, &key);
         }
+        self.index_emails(rows, tenant, Some(&known.profile), None);
         self.note_standing(rows, Some(&known), None);
         self.forget_unreached(tenant, id);
         self.event("customer.deleted", id, []);
@@ -646,6 +647,12 @@ impl State {
         }
         let key = keys::customer(tenant, &customer.profile.id);
         writer.put(Table::Customer, &key, &customer);
+        self.index_emails(
+            rows,
+            tenant,
+            known.map(|known| &known.profile),
+            Some(&customer.profile),
+        );
         self.note_standing(rows, known, Some(&customer));
         match known {
             Some(_) => Taken::Updated,

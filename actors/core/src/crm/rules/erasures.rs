@@ -58,6 +58,9 @@ fn wanted(
         let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
         return Ok(Person::of(rows, &known));
     }
+    if let Some(address) = &wish.email {
+        return Ok(Person::with_email(address));
+    }
     let number = wish.number;
     let number = number.ok_or_else(|| Refusal::Conflict("nobody is named".to_owned()))?;
     match customers_with(rows, tenant, number).first() {
@@ -93,7 +96,11 @@ impl State {
             let key = std::mem::take(&mut wish.key);
             self.writer(rows).put_bytes(Table::Secret, &secret, key);
         }
-        let person = wanted(&*rows, tenant, &wish)?;
+        let mut person = wanted(&*rows, tenant, &wish)?;
+        if self.accounts.is_empty() {
+            // Only conversations are found by e-mail address, and feature level 1 does not store any.
+            person.emails.clear();
+        }
         // The former ids go one by one while the card is erased.
         let is_one = |one: &Person| {
             let mut same = person.clone();
@@ -113,6 +120,7 @@ impl State {
             return Err(Refusal::Conflict(what));
         }
         self.batch.erases = true;
+        self.erase_open_conversations(rows, tenant, &person);
         let (id, messages) = (
             ErasureId(self.mint()),
             self.forget_in_memory(tenant, &person),
@@ -190,6 +198,7 @@ impl State {
         if is_last {
             // A call has ended since, for example.
             counts.messages += self.forget_in_memory(tenant, &person);
+            self.erase_open_conversations(rows, tenant, &person);
         }
         let (now, index) = (self.meta.now, self.meta.index);
         let Some(row) = self.erasures.get_mut(&id) else {
@@ -317,6 +326,11 @@ impl State {
             Table::Case => {
                 if let Some(case) = decode_row::<Case>(value) {
                     self.remove_case(rows, &case);
+                }
+            }
+            Table::ClosedConversation => {
+                if let Some(row) = decode_row(value) {
+                    self.delete_conversation(rows, &row);
                 }
             }
             Table::Task => {

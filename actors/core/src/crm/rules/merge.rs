@@ -105,6 +105,7 @@ impl State {
         for (table, key) in index_rows(tenant, &old.profile) {
             writer.delete(table, &key);
         }
+        self.index_emails(rows, tenant, Some(&old.profile), None);
         self.note_standing(rows, Some(old), None);
     }
 
@@ -158,6 +159,10 @@ impl State {
             .calls
             .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
         calls.for_each(|row| row.customer = Some(into.clone()));
+        let conversations = self
+            .conversations
+            .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
+        conversations.for_each(|row| row.customer = Some(into.clone()));
         let callbacks = self
             .callbacks
             .iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));

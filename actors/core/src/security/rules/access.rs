@@ -47,7 +47,7 @@ impl State {
     pub(crate) fn is_noted(&self, reply: &Reply) -> bool {
         match reply {
             Reply::More => false,
-            Reply::Done if self.batch.is_continued => false,
+            Reply::Done | Reply::Conversation(_) if self.batch.is_continued => false,
             Reply::Import(import) => import.ended_at.is_some() || import.began_at == self.meta.now,
             _ => true,
         }

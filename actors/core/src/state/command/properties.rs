@@ -37,6 +37,7 @@ impl Command {
         match self {
             Self::SiteRollback { .. }
             | Self::AgentLoan { .. }
+            | Self::Conversation { .. }
             | Self::RecordingArchived { .. }
             | Self::ArchivePurged(_)
             | Self::SecretSet { .. }
@@ -61,6 +62,10 @@ impl Command {
                     ),
                 ..
             } => 2,
+            Self::Crm {
+                change: super::CrmChange::Erase(wish),
+                ..
+            } if wish.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
             Self::Crm {
                 change:
@@ -169,6 +174,12 @@ impl Site {
             spec.pace == DiallingMode::Predictive || spec.dialer != DialerSpec::default()
         }) {
             return Some("predictive pacing, `preview_s`, `local_hours` or blending of a campaign");
+        }
+        if !self.accounts.is_empty() {
+            return Some("`[[chat]]`, `[[email]]`, `[[sms]]` or `[[connector]]`");
+        }
+        if self.agents.values().any(|agent| !agent.capacity.is_empty()) {
+            return Some("`capacity` of an agent");
         }
         if self.agents.values().any(|agent| agent.name.is_some()) {
             return Some("`name` of an agent");

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::crm::case::CaseOwner;
 use crate::ids::{
-    AgentId, CallId, CustomerId, Extension, HoursName, KindName, LegId, QueueName, TenantId,
-    TokenId,
+    AgentId, CallId, CustomerId, Extension, HoursName, InteractionId, KindName, LegId, QueueName,
+    TenantId, TokenId,
 };
 use crate::limits;
 use crate::state::State;
@@ -63,6 +63,14 @@ pub enum Deadline {
     Outage(String),
     /// An agent loan expires.
     Loans,
+    /// A conversation needs a review.
+    Conversation(InteractionId),
+    /// The routing of conversations continues.
+    ConversationRouting,
+    /// The deletion of expired conversations continues.
+    ConversationRetention,
+    /// The indexing of customers by e-mail address continues.
+    EmailIndex(TenantId),
 }
 
 impl State {
@@ -92,6 +100,10 @@ impl State {
             | Deadline::Registration(..)
             | Deadline::Events
             | Deadline::Loans
+            | Deadline::Conversation(_)
+            | Deadline::ConversationRouting
+            | Deadline::ConversationRetention
+            | Deadline::EmailIndex(_)
             | Deadline::Leftover(_)
             | Deadline::Place(..)
             | Deadline::Callback(_)

@@ -133,6 +133,7 @@ impl State {
         self.index_hours();
         self.watched = self.derived_watched();
         self.dispatch = self.derived_dispatch();
+        self.conversation_index = self.derived_conversation_index();
     }
 
     /// Says which indexes of calls and agents a restart would change. A node that has restarted would then decide

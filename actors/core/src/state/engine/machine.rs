@@ -7,6 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use serde::Serialize;
 
 use crate::cluster::rules::nodes::RemovalMode;
+use crate::conversation::Topic;
 use crate::crm::Person;
 use crate::encoding::encode_in_order;
 use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, TenantId, TrunkName};
@@ -53,6 +54,8 @@ pub enum Wake {
     Recording(RecordingId),
     /// A company's own system is to be asked which customer this call is with.
     Card(CallId),
+    /// A conversation, inbox or outbox changed.
+    Conversation(Topic),
     /// The row of this agent changed, or the registration of the agent's station.
     Agent(Of<AgentId>),
     /// The statistics of this queue changed.
@@ -355,8 +358,16 @@ impl State {
         self.match_callees(rows);
         self.identify_customers(rows);
         self.ask_cards(rows);
+        self.review_conversations(rows);
         self.assign();
         if self.serve_silent() {
+            self.assign();
+        }
+        // Calls are assigned first. A chat takes its agent out of their pools.
+        for _ in 0..limits::CONVERSATION_ROUNDS {
+            if !self.route_conversations(rows) {
+                break;
+            }
             self.assign();
         }
         self.meet_called_back(rows);
@@ -370,6 +381,7 @@ impl State {
         self.follow_tasks(rows);
         self.look_at_cases(rows);
         self.merge_on(rows);
+        self.finish_conversations(rows);
         // After everything by which customers are sorted.
         self.sort_touched(rows);
         self.note_agents();
@@ -430,6 +442,9 @@ impl State {
             } => self.call_observed(call, epoch, observations),
             Command::Act { id, tenant, action } => self.act(rows, id, &tenant, action),
             Command::Crm { id, tenant, change } => self.crm(rows, id, &tenant, change),
+            Command::Conversation { tenant, change } => self
+                .change_conversation(rows, tenant, *change)
+                .map_or_else(Reply::Refused, Reply::Conversation),
             Command::Released { legs } => self.released(&legs),
             Command::Compare => self.compare(),
             Command::HashTold {
@@ -558,11 +573,16 @@ impl State {
                     self.registration_due(&(tenant, extension));
                 }
                 Deadline::Loans => self.expire_loans(),
+                Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
+                Deadline::ConversationRouting => self.stir_lanes(),
+                Deadline::ConversationRetention => self.batch.conversations.prune = true,
+                Deadline::EmailIndex(tenant) => self.batch.conversations.backfill.extend([tenant]),
                 Deadline::Wait(call) => self.wait_due(call),
                 Deadline::Clearing(call) => self.clearing_due(call),
                 // The flush that removes them knows when to look again.
                 Deadline::Events => {
                     self.batch.prune = true;
+                    self.batch.conversations.prune = true;
                     self.drop_old_messages();
                     self.drop_old_unreached();
                     self.expire_removed();
@@ -735,6 +755,7 @@ pub(crate) fn made(reply: &Reply) -> String {
         Reply::Case { id, .. } => id.to_string(),
         Reply::Import(import) => import.id.clone(),
         Reply::Token { token, .. } => token.to_string(),
+        Reply::Conversation(reply) => reply.message.conversation.to_string(),
         Reply::Erasure { id } => id.to_string(),
         Reply::Phones { added, changed } => format!("{added} added, {changed} changed"),
         Reply::Task(TaskReply::Made { task, .. } | TaskReply::Begun { task, .. }) => {

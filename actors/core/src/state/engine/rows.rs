@@ -11,11 +11,12 @@ use crate::acd::saved_position::{PlaceKey, PlaceRow};
 use crate::call::CallRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
 use crate::ids::{
-    AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, KindName, LegId, Mac, NodeId,
-    TenantId, TokenId, TrunkName,
+    AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId,
+    KindName, LegId, Mac, NodeId, TenantId, TokenId, TrunkName,
 };
 use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
@@ -64,6 +65,8 @@ rows! {
     RegistrationRow: Registration, Of<Extension>, |row| (row.tenant.clone(), row.extension.clone());
     AgentRow: Agent, Of<AgentId>, |row| (row.tenant.clone(), row.id.clone());
     CallRow: Call, CallId, |row| row.id;
+    ConversationRow: Conversation, InteractionId, |row| row.id;
+    AccountRow: Account, Of<AccountId>, |row| (row.tenant.clone(), row.id.clone());
     FigureRow: Figure, Of<Subject>, |row| (row.tenant.clone(), row.subject.clone());
     TrunkRow: Trunk, Of<TrunkName>, |row| (row.tenant.clone(), row.name.clone());
     UsageRow: Usage, Of<Extension>, |row| (row.tenant.clone(), row.extension.clone());
@@ -126,6 +129,8 @@ keys! {
     u64: |id| id.to_be_bytes().to_vec();
     NodeId: |id| id.0.to_be_bytes().to_vec();
     CallId: |id| id.0.to_be_bytes().to_vec();
+    InteractionId: |id| id.0.to_be_bytes().to_vec();
+    Of<AccountId>: |key| of_tenant(&key.0, key.1.as_str());
     LegId: |id| id.0.to_be_bytes().to_vec();
     TokenId: |id| id.0.to_be_bytes().to_vec();
     ErasureId: |id| id.0.to_be_bytes().to_vec();

@@ -22,6 +22,7 @@ use crate::clients::storage::{ClientStorageRow, storage_key};
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::conversation::{self, AccountRow, AttachmentRow, ConversationRow};
 use crate::crm::case_sum::CaseSumRow;
 use crate::crm::rules::case_dates::CasesNoted;
 use crate::crm::rules::connector::Noted;
@@ -89,6 +90,7 @@ pub(crate) struct Batch {
     /// Everything written so far by commands that write rows at once.
     pub(crate) written: blake3::Hasher,
     pub(crate) explanations: Vec<Explanation>,
+    pub(crate) conversations: conversation::index::Pending,
     pub(crate) events: Vec<EventRow>,
     /// The call that was last sent to a menu or flow, and how often in a row.
     pub(crate) guided: (CallId, u32),
@@ -148,6 +150,12 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Site => reads::<SiteRow>(value),
         Table::Registration => reads::<RegistrationRow>(value),
         Table::Call => reads::<CallRow>(value),
+        Table::Conversation | Table::ClosedConversation => reads::<ConversationRow>(value),
+        Table::Account => reads::<AccountRow>(value),
+        Table::ConversationMessage => reads::<conversation::Message>(value),
+        Table::ConversationDraft => reads::<conversation::Content>(value),
+        Table::Attachment => reads::<AttachmentRow>(value),
+        Table::ConversationIndex | Table::AttachmentChunk => true,
         Table::Agent => reads::<AgentRow>(value),
         Table::Timer => value.is_empty() && timer_of(key).is_some(),
         Table::Event => reads::<EventRow>(value) && event_position(key).is_some(),

@@ -67,6 +67,27 @@ impl State {
         quarter.or_default().note(fact);
     }
 
+    /// Applies a change to the live tally and to that of the current quarter.
+    pub(crate) fn count_with(&mut self, subject: Of<Subject>, change: impl Fn(&mut Tally)) {
+        change(&mut self.figure_row(&subject).tally);
+        change(
+            self.intervals
+                .tallies
+                .entry((subject, quarter_of(self.meta.now)))
+                .or_default(),
+        );
+    }
+
+    /// Counts an outcome in the current quarter.
+    pub(crate) fn count_outcome_now(&mut self, subject: Of<Subject>, name: &str) {
+        let changes = self
+            .intervals
+            .outcomes
+            .entry((subject, quarter_of(self.meta.now)))
+            .or_default();
+        *changes.entry(name.to_owned()).or_default() += 1;
+    }
+
     /// The live figures of a subject, to be changed.
     fn figure_row(&mut self, subject: &Of<Subject>) -> &mut FigureRow {
         let new = || FigureRow::new(subject.0.clone(), subject.1.clone());

@@ -1,0 +1,78 @@
+//! A person's conversations, for the data export.
+
+use serde_json::{Value, json};
+use strowger_core::conversation::{Attachment, ConversationRow, Message, MessageId, read};
+use strowger_core::ids::InteractionId;
+use strowger_core::ports::RowsRead;
+use strowger_service::{NodeContext, view};
+
+use crate::export::Subject;
+use crate::limits;
+
+/// The person's open and closed conversations, oldest first.
+pub(crate) fn find(
+    context: &NodeContext,
+    rows: &dyn RowsRead,
+    subject: &Subject,
+) -> Vec<ConversationRow> {
+    let open: Vec<ConversationRow> = context
+        .state
+        .read()
+        .conversations
+        .values()
+        .cloned()
+        .collect();
+    let page = |before| read::closed_before(rows, before, limits::ERASURE_PAGE);
+    let closed = std::iter::successors(Some(page(InteractionId(u64::MAX))), |last| {
+        Some(page(last.last()?.id))
+    });
+    let all = open.into_iter().chain(closed.flatten());
+    let mut found: Vec<_> = all
+        .filter(|row| row.tenant == subject.tenant && read::is_with(rows, row, &subject.person))
+        .collect();
+    found.sort_by_key(|row| row.id);
+    found.dedup_by_key(|row| row.id);
+    found
+}
+
+pub(crate) fn messages<'r>(
+    rows: &'r dyn RowsRead,
+    row: &'r ConversationRow,
+) -> impl Iterator<Item = Message> + 'r {
+    (1..=row.messages).filter_map(move |seq| {
+        read::message(
+            rows,
+            MessageId {
+                conversation: row.id,
+                seq,
+            },
+        )
+    })
+}
+
+/// The path of an attachment in the archive. Its name is the sender's, so it cannot be trusted.
+pub(crate) fn path(file: &Attachment) -> String {
+    let name = file.name.replace(
+        |letter: char| !letter.is_alphanumeric() && letter != '.',
+        "_",
+    );
+    format!(
+        "attachments/{}-{}",
+        file.id,
+        &name[name.floor_char_boundary(name.len().saturating_sub(100))..]
+    )
+}
+
+/// A conversation with its transcript.
+pub(crate) fn describe(context: &NodeContext, rows: &dyn RowsRead, row: &ConversationRow) -> Value {
+    let now = context.now();
+    let mut value = json!(view::conversations::conversation(
+        &context.state.read(),
+        row,
+        now
+    ));
+    value["messages"] = messages(rows, row)
+        .map(|message| json!(view::conversations::message(&message)))
+        .collect();
+    value
+}

@@ -1,0 +1,61 @@
+//! Which conversations a token sees.
+
+use strowger_core::conversation::ConversationRow;
+use strowger_core::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
+use strowger_core::state::State;
+
+use super::AccessScope;
+
+impl AccessScope {
+    /// True if a conversation is not hidden. An agent sees those they are offered or have handled.
+    pub fn sees_conversation(&self, row: &ConversationRow) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Queues(queues) => !queues.is_disjoint(&row.queues),
+            Self::Client(part) => part.has(
+                row.client.as_ref(),
+                row.queues.iter().filter(|queue| !queue.as_str().is_empty()),
+            ),
+            Self::Agent(own) => row.holder() == Some(own) || row.agents.contains(own),
+        }
+    }
+
+    pub(super) fn sees_conversation_event<'t>(
+        &self,
+        state: &State,
+        entity: &str,
+        field: impl Fn(&str) -> Option<&'t str>,
+    ) -> bool {
+        let has_queue = |name: &str| self.has_queue(&QueueName::from(name));
+        match self {
+            Self::Agent(own) => field("agent") == Some(own.as_str()),
+            Self::Everything | Self::Queues(_) => field("queue").is_some_and(has_queue),
+            Self::Client(part) => {
+                let open = entity
+                    .parse()
+                    .ok()
+                    .and_then(|id: InteractionId| state.conversations.get(&id));
+                field("client") == Some(part.name.as_str())
+                    && field("queue").is_some_and(has_queue)
+                    && field("to")
+                        .and_then(|to| to.strip_prefix("queue:"))
+                        .is_none_or(has_queue)
+                    && open.is_none_or(|row| self.sees_conversation(row))
+            }
+        }
+    }
+}
+
+/// The customers of an agent's active conversations, each with the client they wrote to.
+pub fn customers_in_inbox(state: &State, agent: &AgentId) -> Vec<(CustomerId, Option<ClientName>)> {
+    let agents = state
+        .sites
+        .keys()
+        .filter_map(|tenant| state.agents.get(&(tenant.clone(), agent.clone())));
+    let rows = agents
+        .flat_map(|agent| agent.inbox.slots.keys())
+        .filter_map(|id| state.conversations.get(id));
+    rows.filter(|row| row.is_active())
+        .filter_map(|row| Some((row.customer.clone()?, row.client.clone())))
+        .collect()
+}

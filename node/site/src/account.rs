@@ -1,0 +1,160 @@
+//! The keys that all channel accounts share, and the capacity of agents.
+
+use strowger_core::conversation::Medium;
+use strowger_core::ids::AccountId;
+use strowger_core::limits::{CAPACITY_MAX, LABEL_BYTES};
+use strowger_core::site::AccountSpec;
+use strowger_platform::fault::{Fault, code};
+
+use super::keys::{AgentKey, SiteKey, fill};
+use super::read::{Part, Reading, duplicate, named, wrong};
+use super::words;
+
+pub(super) type AccountKey = SiteKey<AccountSpec>;
+
+/// Each account may hold a connection, and has an actor.
+const ACCOUNTS_MAX: usize = 256;
+const YEAR_S: u64 = 31_536_000;
+
+pub(super) const ACCOUNT: &[AccountKey] = &[
+    AccountKey::apart("name", "\"support\"", "account name").needed(),
+    AccountKey::text(
+        "queue",
+        "\"main\"",
+        "queue that its conversations enter",
+        |reading, account, text| {
+            account.queue = reading.queue_named(&text.value, &text.place)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|account| account.queue.to_string()),
+    AccountKey::text(
+        "hours",
+        "\"office\"",
+        "business hours; conversations are deferred until they begin",
+        |reading, account, text| {
+            account.hours = Some(reading.hours_named(&text)?);
+            Ok(())
+        },
+    )
+    .shown(|account| words::optional(account.hours.as_ref())),
+    AccountKey::flag(
+        "interruptible",
+        "true",
+        "whether an agent with such a conversation is still offered calls",
+        |account| &mut account.interruptible,
+    ),
+    AccountKey::flag(
+        "auto_accept",
+        "false",
+        "whether conversations are assigned without an offer",
+        |account| &mut account.auto_accept,
+    ),
+    AccountKey::seconds("accept_s", "30", 1..=86_400, "offer timeout", |account| {
+        &mut account.accept_ms
+    }),
+    AccountKey::seconds(
+        "sl_s",
+        "60",
+        1..=YEAR_S,
+        "service-level target, until an agent accepts",
+        |account| &mut account.sl_ms,
+    ),
+    AccountKey::seconds(
+        "reply_s",
+        "600",
+        0..=YEAR_S,
+        "time without the agent's reply before the conversation is requeued; 0 = never",
+        |account| &mut account.reply_ms,
+    ),
+    AccountKey::seconds(
+        "idle_s",
+        "900",
+        0..=YEAR_S,
+        "idle time before an answered conversation is closed; 0 = never",
+        |account| &mut account.idle_ms,
+    ),
+    AccountKey::seconds(
+        "reopen_s",
+        "86400",
+        0..=YEAR_S,
+        "time in which a reply reopens a closed conversation",
+        |account| &mut account.reopen_ms,
+    ),
+    AccountKey::text(
+        "survey",
+        "\"How did we do, from 1 to 5?\"",
+        "survey question, sent when an answered conversation is closed",
+        |_, account, text| {
+            if text.value.trim().is_empty() || text.value.len() > LABEL_BYTES {
+                let next = format!("use 1 to {LABEL_BYTES} bytes");
+                return Err(
+                    Fault::new(code::SITE_VALUE, "`survey` is empty or too long", next)
+                        .at(text.place),
+                );
+            }
+            account.survey = Some(text.value);
+            Ok(())
+        },
+    )
+    .shown(|account| words::optional(account.survey.as_ref())),
+];
+
+pub(super) const CAPACITY: AgentKey = AgentKey::own(
+    "capacity",
+    "{chat = 2, email = 0}",
+    "concurrent conversations by channel; by default 3 for `chat`, `sms` and `connector`, 1 for `email` and `fax`",
+    |_, agent, part| {
+        for (name, count) in part.levels("capacity", 0..=u64::from(CAPACITY_MAX))? {
+            let medium = Medium::named(&name.value).ok_or_else(|| wrong(&name, "a channel", "use chat, email, sms, connector or fax"))?;
+            agent.capacity.insert(medium, u16::try_from(count).unwrap_or(CAPACITY_MAX));
+        }
+        Ok(())
+    },
+)
+.shown(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
+
+/// The channel-specific keys of a section.
+pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
+    match medium {
+        Medium::Chat => &[],
+
+        Medium::Sms => &[],
+
+        Medium::Connector => &[],
+        Medium::Email => &[],
+
+        Medium::Fax => &[],
+    }
+}
+
+impl Reading<'_> {
+    /// Reads the common and the channel-specific keys of an account. The caller checks it further, and adds it.
+    pub(super) fn account(
+        &mut self,
+        medium: Medium,
+        own: &[AccountKey],
+        part: &mut Part<'_, '_>,
+    ) -> Result<(AccountId, AccountSpec), Fault> {
+        let mut spec = AccountSpec::new(medium);
+        fill(&[ACCOUNT, own], self, part, &mut spec)?;
+        let name = named(part, "name")?;
+        let (id, accounts) = (
+            AccountId::new(medium, &name.value),
+            &self.read.site.accounts,
+        );
+        if accounts.contains_key(&id) {
+            return Err(duplicate(medium.as_str(), &name));
+        }
+        if accounts.len() >= ACCOUNTS_MAX {
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                "too many channel accounts",
+                format!("use at most {ACCOUNTS_MAX}"),
+            )
+            .at(name.place));
+        }
+        Ok((id, spec))
+    }
+}
