@@ -8,6 +8,7 @@ mod compare;
 mod gap;
 mod idle;
 mod import;
+mod pacing;
 mod queue;
 mod takeover;
 
@@ -27,13 +28,14 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 9] = [
+const PARTS: [Part; 10] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),
     ("clients", clients::measure),
+    ("pacing", pacing::measure),
     ("media", media),
     ("idle", idle::measure),
     ("import", import::measure),

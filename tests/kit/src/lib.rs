@@ -2,6 +2,7 @@
 //!
 //! | module | what it does |
 //! |---|---|
+//! | [`dialer`] | a predictive campaign on virtual time |
 //! | [`rows`] | one node's copy of the state machine, over rows in memory |
 //! | [`site`] | a small site |
 //! | [`world`] | the state machine with phones and a clock that a test moves; it checks every entry |
@@ -15,6 +16,7 @@
 
 #[cfg(feature = "cluster")]
 pub mod cluster;
+pub mod dialer;
 pub mod rows;
 pub mod site;
 #[cfg(feature = "sound")]

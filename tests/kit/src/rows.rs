@@ -19,6 +19,11 @@ impl MemRows {
         self.0.insert((table, key.to_vec()), value);
     }
 
+    /// Empties tables without the machine knowing.
+    pub fn truncate(&mut self, tables: &[Table]) {
+        self.0.retain(|(table, _), _| !tables.contains(table));
+    }
+
     /// Takes a row away without the machine knowing.
     pub fn lose(&mut self, table: Table, key: &[u8]) {
         self.0.remove(&(table, key.to_vec()));

@@ -33,6 +33,7 @@ mod damage;
 mod databases;
 mod day_two;
 mod dead_phones;
+mod dialer;
 mod disks;
 mod display;
 mod divergence;

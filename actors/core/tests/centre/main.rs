@@ -27,6 +27,7 @@ mod days;
 mod destination;
 mod devices;
 mod dial;
+mod dialer;
 mod dispatch;
 mod display;
 mod drafts;

@@ -83,7 +83,7 @@ fn world() -> World {
     world_with(|_, _| {})
 }
 
-fn change(world: &mut World, change: TaskChange) -> Reply {
+pub fn change(world: &mut World, change: TaskChange) -> Reply {
     let reply = world.propose(Command::Crm {
         id: String::new(),
         tenant: tenant(),
