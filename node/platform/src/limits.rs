@@ -206,6 +206,9 @@ pub const HTTP_READ: Duration = Duration::from_secs(300);
 /// Timeout of an OAuth token request. It outlasts a lookup, since aborting could lose a rotated refresh token.
 pub const TOKEN_REQUEST: Duration = Duration::from_secs(10);
 
+/// How long a request waits for a rotated refresh token to be committed. It covers a leader election.
+pub const TOKEN_COMMIT: Duration = Duration::from_secs(3);
+
 /// Size of an OAuth token response; larger ones are an error.
 pub const TOKEN_RESPONSE_BYTES: u64 = 64 * 1_024;
 

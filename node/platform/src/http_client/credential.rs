@@ -1,6 +1,6 @@
 //! Applies the site's `[[credential]]` to an integration's requests, and replicates rotated refresh tokens.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
@@ -97,9 +97,27 @@ impl Credential {
         let row = Extension::from(format!("oauth {name}"));
         oauth.access_token(rejected, self.replicated(&row), |tokens| {
             if oauth.refresh_token.is_some() {
-                tokio::spawn(self.clone().replicate(row.clone(), tokens.clone()));
+                self.commit(&row, tokens);
             }
         })
+    }
+
+    /// Blocks until new tokens are committed. It runs under the grant's lock, so concurrent callers wait too.
+    /// After the timeout they proceed: failing the request would not restore the previous refresh token.
+    fn commit(&self, row: &Extension, tokens: &Tokens) {
+        let (done, committed) = mpsc::channel();
+        let replication = self.clone().replicate(row.clone(), tokens.clone());
+        tokio::spawn(async move {
+            replication.await;
+            let _ = done.send(());
+        });
+        if committed.recv_timeout(limits::TOKEN_COMMIT).is_err() {
+            let integration = &self.integration;
+            tracing::warn!(
+                integration,
+                "OAuth refresh token not replicated yet; retrying"
+            );
+        }
     }
 
     fn replicated(&self, row: &Extension) -> Option<Tokens> {
