@@ -50,7 +50,7 @@ packaging/manual.sh "$tree/usr/bin/strowger" 1 | gzip -9n >"$tree/usr/share/man/
 packaging/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man/man8/strowgerd.8.gz"
 
 put 644 usr/share/doc/strowger packaging/deb/copyright docs/*.md docs/*.toml packaging/monitoring/* \
-    packaging/sql/old-host.py
+    packaging/sql/old-host.py packaging/irc-bridge.py
 for folder in docs/*/; do
     put 644 "usr/share/doc/strowger/$(basename "$folder")" "$folder"*
 done

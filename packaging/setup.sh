@@ -14,6 +14,8 @@
 #   packaging/setup.sh oidc          npm's oidc-provider; prints the path of its module
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh turn          coturn, a TURN server
+#   packaging/setup.sh imap          Dovecot, an IMAP server
+#   packaging/setup.sh irc           ngIRCd, an IRC server
 #   packaging/setup.sh databases     PostgreSQL and MariaDB; prints the folder of PostgreSQL's programs
 #   packaging/setup.sh licenses      cargo-deny
 #   packaging/setup.sh apt PKG ...   the Debian packages that are missing of these
@@ -490,6 +492,12 @@ axe)
     ;;
 turn)
     command -v turnserver >/dev/null || need_idle "TURN" coturn coturn
+    ;;
+imap)
+    [ -x /usr/lib/dovecot/imap ] || need_idle "IMAP" dovecot dovecot-imapd
+    ;;
+irc)
+    [ -x /usr/sbin/ngircd ] || need_idle "IRC" ngircd ngircd
     ;;
 databases)
     prepare_databases

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 pub use tokio_util::sync::CancellationToken;
 
 use crate::command_client::CommandClient;
+use crate::connector::Driver;
 use crate::hint::{Envelope, Update};
 use crate::limits;
 use crate::placement::ActorId;
@@ -97,6 +98,8 @@ pub struct ActorContext {
     pub(crate) idle_dialers: Semaphore,
     /// False while a starting node checks the DNC list for malformed entries. Dialers wait meanwhile.
     pub dnc_checked: watch::Sender<bool>,
+    /// Set once the service layer is up. Connector actors wait meanwhile.
+    pub connector_driver: watch::Sender<Option<Driver>>,
     /// The rolling statistics of all queues.
     pub windows: Windows,
     /// Notified when a caller's wait exceeds its target in any queue.
@@ -126,6 +129,7 @@ impl ActorContext {
             dials: Semaphore::new(limits::DIALS_MAX),
             idle_dialers: Semaphore::new(1),
             dnc_checked: watch::Sender::new(true),
+            connector_driver: watch::Sender::new(None),
             windows: Windows::default(),
             threshold_exceeded: Notify::new(),
             without_desktop: Mutex::default(),

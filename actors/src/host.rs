@@ -1,5 +1,5 @@
-//! The actor host of a node: it starts the agent, queue and trunk actors placed here, restarts them with backoff,
-//! and routes wake-ups and hints. An actor that is placed elsewhere stops by itself.
+//! The actor host of a node: it starts the agent, queue, trunk and connector actors placed here, restarts them with
+//! backoff, and routes wake-ups and hints. An actor that is placed elsewhere stops by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::agent::{Agent, AgentActor};
 use crate::call_registry::CallRegistry;
+use crate::connector::{Connector, ConnectorActor};
 use crate::context::ActorContext;
 use crate::entity::Message;
 use crate::hint::{Envelope, Hint, Update};
@@ -152,6 +153,15 @@ impl ActorHost {
                     .spawn(id.clone(), TrunkActor::new(&id, context), Trunk::new(key))
                     .await
             }
+            ActorId::Connector(key) => {
+                entities
+                    .spawn(
+                        id.clone(),
+                        ConnectorActor::new(&id, context),
+                        Connector::new(key),
+                    )
+                    .await
+            }
             ActorId::Call(_) => return,
         };
         entities.cast(&id, Message::Wake);
@@ -205,7 +215,7 @@ impl ActorHost {
     pub fn crash(&self, id: &ActorId) -> bool {
         match id {
             ActorId::Call(call) => self.calls.crash(*call),
-            ActorId::Agent(_) | ActorId::Queue(_) | ActorId::Trunk(_) => {
+            ActorId::Agent(_) | ActorId::Queue(_) | ActorId::Trunk(_) | ActorId::Connector(_) => {
                 self.entities.cast(id, Message::Crash)
             }
         }

@@ -1,4 +1,4 @@
-//! Supervised actors for calls, agents, queues and trunks.
+//! Supervised actors for calls, agents, queues, trunks and connectors.
 //!
 //! An actor reads committed rows, computes a pure plan, performs its effects through a port, and proposes
 //! what it observes. It makes no routing decision and holds nothing that must survive it.
@@ -12,6 +12,7 @@ pub mod call;
 pub mod call_limiter;
 pub mod call_registry;
 pub mod command_client;
+pub mod connector;
 pub mod context;
 pub mod entity;
 pub mod hint;

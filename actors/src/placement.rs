@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::{AgentId, CallId, Extension, NodeId, QueueName, TrunkName};
+use strowger_core::ids::{AccountId, AgentId, CallId, Extension, NodeId, QueueName, TrunkName};
 use strowger_core::state::{Of, State, Wake};
 
 /// The identity of an actor in the cluster.
@@ -13,6 +13,8 @@ pub enum ActorId {
     Trunk(Of<TrunkName>),
     /// A configured queue.
     Queue(Of<QueueName>),
+    /// An e-mail, SMS or messenger account.
+    Connector(Of<AccountId>),
     /// A signed-in agent.
     Agent(Of<AgentId>),
     /// A live call.
@@ -20,7 +22,7 @@ pub enum ActorId {
 }
 
 impl ActorId {
-    /// All trunk, queue and agent actors that should exist.
+    /// All trunk, queue, connector and agent actors that should exist.
     pub fn entities(state: &State) -> Vec<Self> {
         let mut all = Vec::new();
         for (tenant, row) in &state.sites {
@@ -36,17 +38,24 @@ impl ActorId {
                     .keys()
                     .map(|name| Self::Queue((tenant.clone(), name.clone()))),
             );
+            let accounts = row
+                .site
+                .accounts
+                .keys()
+                .filter(|id| id.medium().has_outbox());
+            all.extend(accounts.map(|id| Self::Connector((tenant.clone(), id.clone()))));
         }
         let agents = state.agents.iter().filter(|(_, row)| row.signed_in);
         all.extend(agents.map(|(key, _)| Self::Agent(key.clone())));
         all
     }
 
-    /// `trunk`, `queue`, `agent` or `call`.
+    /// `trunk`, `queue`, `connector`, `agent` or `call`.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Trunk(_) => "trunk",
             Self::Queue(_) => "queue",
+            Self::Connector(_) => "connector",
             Self::Agent(_) => "agent",
             Self::Call(_) => "call",
         }
@@ -57,6 +66,7 @@ impl ActorId {
         match self {
             Self::Trunk((_, name)) => name.to_string(),
             Self::Queue((_, name)) => name.to_string(),
+            Self::Connector((_, id)) => id.to_string(),
             Self::Agent((_, id)) => id.to_string(),
             Self::Call(id) => id.to_string(),
         }
@@ -74,6 +84,10 @@ impl ActorId {
             Self::Queue((tenant, name)) => {
                 state.site(tenant)?.queues.get(name)?;
                 (None, name.as_str())
+            }
+            Self::Connector((tenant, id)) => {
+                state.site(tenant)?.accounts.get(id)?;
+                (None, id.as_str())
             }
             Self::Agent(key) => {
                 let row = state.agents.get(key).filter(|row| row.signed_in)?;
@@ -96,6 +110,7 @@ impl ActorId {
         match self {
             Self::Trunk(key) => Wake::Trunk(key),
             Self::Queue(key) => Wake::Queue(key),
+            Self::Connector((tenant, _)) => Wake::Site(tenant),
             Self::Agent(key) => Wake::Agent(key),
             Self::Call(call) => Wake::Call(call),
         }

@@ -630,6 +630,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn("reports", move |context| {
         reports::run(context, smtp.clone())
     });
+    strowger_channels::install(context);
     context.spawn("crm-sync", sync::run);
     context.spawn("segmentation", segmentation::run);
     context.spawn("campaigns", strowger_outbound::run);

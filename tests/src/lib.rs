@@ -15,6 +15,7 @@ pub mod behind;
 pub mod browser;
 pub mod capture;
 pub mod carrier;
+pub mod channel_failover;
 pub mod clock;
 pub mod cluster;
 pub mod commands;

@@ -8,6 +8,7 @@ mod campaign;
 mod cases;
 mod client;
 mod conference;
+mod connectors;
 mod crm_connector;
 mod crm_sync;
 mod desktop;
@@ -44,6 +45,7 @@ pub use self::callback::{Callback, RungFirst};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit, Quotas};
 pub use self::conference::{RoomSpec, own_room};
+pub use self::connectors::{ConnectorSpec, EmailSpec};
 pub use self::crm_connector::{CallsTo, CrmSpec};
 pub use self::crm_sync::{CopyFrom, CopySpec};
 pub use self::desktop::{

@@ -1,5 +1,6 @@
 //! `strowger doctor`: checks a running cluster through its API, without changing it.
 
+mod connectors;
 mod reach;
 mod sounds;
 
@@ -104,6 +105,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     if let Some(extensions) = visible::<ExtensionInfo>(session, "/v1/extensions")? {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
+    checks.extend(connectors::run(session, &overview.alarms)?);
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
             std::thread::sleep(limits::HASH_PAUSE);

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 /// An actor, as its node reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Actor {
-    /// `trunk`, `queue`, `agent` or `call`.
+    /// `trunk`, `queue`, `connector`, `agent` or `call`.
     pub kind: String,
     /// The name or id within its kind.
     pub id: String,

@@ -247,6 +247,8 @@ pub mod code {
     pub const CALLS_UNWRITTEN: &str = "SW0665";
     /// Another program does not take the events that are sent to it.
     pub const WEBHOOK_DOWN: &str = "SW0672";
+    /// The connector of a channel account is failing.
+    pub const CONNECTOR_DOWN: &str = "SW0810";
     /// The archive of recordings is failing.
     pub const ARCHIVE: &str = "SW0648";
     /// A webhook or CRM has rejected messages.

@@ -212,6 +212,25 @@ pub(crate) fn roots<'a>(authorities: &'a [CertificateDer<'a>]) -> &'a [Certifica
     }
 }
 
+/// TLS settings with the same trust store, for protocols other than HTTP.
+///
+/// # Errors
+/// When the crypto provider supports no TLS version.
+pub fn tls_config(authorities: &[CertificateDer<'_>]) -> Result<rustls::ClientConfig, String> {
+    let mut store = rustls::RootCertStore::empty();
+    match roots(authorities) {
+        [] => store.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
+        roots => {
+            store.add_parsable_certificates(roots.iter().cloned());
+        }
+    }
+    let provider = rustls::crypto::ring::default_provider();
+    let builder = rustls::ClientConfig::builder_with_provider(provider.into())
+        .with_safe_default_protocol_versions()
+        .map_err(|why| why.to_string())?;
+    Ok(builder.with_root_certificates(store).with_no_client_auth())
+}
+
 fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
     let roots = roots(authorities).iter();
     let roots: Vec<_> = roots

@@ -22,16 +22,12 @@ pub fn is_server(url: &str) -> bool {
 }
 
 pub(crate) fn uses_tls(url: &str) -> bool {
-    Server::parse(url).is_some_and(|server| server.encryption != Encryption::None)
+    Server::parse(url).is_some_and(|server| server.endpoint.encryption != Encryption::None)
 }
 
 /// True if a password can be sent to this mail server: the way there is encrypted, or stays on this machine.
 pub fn may_have_password(url: &str) -> bool {
-    Server::parse(url).is_some_and(|server| {
-        let address = server.host.parse::<IpAddr>();
-        let is_near = address.is_ok_and(|ip| ip.is_loopback()) || server.host == "localhost";
-        is_near || server.encryption != Encryption::None
-    })
+    Server::parse(url).is_some_and(|server| server.endpoint.is_confidential())
 }
 
 /// True for an address such as `anna@example.com`.
@@ -39,22 +35,62 @@ pub fn is_address(text: &str) -> bool {
     text.parse::<Address>().is_ok()
 }
 
-/// How the way to a mail server is encrypted.
+/// The encryption of a connection to a mail server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Encryption {
-    /// From its beginning (RFC 8314).
-    Whole,
-    /// Once the server has agreed. Before that nothing is sent (STARTTLS, RFC 3207).
-    Agreed,
-    /// Not at all.
+pub enum Encryption {
+    /// Implicit TLS (RFC 8314).
+    Implicit,
+    /// Mandatory STARTTLS (RFC 3207, RFC 2595).
+    StartTls,
+    /// Plaintext.
     None,
 }
 
-/// A mail server.
+/// The location of an SMTP or IMAP server.
+pub struct Endpoint {
+    /// A host name or IP address.
+    pub host: String,
+    /// The TCP port.
+    pub port: u16,
+    /// The encryption.
+    pub encryption: Encryption,
+}
+
+impl Endpoint {
+    /// Parses a URL such as `imaps://mail.example`.
+    pub fn imap(url: &str) -> Option<Self> {
+        Self::parse(url, "imap", [993, 143, 143])
+    }
+
+    /// True if the connection is encrypted or stays on this machine.
+    pub fn is_confidential(&self) -> bool {
+        let is_loopback = self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        is_loopback || self.host == "localhost" || self.encryption != Encryption::None
+    }
+
+    fn parse(url: &str, protocol: &str, [implicit, starttls, plain]: [u16; 3]) -> Option<Self> {
+        let url: Uri = url.parse().ok()?;
+        let (encryption, default_port) =
+            match (url.scheme_str()?.strip_prefix(protocol)?, url.query()) {
+                ("s", None) => (Encryption::Implicit, implicit),
+                ("", Some("tls=required")) => (Encryption::StartTls, starttls),
+                ("", None) => (Encryption::None, plain),
+                _ => return None,
+            };
+        let (host, port) = (url.host()?, url.port_u16());
+        let place = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+        let is_plain = url.authority()?.as_str() == place && url.path() == "/";
+        is_plain.then(|| Self {
+            host: host.trim_matches(['[', ']']).to_owned(),
+            port: port.unwrap_or(default_port),
+            encryption,
+        })
+    }
+}
+
+/// An SMTP server.
 pub struct Server {
-    host: String,
-    port: u16,
-    encryption: Encryption,
+    endpoint: Endpoint,
     settings: Mail,
 }
 
@@ -69,20 +105,8 @@ impl Server {
 
     /// Reads a URL. A login within it is refused: the node file may be read by others.
     pub fn parse(url: &str) -> Option<Self> {
-        let url: Uri = url.parse().ok()?;
-        let (encryption, usual) = match (url.scheme_str()?, url.query()) {
-            ("smtps", None) => (Encryption::Whole, SUBMISSIONS_PORT),
-            ("smtp", Some("tls=required")) => (Encryption::Agreed, SUBMISSION_PORT),
-            ("smtp", None) => (Encryption::None, SMTP_PORT),
-            _ => return None,
-        };
-        let (host, port) = (url.host()?, url.port_u16());
-        let place = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
-        let is_plain = url.authority()?.as_str() == place && url.path() == "/";
-        is_plain.then(|| Self {
-            host: host.trim_matches(['[', ']']).to_owned(),
-            port: port.unwrap_or(usual),
-            encryption,
+        Some(Self {
+            endpoint: Endpoint::parse(url, "smtp", [SUBMISSIONS_PORT, SUBMISSION_PORT, SMTP_PORT])?,
             settings: Mail::default(),
         })
     }
@@ -103,29 +127,33 @@ impl Server {
         Ok(())
     }
 
-    async fn connect(&self) -> Result<AsyncSmtpConnection, Error> {
+    /// Opens a connection that is not authenticated yet.
+    ///
+    /// # Errors
+    /// The network, TLS or SMTP error.
+    pub async fn connect(&self) -> Result<AsyncSmtpConnection, Error> {
         let hello = self
             .settings
             .hostname
             .clone()
             .map(ClientId::Domain)
             .unwrap_or_default();
-        let place = (self.host.as_str(), self.port);
-        let whole = match self.encryption {
-            Encryption::Whole => Some(self.tls()?),
-            Encryption::Agreed | Encryption::None => None,
+        let place = (self.endpoint.host.as_str(), self.endpoint.port);
+        let whole = match self.endpoint.encryption {
+            Encryption::Implicit => Some(self.tls()?),
+            Encryption::StartTls | Encryption::None => None,
         };
         let patience = Some(limits::MAIL_REACHED);
         let connecting = AsyncSmtpConnection::connect_tokio1(place, patience, &hello, whole, None);
         let mut server = connecting.await?;
-        if self.encryption == Encryption::Agreed {
+        if self.endpoint.encryption == Encryption::StartTls {
             server.starttls(self.tls()?, &hello).await?;
         }
         Ok(server)
     }
 
     fn tls(&self) -> Result<TlsParameters, Error> {
-        let mut tls = TlsParameters::builder(self.host.clone());
+        let mut tls = TlsParameters::builder(self.endpoint.host.clone());
         for root in roots(&self.settings.authorities) {
             tls = tls
                 .certificate_store(CertificateStore::None)
@@ -179,7 +207,7 @@ mod tests {
             ("smtp://[::1]", 25, true),
         ] {
             let server = Server::parse(url).expect(url);
-            assert_eq!(server.port, port, "{url}");
+            assert_eq!(server.endpoint.port, port, "{url}");
             assert_eq!(may_have_password(url), is_secret, "{url}");
         }
         for url in [

@@ -122,8 +122,8 @@ pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
 
         Medium::Sms => &[],
 
-        Medium::Connector => &[],
-        Medium::Email => &[],
+        Medium::Connector => super::connector::CONNECTOR,
+        Medium::Email => super::email::EMAIL,
 
         Medium::Fax => &[],
     }

@@ -1,8 +1,8 @@
 //! `[[credential]]`: API keys, Basic authentication and OAuth 2 for outbound HTTP requests.
 
 use axum::http::HeaderName;
-use strowger_core::ids::{CopyName, LookUpName};
-use strowger_core::site::{CredentialSpec, Site};
+use strowger_core::ids::{AccountId, CopyName, LookUpName};
+use strowger_core::site::{AccountSpec, CredentialSpec, Site};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
 
@@ -20,7 +20,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
-        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME` or `webhook:NAME`",
+        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `email:NAME`, `sms:NAME` or `connector:NAME`",
         |reading, spec, texts| {
             for text in texts {
                 check_integration(&reading.read.site, &text)?;
@@ -170,7 +170,7 @@ fn header(text: At<String>) -> Result<String, Fault> {
 
 fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
     let Some(url) = site.integration_url(&text.value) else {
-        let next = "use look_up:NAME, copy:NAME, crm:NAME or webhook:NAME";
+        let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, email:NAME, sms:NAME or connector:NAME";
         return Err(wrong(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
@@ -229,6 +229,17 @@ impl Reading<'_> {
         }
         let known = self.read.site.credentials.insert(name.value.clone(), spec);
         known.map_or(Ok(()), |_| Err(duplicate("credential", &name)))
+    }
+
+    /// Reads the secret of a channel account. It is bound to the account's `endpoint`.
+    pub(super) fn account_secret(
+        &mut self,
+        id: &AccountId,
+        spec: &mut AccountSpec,
+        path: &At<String>,
+    ) -> Result<(), Fault> {
+        spec.has_secret = true;
+        self.store_secret(id.secret(), path)
     }
 
     /// Reads a secret file, whose content is sealed under `name` when the site is applied.

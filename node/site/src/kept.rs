@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_word_file};
-use strowger_core::ids::{BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName};
+use strowger_core::ids::{
+    AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName,
+};
 use strowger_core::site::{Account, CredentialSpec, Site, TurnSpec};
 
 use super::{SiteRead, language, users};
@@ -77,6 +79,9 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "crm" => SecretOf::LookUp(CrmName::from(name).secret()),
                 "webhook" => SecretOf::Webhook(WebhookName::from(name)),
                 "turn" => SecretOf::LookUp(TurnSpec::secret(name)),
+                "email" | "sms" | "connector" => {
+                    SecretOf::LookUp(AccountId::from(format!("{section}:{name}")).secret())
+                }
                 "credential" => {
                     found.extend(written("refresh_token_file").map(|path| SecretFile {
                         path: path.to_owned(),

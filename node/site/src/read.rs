@@ -322,6 +322,7 @@ pub(super) fn site(
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
+    let (emails, connectors) = (parts("email")?, parts("connector")?);
     let (credentials, turn) = (parts("credential")?, parts("turn")?);
     let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
     let (values, segments) = (parts("value")?, parts("segment")?);
@@ -408,6 +409,8 @@ pub(super) fn site(
     reading.each("number", numbers, Reading::number);
     reading.each("number", ranges, Reading::number);
     reading.each("agent", agents, Reading::agent);
+    reading.each("email", emails, Reading::email_account);
+    reading.each("connector", connectors, Reading::connector_account);
     reading.each("report", reports, Reading::report);
     reading.each("webhook", webhooks, Reading::webhook);
     reading.each("credential", credentials, Reading::credential);
@@ -419,6 +422,7 @@ pub(super) fn site(
     let more = [
         reading.refuse_endless_groups(),
         reading.shown_are_own(),
+        reading.check_email_logins(),
         reading.owners_are_there(),
         reading.campaigns_are_there(),
     ];

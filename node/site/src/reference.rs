@@ -243,6 +243,7 @@ fn build() -> Reference {
         &[webhook::WEBHOOK],
         &WebhookSpec::default(),
     );
+    connectors(into);
     section(
         into,
         "[[credential]]",
@@ -346,6 +347,24 @@ fn build() -> Reference {
         &Privacy::default(),
     );
     text
+}
+
+fn connectors(into: &mut Reference) {
+    use strowger_core::{conversation::Medium, site::AccountSpec};
+    section(
+        into,
+        "[[email]]",
+        "Mailboxes whose mail is routed to a queue. See [e-mail](../operators/email.md).",
+        &[super::account::ACCOUNT, super::email::EMAIL],
+        &AccountSpec::new(Medium::Email),
+    );
+    section(
+        into,
+        "[[connector]]",
+        "Bridges to other messengers. See the [connector API](../integrators/connector-api.md).",
+        &[super::account::ACCOUNT, super::connector::CONNECTOR],
+        &AccountSpec::new(Medium::Connector),
+    );
 }
 
 /// The sections about what is known of customers.
@@ -531,6 +550,7 @@ pub(super) mod tests {
         for secret in ["telco.secret", "orders.secret", "shop.secret"] {
             files.insert(secret.to_owned(), b"geheim\n".to_vec());
         }
+        files.insert("bridge.secret".to_owned(), b"0123456789abcdef".to_vec());
         let authority = super::super::look_up::tests::AUTHORITY;
         files.insert("company-ca.pem".to_owned(), authority.into());
         let faq = b"question,answer\nHow long?,Two years\n".to_vec();

@@ -156,7 +156,7 @@ impl World {
                         .all(|to| !to.checked || to.reach == Reach::Up)
                 }),
                 ActorId::Agent(_) => state.failing.is_empty(),
-                ActorId::Call(_) => true,
+                ActorId::Call(_) | ActorId::Connector(_) => true,
             };
             if let Some(id) = entities.iter().find(|id| !is_done(id)) {
                 return Some(format!("node {number} lacks the results of {id:?}"));

@@ -21,6 +21,7 @@ const TIERS: &[&[&str]] = &[
     &["delivery"],
     &[
         "backup",
+        "channels",
         "crm",
         "gdpr",
         "notifications",

@@ -11,6 +11,18 @@ use crate::ids::{HoursName, QueueName};
 pub struct AccountSpec {
     /// The queue of its conversations.
     pub queue: QueueName,
+    /// The URLs of its servers. Its secret and credential are bound to them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub endpoint: String,
+    /// It has a stored password or secret.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_secret: bool,
+    /// The settings of an e-mail account.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub email: super::EmailSpec,
+    /// The settings of a messenger account.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub connector: super::ConnectorSpec,
     /// Outside these hours, conversations are deferred.
     pub hours: Option<HoursName>,
     /// Its agents are still offered calls.
@@ -41,6 +53,10 @@ impl AccountSpec {
         };
         Self {
             queue: QueueName::from(""),
+            endpoint: String::new(),
+            has_secret: false,
+            email: super::EmailSpec::default(),
+            connector: super::ConnectorSpec::default(),
             hours: None,
             interruptible: medium != Medium::Chat,
             auto_accept: false,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{AnswersFrom, Site};
-use crate::ids::{CopyName, CrmName, LookUpName, WebhookName};
+use crate::ids::{AccountId, CopyName, CrmName, LookUpName, WebhookName};
 
 const HTTPS_PORT: u16 = 443;
 
@@ -100,7 +100,7 @@ pub struct JsonSource {
 }
 
 impl Site {
-    /// The URL of an integration such as `webhook:shop`, if it exists and uses HTTP.
+    /// The URL of an integration such as `webhook:shop`, if it exists and can have a credential.
     pub fn integration_url(&self, integration: &str) -> Option<String> {
         let host = match integration.split_once(':')? {
             ("look_up", name) => self.look_ups.get(&LookUpName::from(name))?.from.clone(),
@@ -108,6 +108,14 @@ impl Site {
             ("crm", name) => self.crms.get(&CrmName::from(name))?.calls.as_ref()?.host(),
             ("webhook", name) => {
                 return Some(self.webhooks.get(&WebhookName::from(name))?.url.clone());
+            }
+            ("email" | "sms" | "connector", _) => {
+                return Some(
+                    self.accounts
+                        .get(&AccountId::from(integration))?
+                        .endpoint
+                        .clone(),
+                );
             }
             _ => return None,
         };
@@ -124,7 +132,7 @@ impl Site {
             .find(|(_, spec)| spec.applies_to.iter().any(|one| one == integration))
     }
 
-    /// The secrets of credentials and TURN servers, each bound to all its recipients, so that no edit
+    /// The secrets of credentials, accounts and TURN servers, each bound to all its recipients, so that no edit
     /// can redirect a stored secret.
     pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, AnswersFrom> {
         let mut secrets = BTreeMap::new();
@@ -140,6 +148,9 @@ impl Site {
                 secrets.insert(CredentialSpec::refresh_token(name), recipients.clone());
             }
             secrets.insert(CredentialSpec::secret(name), recipients);
+        }
+        for (id, spec) in self.accounts.iter().filter(|(_, spec)| spec.has_secret) {
+            secrets.insert(id.secret(), AnswersFrom::Url(spec.endpoint.clone()));
         }
         for (name, spec) in &self.turn {
             // With a user, browsers receive the secret itself.

@@ -19,7 +19,7 @@ use strowger_service::error::Refused;
 /// A slower node is shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Lists the cluster's actors: trunks, queues, signed-in agents, then live calls.
+/// Lists the cluster's actors: trunks, queues, connectors, signed-in agents, then live calls.
 #[utoipa::path(get, path = "/v1/actors", responses((status = 200, body = [api::Actor])))]
 pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Actor>> {
     let nodes: Vec<NodeId> = context

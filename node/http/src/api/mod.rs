@@ -19,6 +19,7 @@ mod cases;
 mod certificate;
 mod changes;
 mod compliance;
+mod connectors;
 mod contacts;
 mod conversations;
 mod copies;
@@ -425,6 +426,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/health/files", get(health::files))
         // The path itself is the secret.
         .route("/listen/{pass}", get(recordings::open))
+        .merge(connectors::public_routes())
         // Files without data.
         .route("/agent", get(pages::agent))
         .route("/wall", get(pages::wall))

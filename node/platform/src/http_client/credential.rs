@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
 use strowger_core::ids::{Extension, LookUpName, TenantId};
-use strowger_core::site::CredentialSpec;
+use strowger_core::site::{CredentialSpec, Site};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::Command;
 use url::Url;
@@ -54,13 +54,9 @@ impl Credential {
         {
             return Err(format!("credential {name} belongs to another host"));
         }
-        let open = |secret: LookUpName| {
-            let secret = self.vault.host_secret(&*self.cluster.rows(), site, &secret);
-            secret.ok_or_else(|| format!("secret of credential {name} missing; reapply the site file with its secret files"))
-        };
         let bearer = |token: &str| send(Some((AUTHORIZATION, format!("Bearer {token}").as_str())));
-        let secret = open(CredentialSpec::secret(name))?;
-        let Some(token_url) = spec.token_url.clone() else {
+        if spec.token_url.is_none() {
+            let secret = self.open(site, name, &CredentialSpec::secret(name))?;
             return match spec.header.as_deref() {
                 Some(header) => send(Some((header, secret.as_str()))),
                 None => {
@@ -68,24 +64,60 @@ impl Credential {
                     send(Some((AUTHORIZATION, login.as_str())))
                 }
             };
-        };
-        let oauth = OAuth {
-            token_url,
-            client_id: spec.client_id.clone().unwrap_or_default(),
-            client_secret: secret,
-            scope: spec.scope.clone(),
-            refresh_token: spec
-                .has_refresh_token
-                .then(|| open(CredentialSpec::refresh_token(name)))
-                .transpose()?,
-            authorities: authorities(spec.authorities.as_deref().unwrap_or_default())?,
-        };
+        }
+        let oauth = self.oauth(site, name, spec)?;
         let token = self.access_token(name, &oauth, None)?;
         let response = bearer(&token)?;
         if response.status().as_u16() != 401 {
             return Ok(response);
         }
         bearer(&self.access_token(name, &oauth, Some(&token))?)
+    }
+
+    /// An access token other than `rejected`, for XOAUTH2 at `servers`; `None` without a credential. Blocks.
+    ///
+    /// # Errors
+    /// Why no token was issued.
+    pub fn sasl_token(
+        &self,
+        servers: &str,
+        rejected: Option<&str>,
+    ) -> Result<Option<String>, String> {
+        let site = self.state.read().site(&self.tenant).cloned();
+        let found = site
+            .as_ref()
+            .and_then(|site| site.credential_of(&self.integration));
+        let Some((site, (name, spec))) = site.as_ref().zip(found) else {
+            return Ok(None);
+        };
+        if site.integration_url(&self.integration).as_deref() != Some(servers) {
+            return Err(format!("credential {name} belongs to another host"));
+        }
+        self.access_token(name, &self.oauth(site, name, spec)?, rejected)
+            .map(Some)
+    }
+
+    fn open(&self, site: &Site, name: &str, secret: &LookUpName) -> Result<String, String> {
+        let secret = self.vault.host_secret(&*self.cluster.rows(), site, secret);
+        secret.ok_or_else(|| {
+            format!(
+                "secret of credential {name} missing; reapply the site file with its secret files"
+            )
+        })
+    }
+
+    fn oauth(&self, site: &Site, name: &str, spec: &CredentialSpec) -> Result<OAuth, String> {
+        Ok(OAuth {
+            token_url: spec.token_url.clone().unwrap_or_default(),
+            client_id: spec.client_id.clone().unwrap_or_default(),
+            client_secret: self.open(site, name, &CredentialSpec::secret(name))?,
+            scope: spec.scope.clone(),
+            refresh_token: spec
+                .has_refresh_token
+                .then(|| self.open(site, name, &CredentialSpec::refresh_token(name)))
+                .transpose()?,
+            authorities: authorities(spec.authorities.as_deref().unwrap_or_default())?,
+        })
     }
 
     fn access_token(

@@ -1,0 +1,45 @@
+//! The connector actor: it keeps the protocol client of one channel account running on one node.
+
+use std::sync::Arc;
+
+use strowger_core::ids::AccountId;
+use strowger_core::state::Of;
+use tokio::time::Instant;
+
+use crate::context::BoxFuture;
+use crate::entity::{Entity, EntityActor, Job, Scope};
+
+/// The actor of one e-mail, SMS or messenger account.
+pub type ConnectorActor = EntityActor<Connector>;
+
+/// Serves an account until the future is dropped. The protocols live in a higher crate.
+pub type Driver = Arc<dyn Fn(Of<AccountId>) -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// The state of a [`ConnectorActor`].
+pub struct Connector {
+    key: Of<AccountId>,
+    job: Option<Job>,
+}
+
+impl Connector {
+    pub(crate) fn new(key: Of<AccountId>) -> Self {
+        Self { key, job: None }
+    }
+}
+
+impl Entity for Connector {
+    fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
+        if self.job.is_none() {
+            let key = self.key.clone();
+            self.job = Some(scope.spawn(|context| async move {
+                let mut installed = context.connector_driver.subscribe();
+                let _ = installed.wait_for(Option::is_some).await;
+                let driver = Option::clone(&installed.borrow());
+                if let Some(driver) = driver {
+                    driver(key).await;
+                }
+            }));
+        }
+        None
+    }
+}

@@ -1,0 +1,106 @@
+//! Recognises mail that no person wrote: auto-replies (RFC 3834), bulk mail and bounces (RFC 3464).
+
+use mail_parser::{Message, MimeHeaders};
+
+use super::{mime, parse};
+use crate::inbound::File;
+
+/// Who wrote a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Person,
+    /// A notification, list or bounce. An agent gets it, but it is never answered automatically.
+    Machine,
+    /// An out-of-office notice or read receipt, which is only stored.
+    AutoReply,
+}
+
+impl Origin {
+    pub fn of(header: &Message<'_>, address: &str) -> Self {
+        let value = |name: &str| {
+            let found = header
+                .headers_raw()
+                .find(|(field, _)| field.eq_ignore_ascii_case(name));
+            found.map(|(_, value)| value.trim().to_ascii_lowercase())
+        };
+        let is = |name: &str, prefixes: &[&str]| {
+            value(name).is_some_and(|value| prefixes.iter().any(|prefix| value.starts_with(prefix)))
+        };
+        let has = |names: &[&str]| names.iter().any(|name| value(name).is_some());
+        let local = address
+            .split('@')
+            .next()
+            .unwrap_or_default()
+            .replace(['-', '_', '.'], "");
+        let report = header
+            .content_type()
+            .and_then(|media| media.attribute("report-type"));
+        if report == Some("delivery-status")
+            || ["mailerdaemon", "postmaster"].contains(&local.as_str())
+        {
+            return Self::Machine;
+        }
+        // Exchange marks out-of-office notices as auto-generated, but so do ticket systems that relay a person's reply.
+        let is_generated = has(&["Auto-Submitted"]) && !is("Auto-Submitted", &["no"]);
+        if is("Auto-Submitted", &["auto-replied"])
+            || is("Precedence", &["auto_reply"])
+            || has(&["X-Autoreply", "X-Autorespond"])
+            || (is_generated && is("Return-Path", &["<>"]) && has(&["In-Reply-To"]))
+            || report == Some("disposition-notification")
+        {
+            return Self::AutoReply;
+        }
+        let is_machine = is_generated
+            || is("Precedence", &["bulk", "list", "junk"])
+            || is("Return-Path", &["<>"])
+            || has(&["List-Id", "List-Unsubscribe", "X-Auto-Response-Suppress"])
+            || local.contains("noreply")
+            || local.contains("donotreply");
+        if is_machine {
+            Self::Machine
+        } else {
+            Self::Person
+        }
+    }
+}
+
+/// A delivery status notification.
+pub(super) struct Report {
+    /// The message that it concerns.
+    pub message_id: String,
+    /// The diagnostic; `None` for a delay or relay notice.
+    pub failure: Option<String>,
+}
+
+impl Report {
+    pub fn of(header: &Message<'_>, files: &[File]) -> Option<Self> {
+        if !header.is_content_type("multipart", "report") {
+            return None;
+        }
+        let mut parts = files
+            .iter()
+            .skip_while(|file| !file.media_type.ends_with("delivery-status"));
+        let status = String::from_utf8_lossy(&parts.next()?.bytes)
+            .replace("\r\n ", " ")
+            .replace("\r\n\t", " ");
+        let field = |name: &str| {
+            let mut fields = status.lines().filter_map(|line| line.split_once(':'));
+            fields
+                .find(|(field, _)| field.eq_ignore_ascii_case(name))
+                .map(|(_, value)| value.trim())
+        };
+        let returned = parts.next().and_then(|file| mime::split(&file.bytes).ok());
+        let returned_id = returned
+            .as_ref()
+            .and_then(|(original, _)| original.message_id());
+        let diagnostic = field("Diagnostic-Code")
+            .or(field("Status"))
+            .unwrap_or("no reason given");
+        Some(Self {
+            message_id: parse::label(returned_id.or(header.in_reply_to().as_text())?),
+            failure: field("Action")?
+                .eq_ignore_ascii_case("failed")
+                .then(|| parse::label(&format!("bounced: {diagnostic}"))),
+        })
+    }
+}

@@ -1,0 +1,339 @@
+//! The IMAP commands that the receiver needs (RFC 3501, RFC 2177).
+//!
+//! Responses are read here rather than through the library's streams. Those end silently on a `NO` or a closed
+//! connection, which would look like an expunged message and lose it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_imap::error::Error;
+use async_imap::imap_proto::{AttributeValue, MailboxDatum, RequestId, Response, Status};
+use async_imap::{Authenticator, Client};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use rustls_pki_types::ServerName;
+use strowger_platform::http_client::tls_config;
+use strowger_platform::mail_server::{Encryption, Endpoint};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
+
+use super::{Login, roots};
+use crate::connector::{Session, within};
+use crate::limits;
+
+type Stream = Either<TcpStream, TlsStream<TcpStream>>;
+
+const CLOSED: &str = "the server closed the connection";
+
+/// An authenticated connection with a selected folder.
+pub(super) struct Imap {
+    connection: async_imap::Session<Stream>,
+    has_idle: bool,
+    /// `EXISTS` was received since the last listing began. It may come with any command, and is not repeated.
+    has_news: bool,
+    pub uid_validity: u32,
+}
+
+/// The data items of one `FETCH` response.
+#[derive(Default)]
+struct Fetched {
+    uid: u32,
+    size: Option<u32>,
+    is_seen: bool,
+    body: Option<Vec<u8>>,
+}
+
+enum Reply {
+    Fetched(Fetched),
+    /// The tagged response, with the text of a `NO` or `BAD`.
+    Done(Result<(), String>),
+    Continue,
+    Other,
+}
+
+/// The messages after some UID.
+#[derive(Default)]
+pub(super) struct Listing {
+    /// The size of the first wanted ones, by UID.
+    pub sizes: BTreeMap<u32, u32>,
+    /// The highest UID, wanted or not.
+    pub highest: u32,
+}
+
+struct Xoauth2(String);
+
+impl Authenticator for Xoauth2 {
+    type Response = String;
+
+    /// A second challenge reports an error, and takes an empty response.
+    fn process(&mut self, _challenge: &[u8]) -> String {
+        std::mem::take(&mut self.0)
+    }
+}
+
+impl Imap {
+    pub async fn open(session: &Session) -> Result<Self, String> {
+        let spec = &session.spec.email;
+        let login = Login::of(session)
+            .await?
+            .ok_or("no password or OAuth credential")?;
+        let client = connect(session).await?;
+        let authenticated = match &login {
+            Login::Password(password) => client.login(spec.user(), password).await,
+            Login::Token(token) => {
+                let response = format!("user={}\x01auth=Bearer {token}\x01\x01", spec.user());
+                client.authenticate("XOAUTH2", Xoauth2(response)).await
+            }
+        };
+        let mut connection = match authenticated.map_err(|(error, _)| describe(error)) {
+            Ok(connection) => connection,
+            Err(why) => return Err(login.rejected(session, why).await),
+        };
+        let capabilities = connection.capabilities().await.map_err(describe)?;
+        if capabilities.has_str("ID") {
+            // NetEase refuses SELECT from clients that have not identified themselves (RFC 2971).
+            let _ = connection
+                .run_command_and_check_ok(r#"ID ("name" "Strowger")"#)
+                .await;
+        }
+        let selected = connection.select(modified_utf7(spec.folder())).await;
+        let selected = selected.map_err(|error| {
+            format!("cannot open folder {}: {}", spec.folder(), describe(error))
+        })?;
+        Ok(Self {
+            connection,
+            has_idle: capabilities.has_str("IDLE"),
+            has_news: false,
+            uid_validity: selected
+                .uid_validity
+                .ok_or("the server sent no UIDVALIDITY")?,
+        })
+    }
+
+    /// Lists the messages after UID `last`. Up to UID `baseline`, only unread ones are wanted.
+    pub async fn list(&mut self, last: u32, baseline: u32) -> Result<Listing, String> {
+        self.has_news = false;
+        let tag = self
+            .send(&format!(
+                "UID FETCH {}:* (UID FLAGS RFC822.SIZE)",
+                last.saturating_add(1)
+            ))
+            .await?;
+        let mut listing = Listing::default();
+        loop {
+            match within(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
+                // A range up to `*` always includes the last message. Unsolicited flag updates have no size.
+                Reply::Fetched(Fetched {
+                    uid,
+                    size: Some(size),
+                    is_seen,
+                    ..
+                }) if uid > last => {
+                    listing.highest = listing.highest.max(uid);
+                    if uid > baseline || !is_seen {
+                        listing.sizes.insert(uid, size);
+                    }
+                    if listing.sizes.len() > limits::LISTED_MESSAGES {
+                        listing.sizes.pop_last();
+                    }
+                }
+                Reply::Done(result) => return result.map(|()| listing),
+                Reply::Fetched(_) | Reply::Continue | Reply::Other => {}
+            }
+        }
+    }
+
+    /// Downloads a body section; `None` if the message was expunged meanwhile.
+    pub async fn fetch(&mut self, uid: u32, section: &str) -> Result<Option<Vec<u8>>, String> {
+        let tag = self
+            .send(&format!("UID FETCH {uid} (UID BODY.PEEK{section})"))
+            .await?;
+        let (mut exists, mut body) = (false, None);
+        loop {
+            match within(limits::TRANSFER_TIMEOUT, self.read(&tag)).await? {
+                Reply::Fetched(fetched) => {
+                    exists |= fetched.uid == uid;
+                    body = body.or(fetched.body);
+                }
+                Reply::Done(Ok(())) if exists && body.is_none() => {
+                    return Err("the server sent no content".to_owned());
+                }
+                Reply::Done(result) => return result.map(|()| body),
+                Reply::Continue | Reply::Other => {}
+            }
+        }
+    }
+
+    /// Marks a message as read, unless the folder is read-only.
+    pub async fn mark_seen(&mut self, uid: u32) -> Result<(), String> {
+        let tag = self
+            .send(&format!("UID STORE {uid} +FLAGS.SILENT (\\Seen)"))
+            .await?;
+        self.finish(&tag).await
+    }
+
+    /// Waits for new mail, or until the connection is due for a check.
+    pub async fn wait(&mut self) -> Result<(), String> {
+        if self.has_news {
+            return Ok(());
+        }
+        if !self.has_idle {
+            tokio::time::sleep(limits::POLL_INTERVAL).await;
+            let tag = self.send("NOOP").await?;
+            return self.finish(&tag).await;
+        }
+        let tag = self.send("IDLE").await?;
+        // One deadline for all responses, so that the server's keepalives cannot postpone the renewal.
+        let renewal = tokio::time::Instant::now() + limits::IDLE_RENEWAL;
+        let mut is_idling = false;
+        while !(is_idling && self.has_news) {
+            let Ok(reply) = tokio::time::timeout_at(renewal, self.read(&tag)).await else {
+                break;
+            };
+            match reply? {
+                Reply::Continue => is_idling = true,
+                Reply::Done(_) => {
+                    self.has_idle = false;
+                    return Ok(());
+                }
+                Reply::Fetched(_) | Reply::Other => {}
+            }
+        }
+        self.connection
+            .run_command_untagged("DONE")
+            .await
+            .map_err(describe)?;
+        self.finish(&tag).await
+    }
+
+    async fn send(&mut self, command: &str) -> Result<RequestId, String> {
+        self.connection.run_command(command).await.map_err(describe)
+    }
+
+    /// Awaits the end of a command whose status does not matter.
+    async fn finish(&mut self, tag: &RequestId) -> Result<(), String> {
+        while !matches!(
+            within(limits::RESPONSE_TIMEOUT, self.read(tag)).await?,
+            Reply::Done(_)
+        ) {}
+        Ok(())
+    }
+
+    async fn read(&mut self, expected: &RequestId) -> Result<Reply, String> {
+        let response = self
+            .connection
+            .read_response()
+            .await
+            .map_err(describe)?
+            .ok_or(CLOSED)?;
+        Ok(match response.parsed() {
+            Response::Fetch(_, items) => Reply::Fetched(Fetched::of(items)),
+            Response::Done {
+                tag,
+                status: Status::Ok,
+                ..
+            } if tag == expected => Reply::Done(Ok(())),
+            Response::Done { tag, outcome, .. } if tag == expected => Reply::Done(Err(outcome
+                .information
+                .as_deref()
+                .unwrap_or("command rejected")
+                .to_owned())),
+            Response::Data {
+                status: Status::Bye,
+                outcome,
+            } => {
+                return Err(format!(
+                    "{CLOSED}: {}",
+                    outcome.information.as_deref().unwrap_or("BYE")
+                ));
+            }
+            Response::Continue(_) => Reply::Continue,
+            other => {
+                self.has_news |= matches!(other, Response::MailboxData(MailboxDatum::Exists(_)));
+                Reply::Other
+            }
+        })
+    }
+}
+
+impl Fetched {
+    fn of(items: &[AttributeValue<'_>]) -> Self {
+        let mut fetched = Self::default();
+        for item in items {
+            match item {
+                AttributeValue::Uid(uid) => fetched.uid = *uid,
+                AttributeValue::Rfc822Size(size) => fetched.size = Some(*size),
+                AttributeValue::Flags(flags) => {
+                    fetched.is_seen = flags.iter().any(|flag| flag.eq_ignore_ascii_case("\\Seen"))
+                }
+                AttributeValue::BodySection { data, .. } => {
+                    fetched.body = data.as_deref().map(<[u8]>::to_vec)
+                }
+                _ => {}
+            }
+        }
+        fetched
+    }
+}
+
+/// Connects, and reads the greeting.
+async fn connect(session: &Session) -> Result<Client<Stream>, String> {
+    let url = session.spec.email.imap.as_deref().unwrap_or_default();
+    let Endpoint {
+        host,
+        port,
+        encryption,
+    } = Endpoint::imap(url).ok_or("invalid IMAP URL")?;
+    let failed = |why: std::io::Error| format!("cannot connect to {host}:{port}: {why}");
+    let mut socket = TcpStream::connect((host.as_str(), port))
+        .await
+        .map_err(failed)?;
+    socket.set_nodelay(true).map_err(failed)?;
+    if encryption == Encryption::StartTls {
+        let mut client = Client::new(socket);
+        client.read_response().await.map_err(describe)?;
+        let agreed = client.run_command_and_check_ok("STARTTLS", None).await;
+        agreed.map_err(|error| format!("STARTTLS failed: {}", describe(error)))?;
+        socket = client.into_inner();
+    }
+    let mut client = Client::new(if encryption == Encryption::None {
+        Either::Left(socket)
+    } else {
+        let name = ServerName::try_from(host.clone()).map_err(|why| why.to_string())?;
+        let tls = TlsConnector::from(Arc::new(tls_config(&roots(session)?)?));
+        Either::Right(tls.connect(name, socket).await.map_err(failed)?)
+    });
+    if encryption != Encryption::StartTls {
+        client.read_response().await.map_err(describe)?;
+    }
+    Ok(client)
+}
+
+fn describe(error: impl Into<Error>) -> String {
+    match error.into() {
+        // A parse error quotes the response, which may contain mail.
+        Error::Io(error) if error.kind() == std::io::ErrorKind::Other => {
+            "invalid IMAP response".to_owned()
+        }
+        Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => CLOSED.to_owned(),
+        // The library wraps the server's text in debug output.
+        Error::No(text) | Error::Bad(text) => text.split('"').nth(1).unwrap_or(&text).to_owned(),
+        other => other.to_string(),
+    }
+}
+
+/// Encodes a folder name (RFC 3501 §5.1.3).
+fn modified_utf7(name: &str) -> String {
+    let units: Vec<u16> = name.encode_utf16().collect();
+    let runs = units.chunk_by(|a, b| (*a < 0x80) == (*b < 0x80));
+    runs.map(|run| {
+        if run.iter().all(|unit| *unit < 0x80) {
+            return String::from_utf16_lossy(run).replace('&', "&-");
+        }
+        let bytes: Vec<u8> = run.iter().flat_map(|unit| unit.to_be_bytes()).collect();
+        format!("&{}-", STANDARD_NO_PAD.encode(bytes).replace('/', ","))
+    })
+    .collect()
+}

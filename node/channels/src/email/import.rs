@@ -1,0 +1,156 @@
+//! Commits a downloaded e-mail: as a message, as a bounce, or set aside. Errors are temporary, and leave the cursor.
+
+use std::sync::Arc;
+
+use strowger_core::conversation::{
+    Content, ConversationAction, ConversationRow, Inbound, MessageId, Routing, Sender, read,
+};
+use strowger_core::limits::ATTACHMENT_BYTES;
+use strowger_platform::fault::code;
+use strowger_service::conversations;
+
+use super::automatic::{Origin, Report};
+use super::parse::{self, Email};
+use super::thread;
+use crate::connector::{Session, blocking, reason};
+use crate::inbound::{self, File};
+use crate::limits;
+
+/// Commits a message with its cursor. One that can never be stored is returned with the reason.
+pub(super) async fn import(
+    session: &Session,
+    raw: Vec<u8>,
+    cursor: &str,
+) -> Result<Option<(Vec<u8>, String)>, String> {
+    let raw = Arc::new(raw);
+    let shared = Arc::clone(&raw);
+    let Email {
+        mut message,
+        files,
+        origin,
+        report,
+    } = match blocking(move || parse::parse(&shared)).await {
+        Ok(email) => email,
+        Err(why) => return Ok(Some((Arc::unwrap_or_clone(raw), why))),
+    };
+    let context = &session.context;
+    if let Some(report) = report
+        && record_report(session, report).await?
+    {
+        // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
+        conversations::set_cursor(context, &session.id, cursor.to_owned())
+            .await
+            .map_err(reason)?;
+        return Ok(None);
+    }
+    message.account = session.id.clone();
+    message.cursor = Some(cursor.to_owned());
+    message.dedup.get_or_insert_with(|| cursor.to_owned());
+    message.conversation = thread::find_token(&context.vault, &message);
+    if origin == Origin::AutoReply {
+        message.routing = Routing::Store;
+    }
+    let is_own = message
+        .from
+        .address
+        .eq_ignore_ascii_case(&session.spec.email.address);
+    let previous = read::latest(
+        &*context.cluster.rows(),
+        &session.tenant,
+        &session.id,
+        &message.from.address,
+    );
+    match inbound::store(context, message, files).await {
+        Ok(reply) if origin == Origin::Person && !is_own => {
+            auto_reply(session, reply.message, previous).await
+        }
+        Ok(_) => {}
+        Err(refused) if refused.0.code == code::MESSAGE_LIMIT => {
+            return Ok(Some((Arc::unwrap_or_clone(raw), reason(refused))));
+        }
+        Err(refused) => return Err(reason(refused)),
+    }
+    Ok(None)
+}
+
+/// Lists a message as a problem, with whatever its header reveals.
+pub(super) async fn set_aside(
+    session: &Session,
+    raw: Vec<u8>,
+    cursor: &str,
+    why: String,
+) -> Result<(), String> {
+    let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
+    let (mut from, subject) = blocking(move || parse::summary(&header))
+        .await
+        .unwrap_or_default();
+    if from.address.is_empty() {
+        "unknown".clone_into(&mut from.address);
+    }
+    let message = Inbound {
+        account: session.id.clone(),
+        from,
+        subject,
+        content: Content::text(
+            "[This e-mail could not be imported. The original remains in the mailbox.]",
+        ),
+        dedup: Some(cursor.to_owned()),
+        cursor: Some(cursor.to_owned()),
+        routing: Routing::SetAside(parse::label(&why)),
+        ..Inbound::default()
+    };
+    if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {
+        let original = File::new("original.eml", "message/rfc822", raw);
+        match inbound::store(&session.context, message.clone(), vec![original]).await {
+            Err(refused) if refused.0.code == code::MESSAGE_LIMIT => {}
+            stored => return stored.map(drop).map_err(reason),
+        }
+    }
+    conversations::receive(&session.context, message)
+        .await
+        .map(drop)
+        .map_err(reason)
+}
+
+/// False if the report concerns no message that this account is known to have sent.
+async fn record_report(session: &Session, report: Report) -> Result<bool, String> {
+    let is_ours = thread::token_in(&session.context.vault, &report.message_id).is_some();
+    if !is_ours || report.failure.is_none() {
+        return Ok(is_ours);
+    }
+    conversations::receipt(
+        &session.context,
+        &session.id,
+        &report.message_id,
+        report.failure,
+    )
+    .await
+    .map_err(reason)
+}
+
+/// Acknowledges a new conversation, unless the sender's `previous` one is recent.
+async fn auto_reply(session: &Session, received: MessageId, previous: Option<ConversationRow>) {
+    let now = session.context.now().0;
+    let is_recent = previous
+        .is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS);
+    let Some(text) = session
+        .spec
+        .email
+        .auto_reply
+        .as_ref()
+        .filter(|_| received.seq == 1 && !is_recent)
+    else {
+        return;
+    };
+    let dedup = Some(format!("auto-reply {received}"));
+    let action = ConversationAction::Send {
+        sender: Sender::Automatic,
+        content: Content::text(text),
+        dedup,
+    };
+    if let Err(refused) =
+        conversations::act(&session.context, received.conversation, None, action).await
+    {
+        tracing::warn!(%received, error = refused.0.what, "cannot queue an auto-reply");
+    }
+}

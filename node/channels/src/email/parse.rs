@@ -1,0 +1,180 @@
+//! Turns a raw e-mail into an inbound message (RFC 5322).
+
+use std::collections::BTreeMap;
+
+use mail_parser::{Address, Message};
+use strowger_core::conversation::{Content, Inbound, Party};
+use strowger_core::limits::{BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
+use strowger_platform::mail_server::is_address;
+
+use super::automatic::{Origin, Report};
+use super::mime;
+use crate::inbound::File;
+use crate::limits;
+
+/// A longer Message-ID would not fit on a header line of a reply.
+const MESSAGE_ID_BYTES: usize = 900;
+const SHORTENED: &str = "\n\n[Shortened. The full text is attached as message.txt.]";
+
+pub(super) struct Email {
+    /// Still without account, cursor and attachments.
+    pub message: Inbound,
+    pub files: Vec<File>,
+    pub origin: Origin,
+    pub report: Option<Report>,
+}
+
+/// Parses a message. The error is the reason to set it aside.
+pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
+    let (header, encoded) = mime::split(raw)?;
+    let (body, mut files) = mime::decode(&header, encoded)?;
+    let report = Report::of(&header, &files);
+    // Some servers send bounces from a bare MAILER-DAEMON.
+    let daemon = report.as_ref().map(|_| Party {
+        address: "mailer-daemon".to_owned(),
+        ..Party::default()
+    });
+    let from = party(&header).or(daemon).ok_or("no valid sender address")?;
+    let mut text = body.text.trim().to_owned();
+    if text.len() > BODY_BYTES {
+        files.push(File::new(
+            "message.txt",
+            "text/plain",
+            text.clone().into_bytes(),
+        ));
+        text.truncate(text.floor_char_boundary(BODY_BYTES - SHORTENED.len()));
+        text.push_str(SHORTENED);
+    }
+    let thread = thread_keys(&header);
+    let html = body.html.filter(|html| html.len() <= BODY_BYTES);
+    let content = Content {
+        text,
+        html,
+        headers: metadata(&header, &thread),
+        ..Content::default()
+    };
+    // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
+    let dedup = header.message_id().map(|id| {
+        let fields = [
+            id,
+            header.header_raw("Date").unwrap_or_default(),
+            header.subject().unwrap_or_default(),
+        ];
+        blake3::Hasher::new()
+            .update(fields.join("\n").as_bytes())
+            .update(encoded)
+            .finalize()
+            .to_string()
+    });
+    let subject = label(header.subject().unwrap_or_default());
+    Ok(Email {
+        origin: Origin::of(&header, &from.address),
+        message: Inbound {
+            from,
+            subject,
+            content,
+            dedup,
+            thread,
+            ..Inbound::default()
+        },
+        files,
+        report,
+    })
+}
+
+/// The sender and subject of a message whose body is unusable.
+pub(super) fn summary(raw: &[u8]) -> Result<(Party, String), String> {
+    let (header, _) = mime::split(raw)?;
+    Ok((
+        party(&header).unwrap_or_default(),
+        label(header.subject().unwrap_or_default()),
+    ))
+}
+
+/// A header value as one line of limited length.
+pub(super) fn label(text: &str) -> String {
+    let mut line = text.trim().replace(char::is_control, " ");
+    if line.len() > LABEL_BYTES {
+        line.truncate(line.floor_char_boundary(LABEL_BYTES - '…'.len_utf8()));
+        line.push('…');
+    }
+    line
+}
+
+/// `Reply-To` wins, because contact forms send every customer's mail from one address.
+fn party(header: &Message<'_>) -> Option<Party> {
+    let (from, reply_to) = (mailbox(header.from()), mailbox(header.reply_to()));
+    match (from, reply_to) {
+        (Some(from), Some(reply_to)) if from.address != reply_to.address => Some(Party {
+            claimed: from.address,
+            ..reply_to
+        }),
+        (from, reply_to) => from.or(reply_to).or_else(|| mailbox(header.sender())),
+    }
+}
+
+fn mailbox(field: Option<&Address<'_>>) -> Option<Party> {
+    field?.iter().find_map(|mailbox| {
+        let address = mailbox
+            .address()
+            .filter(|address| is_address(address))?
+            .to_lowercase();
+        Some(Party {
+            address,
+            name: label(mailbox.name().unwrap_or_default()),
+            ..Party::default()
+        })
+    })
+}
+
+/// The message's own id, then its ancestors from parent to root.
+fn thread_keys(header: &Message<'_>) -> Vec<String> {
+    let lists = [header.in_reply_to(), header.references()]
+        .map(|field| field.as_text_list().unwrap_or_default());
+    let ancestors = lists
+        .into_iter()
+        .flat_map(|list| list.iter().rev())
+        .map(|id| &**id);
+    let mut keys: Vec<String> = Vec::new();
+    for id in header.message_id().into_iter().chain(ancestors) {
+        let is_valid = (1..=MESSAGE_ID_BYTES).contains(&id.len())
+            && id
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic() && !b"<>".contains(&byte));
+        if is_valid && !keys.iter().any(|key| key == id) {
+            // At the limit, the last slot ends up with the root.
+            keys.truncate(THREAD_KEYS - 1);
+            keys.push(id.to_owned());
+        }
+    }
+    keys
+}
+
+/// The fields that agents see. `thread` is the `References` value of a reply.
+fn metadata(header: &Message<'_>, thread: &[String]) -> BTreeMap<String, String> {
+    let addresses = |field: Option<&Address<'_>>| {
+        let all = field
+            .into_iter()
+            .flat_map(|field| field.iter())
+            .filter_map(|mailbox| mailbox.address());
+        label(&all.collect::<Vec<_>>().join(", "))
+    };
+    let chain = thread
+        .iter()
+        .take(limits::REFERENCES as usize)
+        .rev()
+        .map(|id| format!("<{id}>"));
+    let fields = [
+        ("from", addresses(header.from())),
+        ("to", addresses(header.to())),
+        ("cc", addresses(header.cc())),
+        ("subject", label(header.subject().unwrap_or_default())),
+        ("date", label(header.header_raw("Date").unwrap_or_default())),
+        ("thread", chain.collect::<Vec<_>>().join(" ")),
+    ];
+    fields
+        .into_iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
+}

@@ -1,0 +1,67 @@
+//! Commits an inbound message with its attachments.
+
+use strowger_core::conversation::{Attachment, ConversationChange, ConversationReply, Inbound};
+use strowger_core::limits::OPEN_CONVERSATIONS;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, conversations};
+
+/// An attachment that is not stored yet.
+#[derive(Debug)]
+pub(crate) struct File {
+    pub name: String,
+    pub media_type: String,
+    pub bytes: Vec<u8>,
+}
+
+impl File {
+    pub fn new(name: &str, media_type: &str, bytes: Vec<u8>) -> Self {
+        Self {
+            name: name.to_owned(),
+            media_type: media_type.to_owned(),
+            bytes,
+        }
+    }
+}
+
+/// Uploads the files, then commits the message that names them.
+pub(crate) async fn store(
+    context: &NodeContext,
+    mut inbound: Inbound,
+    files: Vec<File>,
+) -> Result<ConversationReply, Refused> {
+    if !files.is_empty() {
+        check(context, inbound.clone(), &files)?;
+    }
+    for file in files {
+        let stored =
+            conversations::upload(context, None, &file.name, &file.media_type, &file.bytes).await?;
+        inbound.content.attachments.push(stored);
+    }
+    conversations::receive(context, inbound).await
+}
+
+/// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.
+fn check(context: &NodeContext, mut inbound: Inbound, files: &[File]) -> Result<(), Fault> {
+    let open = context
+        .state
+        .read()
+        .conversations
+        .values()
+        .filter(|row| row.account == inbound.account)
+        .count();
+    if open >= OPEN_CONVERSATIONS {
+        let what = format!(
+            "{} has reached the limit of {OPEN_CONVERSATIONS} open conversations",
+            inbound.account
+        );
+        return Err(Fault::new(code::BUSY, what, "retry when some are closed"));
+    }
+    let sized = |file: &File| Attachment {
+        bytes: file.bytes.len() as u64,
+        ..Attachment::default()
+    };
+    inbound.content.attachments = files.iter().map(sized).collect();
+    let checked = ConversationChange::Receive(inbound).check();
+    checked.map_err(|what| Fault::new(code::MESSAGE_LIMIT, what, "send a smaller message"))
+}

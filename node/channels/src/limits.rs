@@ -1,0 +1,52 @@
+//! Limits and timeouts of connectors.
+
+use std::time::Duration;
+
+/// The longest backoff before a reconnect. It starts at one second and doubles.
+pub const BACKOFF_MAX: Duration = Duration::from_secs(60);
+/// Consecutive failures that raise the alarm. Servers drop connections routinely, so one is too few.
+pub const FAILURES_BEFORE_ALARM: u32 = 3;
+/// A connector without a success for this long is restarted, and raises the alarm.
+pub const STALL_TIMEOUT: Duration = Duration::from_secs(600);
+/// The timeout of a login or a short response.
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout for transferring one e-mail.
+pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
+/// How often a sender with an empty outbox checks its server.
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(300);
+/// How long a successor waits for the result of a claimed message. A later result still counts.
+pub const CLAIM_LEASE: Duration = Duration::from_secs(30);
+/// The longest backoff before a message is resent.
+pub const RETRY_MAX_MS: u64 = 900_000;
+/// A message that is still deferred at this age fails. It covers a weekend.
+pub const RETRY_PERIOD_MS: u64 = 3 * 86_400_000;
+
+/// IDLE is renewed this often: well within the 29 minutes of RFC 2177, and within NAT timeouts.
+pub const IDLE_RENEWAL: Duration = Duration::from_secs(120);
+/// The polling interval for servers without IDLE.
+pub const POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// UIDs of a backlog that are held in memory. The rest are listed afterwards.
+pub const LISTED_MESSAGES: usize = 10_000;
+/// Failed downloads of one e-mail before it is set aside.
+pub const FETCH_ATTEMPTS: u32 = 5;
+/// An encoded e-mail; it fits 25 MB of attachments in base64. Larger ones are set aside, as for the next three limits.
+pub const EMAIL_BYTES: u32 = 36 << 20;
+/// The header section of a MIME part.
+pub const HEADER_BYTES: usize = 256 << 10;
+/// MIME parts of an e-mail.
+pub const MIME_PARTS: usize = 200;
+/// Nested multiparts; each level scans its content again.
+pub const MIME_DEPTH: usize = 20;
+/// An HTML body. A larger one becomes an attachment.
+pub const HTML_BYTES: usize = 4 << 20;
+/// Nested HTML elements. Deeper tags are dropped, and their text is kept.
+pub const HTML_DEPTH: usize = 100;
+/// Message-IDs in the `References` of a reply.
+pub const REFERENCES: u32 = 20;
+/// A sender gets at most one auto-reply in this period, which ends loops with unmarked responders.
+pub const AUTO_REPLY_INTERVAL_MS: u64 = 86_400_000;
+
+/// A request to the connector API; larger ones get 413.
+pub const REQUEST_BYTES: usize = 16 << 20;
+/// Concurrent requests to the connector API per node, each held in memory; further ones get 503.
+pub const CONCURRENT_REQUESTS: usize = 16;

@@ -1,0 +1,222 @@
+//! `[[email]]`: mailboxes that are read by IMAP and answered by SMTP.
+
+use strowger_core::conversation::{Content, Medium};
+use strowger_core::site::EmailSpec;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::mail_server::{Endpoint, is_address, is_server, may_have_password};
+use strowger_platform::toml_reader::At;
+
+use super::account::AccountKey;
+use super::credential::single_line;
+use super::look_up::{authority_words, certificates};
+use super::read::{Part, Reading, wrong};
+use super::words;
+
+pub(super) const EMAIL: &[AccountKey] = &[
+    AccountKey::text(
+        "address",
+        "\"support@example.com\"",
+        "sender address of outbound mail",
+        |_, spec, text| {
+            spec.email.address = address(text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.email.address.clone()),
+    AccountKey::text(
+        "display_name",
+        "\"Example Support\"",
+        "sender name of outbound mail",
+        |_, spec, text| {
+            spec.email.display_name = Some(single_line(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.email.display_name.as_ref())),
+    AccountKey::text(
+        "imap",
+        "\"imaps://mail.example\"",
+        "`imaps://HOST`, or `imap://HOST?tls=required` for STARTTLS; omit it to send only",
+        |_, spec, text| {
+            spec.email.imap = Some(imap(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.email.imap.as_ref())),
+    AccountKey::text(
+        "smtp",
+        "\"smtps://mail.example\"",
+        "`smtps://HOST`, or `smtp://HOST?tls=required` for STARTTLS",
+        |_, spec, text| {
+            spec.email.smtp = smtp(text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.email.smtp.clone()),
+    AccountKey::text(
+        "user",
+        "\"support\"",
+        "login at both servers; by default, `address`",
+        |_, spec, text| {
+            spec.email.user = Some(single_line(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.email.user.as_ref())),
+    AccountKey::apart(
+        "password_file",
+        "\"shop.secret\"",
+        "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
+    )
+    .shown(|spec| words::secret(spec.has_secret)),
+    AccountKey::text(
+        "folder",
+        "\"INBOX\"",
+        "IMAP folder to import from; by default, the inbox",
+        |_, spec, text| {
+            spec.email.folder = Some(single_line(text)?);
+            Ok(())
+        },
+    )
+    .needs("imap")
+    .shown(|spec| words::optional(spec.email.folder.as_ref())),
+    AccountKey::text(
+        "auto_reply",
+        "\"Thank you. We will reply within one day.\"",
+        "acknowledgement of a new conversation; at most one per sender and day",
+        |_, spec, text| {
+            spec.email.auto_reply = Some(auto_reply(text)?);
+            Ok(())
+        },
+    )
+    .needs("imap")
+    .shown(|spec| words::optional(spec.email.auto_reply.as_ref())),
+    AccountKey::text(
+        "ca_file",
+        "\"company-ca.pem\"",
+        "CA certificates (PEM) that replace the default trust store",
+        |reading, spec, text| {
+            spec.email.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| authority_words(spec.email.authorities.as_ref())),
+];
+
+fn address(text: At<String>) -> Result<String, Fault> {
+    if is_address(&text.value) {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "an e-mail address",
+        "use a bare address such as support@example.com",
+    ))
+}
+
+fn imap(text: At<String>) -> Result<String, Fault> {
+    let next = "use imaps://HOST or imap://HOST?tls=required";
+    match Endpoint::imap(&text.value) {
+        Some(server) if server.is_confidential() => Ok(text.value),
+        Some(_) => Err(wrong(&text, "encrypted", next)),
+        None => Err(wrong(&text, "an IMAP URL", next)),
+    }
+}
+
+fn smtp(text: At<String>) -> Result<String, Fault> {
+    if is_server(&text.value) {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "an SMTP URL",
+        "use smtps://HOST or smtp://HOST?tls=required",
+    ))
+}
+
+fn auto_reply(text: At<String>) -> Result<String, Fault> {
+    let content = Content::text(text.value);
+    let checked = if content.is_empty() {
+        Err("it is empty".to_owned())
+    } else {
+        content.check()
+    };
+    checked.map(|()| content.text).map_err(|why| {
+        let what = format!("invalid `auto_reply`: {why}");
+        Fault::new(
+            code::SITE_VALUE,
+            what,
+            "use a short text, or remove the key",
+        )
+        .at(text.place)
+    })
+}
+
+fn is_same_folder(a: &EmailSpec, b: &EmailSpec) -> bool {
+    a.imap.is_some() && (&a.imap, a.user(), a.folder()) == (&b.imap, b.user(), b.folder())
+}
+
+impl Reading<'_> {
+    /// Reads `[[email]]`.
+    pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
+        let mut others = self.read.site.accounts.iter();
+        if let Some((other, _)) =
+            others.find(|(_, other)| is_same_folder(&spec.email, &other.email))
+        {
+            let what = format!("{other} already imports this folder");
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                what,
+                "use another `folder`, or omit `imap`",
+            )
+            .at(part.place()));
+        }
+        spec.endpoint = format!(
+            "{} {}",
+            spec.email.smtp,
+            spec.email.imap.as_deref().unwrap_or("-")
+        );
+        if let Some(path) = part.text("password_file")? {
+            self.account_secret(&id, &mut spec, &path)?;
+        }
+        self.read.site.accounts.insert(id, spec);
+        Ok(())
+    }
+
+    /// Checks each mailbox against `[[credential]]`, which is read later.
+    pub(super) fn check_email_logins(&self) -> Result<(), Fault> {
+        let site = &self.read.site;
+        for (id, spec) in site
+            .accounts
+            .iter()
+            .filter(|(id, _)| id.medium() == Medium::Email)
+        {
+            let is_oauth = site
+                .credential_of(id.as_str())
+                .map(|(_, credential)| credential.token_url.is_some());
+            let (what, next) = match (spec.has_secret, is_oauth) {
+                (true, Some(_)) => ("has both a password and a credential", "remove one of them"),
+                (false, Some(false)) => (
+                    "has a credential without `token_url`",
+                    "use OAuth 2, or `password_file`",
+                ),
+                // Its credential may be among the earlier errors.
+                (false, None) if spec.email.imap.is_none() || !self.noted.is_empty() => continue,
+                (false, None) => (
+                    "has no login",
+                    "add `password_file`, or list it in `applies_to` of a [[credential]]",
+                ),
+                _ if may_have_password(&spec.email.smtp) => continue,
+                _ => (
+                    "would log in to `smtp` unencrypted",
+                    "use smtps://HOST or smtp://HOST?tls=required",
+                ),
+            };
+            return Err(Fault::new(code::SITE_VALUE, format!("{id} {what}"), next));
+        }
+        Ok(())
+    }
+}
