@@ -3,10 +3,11 @@
 //! `packaging/setup.sh browser` installs it. It is worked over the DevTools protocol, which is JSON over
 //! a WebSocket.
 
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
+use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -27,7 +28,7 @@ const LOCATE: &str = "(element) => {
     element.scrollIntoView({ block: 'nearest' });
     const { x, y, width, height } = element.getBoundingClientRect();
     const centre = [x + width / 2, y + height / 2];
-    return element.contains(document.elementFromPoint(...centre)) ? centre : null;
+    return element.contains(element.getRootNode().elementFromPoint(...centre)) ? centre : null;
 }";
 const VIOLATIONS: &str = "axe.run().then(({ violations }) => violations
     .filter(({ impact }) => ['serious', 'critical'].includes(impact))
@@ -66,6 +67,40 @@ pub fn axe_source() -> &'static str {
     })
 }
 
+/// JavaScript for the first match of a CSS selector, in which ` >>> ` enters a shadow root.
+pub fn element(selector: &str) -> String {
+    let steps = selector
+        .split(" >>> ")
+        .map(|step| format!("querySelector({})", json!(step)));
+    format!(
+        "document.{}",
+        steps.collect::<Vec<_>>().join("?.shadowRoot.")
+    )
+}
+
+/// Serves `html` at every path of a loopback address. Returns the request lines.
+pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
+    let listener = TcpListener::bind(address).expect("a free port");
+    let response =
+        format!("HTTP/1.0 200 OK\r\nContent-Type: text/html; charset=utf-8\r\n\r\n{html}");
+    let (sender, requests) = mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let (sender, response) = (sender.clone(), response.clone());
+            // A browser opens spare connections that stay silent.
+            std::thread::spawn(move || {
+                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+                if let Some(request) = head.first() {
+                    let _ = sender.send(request.clone());
+                    let _ = stream.write_all(response.as_bytes());
+                }
+            });
+        }
+    });
+    requests
+}
+
 impl Browser {
     /// Starts the program of [`install`] with a page of this width and height.
     pub fn start(program: &Path, (width, height): (u32, u32)) -> Self {
@@ -73,6 +108,7 @@ impl Browser {
         let child = Command::new(program)
             .args(["--headless=new", "--no-sandbox", "--disable-gpu"])
             .args(["--disable-dev-shm-usage", "--no-first-run"])
+            .args(["--disable-popup-blocking"])
             .args(["--lang=en", "--remote-debugging-port=0"])
             // A microphone that beeps, which every page may use.
             .args(["--use-fake-device-for-media-stream"])
@@ -130,6 +166,14 @@ impl Browser {
         self.ask("Page.navigate", &json!({"url": url}));
     }
 
+    /// Reloads the page, and waits for the new document.
+    pub fn reload(&mut self) {
+        self.run("window.isStale = true; location.reload()");
+        eventually(START_MAX, "the page has reloaded", || {
+            (self.run("!window.isStale") == true).then_some(())
+        });
+    }
+
     /// Opens an address, and lets its page connect to any server, whatever its policy says.
     pub fn open_without_policy(&mut self, url: &str) {
         self.ask("Page.enable", &json!({}));
@@ -159,7 +203,7 @@ impl Browser {
 
     /// Waits until the first element that matches a CSS selector shows `wanted`.
     pub fn shows_in(&mut self, within: Duration, selector: &str, wanted: &str) {
-        let script = format!("document.querySelector({})?.innerText", json!(selector));
+        let script = format!("{}?.innerText", element(selector));
         let found = within_time(within, || {
             self.run(&script).as_str()?.contains(wanted).then_some(())
         });
@@ -172,7 +216,7 @@ impl Browser {
 
     /// Clicks an element with the mouse, once it is visible and uncovered.
     pub fn click(&mut self, selector: &str) {
-        let script = format!("({LOCATE})(document.querySelector({}))", json!(selector));
+        let script = format!("({LOCATE})({})", element(selector));
         let point = within_time(START_MAX, || {
             Some(self.run(&script)).filter(Value::is_array)
         });

@@ -156,6 +156,8 @@ pub struct DeskCall {
     pub with: Option<String>,
     /// The consult in which the agent takes part.
     pub consult: Option<super::DeskConsult>,
+    /// The other participants of a conference, without monitoring supervisors.
+    pub conference: Vec<super::DeskParticipant>,
     /// The colleague who transferred the call to this agent.
     pub transferred_by: Option<String>,
     /// `on`, `paused` or `refused`; `null` if it is not recorded. The command `call_record` changes it.

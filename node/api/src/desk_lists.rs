@@ -1,4 +1,6 @@
-//! The agent desktop's directory, consults, customer search and call history.
+//! The agent desktop's directory, consults, customer search, call history and screen pop of conversations.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -42,6 +44,40 @@ pub struct DeskConsult {
     pub with: String,
     /// True once the consulted party has answered.
     pub answered: bool,
+}
+
+/// A participant of a conference.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DeskParticipant {
+    /// Name or number; `null` if withheld.
+    pub with: Option<String>,
+    /// False while ringing.
+    pub answered: bool,
+}
+
+/// The screen pop of a digital conversation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DeskInteraction {
+    /// The linked customer.
+    pub card: Option<super::DeskCard>,
+    /// The linked case.
+    pub case: Option<super::Case>,
+    /// The client.
+    pub client: Option<super::DeskClient>,
+    /// The queue's screen pop URL.
+    pub pop: Option<String>,
+    /// The case types.
+    pub case_kinds: Vec<super::Kind>,
+    /// The outcomes, as `/`-separated paths.
+    pub outcomes: Vec<String>,
+    /// True if closing needs an outcome.
+    pub outcome_required: bool,
+    /// Transfer targets. `to` is a queue name or agent id; `presence` is `ready`, `talking`, `paused` or `full`.
+    pub targets: Vec<DeskDestination>,
+    /// Display names by agent id.
+    pub agent_names: BTreeMap<String, String>,
 }
 
 /// The result of an agent's customer search.

@@ -83,7 +83,8 @@ pub use self::desk::{
     DeskUnanswered, DeskWrapUp, DueLead, Faq, GivenNote, GivenOutcome, GivenScript,
 };
 pub use self::desk_lists::{
-    DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskMatch, DeskMatches, DeskPastCall,
+    DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch,
+    DeskMatches, DeskParticipant, DeskPastCall,
 };
 pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{Considered, Excluded, Explanation, Sentence};

@@ -151,6 +151,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("agent directory", "GET", "/v1/desk/directory", [No, No, Own]),
     op("agent history", "GET", "/v1/desk/history", [No, No, Own]),
     op("customer search", "GET", "/v1/desk/customers", [No, No, Own]),
+    op("interaction screen pop", "GET", "/v1/interactions/{id}/desk", [No, No, Own]),
     op("agent phone", "POST", "/v1/desk/phone", [No, No, Own]),
     op("faq list", "GET", "/v1/faq", [Queues, Queues, Yes]),
     act("faq opened", "faq_opened", [House, No, Yes]),

@@ -36,6 +36,7 @@ use super::{
         reads::agent,
         workplace::desk,
         super::desk_lists::directory,
+        super::desk_interaction::show,
         super::desk_lists::customer_search,
         super::desk_lists::call_history,
         page_phone::begin,

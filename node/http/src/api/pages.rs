@@ -42,6 +42,7 @@ pub(super) static FILES: &[File] = files![
     "desk/case-draft.js"
     "desk/cases.js"
     "desk/click-to-dial.js"
+    "desk/compose.js"
     "desk/conversations.js"
     "desk/customers.js"
     "desk/dialog.js"
@@ -49,6 +50,7 @@ pub(super) static FILES: &[File] = files![
     "desk/faq.js"
     "desk/header.js"
     "desk/history.js"
+    "desk/inbox.js"
     "desk/key-field.js"
     "desk/keyboard.js"
     "desk/layout.js"
@@ -62,7 +64,10 @@ pub(super) static FILES: &[File] = files![
     "desk/softphone.js"
     "desk/stage.js"
     "desk/store.js"
+    "desk/thread.js"
+    "desk/thread-details.js"
     "desk/tools.js"
+    "desk/transcript.js"
     "desk/ui.js"
     "desk/voicemail.js"
     "desk/wrap-up.js"
@@ -141,14 +146,14 @@ fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
 }
 
 /// The port by which a browser has reached this node. The other nodes serve the same one.
-fn port(asked: &HeaderMap) -> Option<u16> {
+pub(super) fn port(asked: &HeaderMap) -> Option<u16> {
     let host = asked.get(header::HOST)?.to_str().ok()?;
     host.parse::<Authority>().ok()?.port_u16()
 }
 
 /// Says what a page may do: run and show the files of this node only, ask these nodes, signal at these
 /// addresses if it is a phone, and be part of no other page (CSP level 3).
-fn policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
+pub(super) fn policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let mut asks = "'self'".to_owned();
     // A policy cannot name an address of IPv6.
@@ -164,13 +169,13 @@ fn policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
     }
     format!(
         "default-src 'self'; connect-src {asks}; base-uri 'none'; form-action 'none'; \
-         media-src 'self' blob:; \
+         media-src 'self' blob:; frame-src blob:; \
          frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'"
     )
 }
 
 /// The addresses at which the nodes serve this interface, those that are up first.
-fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
+pub(super) fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
     let state = context.state.read();
     let nodes = state.nodes.values().map(|row| (!row.up, row.address));
     let mut nodes: Vec<(bool, IpAddr)> = nodes.collect();
@@ -207,7 +212,7 @@ pub async fn answer_pages(request: Request, next: Next) -> Response {
     if asks_leave {
         say(
             header::ACCESS_CONTROL_ALLOW_METHODS,
-            "GET, POST, PATCH, DELETE",
+            "GET, POST, PUT, PATCH, DELETE",
         );
         say(
             header::ACCESS_CONTROL_ALLOW_HEADERS,

@@ -358,6 +358,16 @@ fn name_parties(
 ) {
     shown.consult = colleagues::consult(state, site, call, own);
     shown.transferred_by = colleagues::transferred_by(state, site, call, own);
+    if call.state() == CallState::Conference {
+        let others = call.legs.iter().filter(|leg| {
+            leg.id != own.id && leg.is_live() && !matches!(leg.role, LegRole::Supervisor(_))
+        });
+        let participant = |leg: &LegRow| api::DeskParticipant {
+            with: name_at(state, call, leg),
+            answered: leg.answered_at.is_some(),
+        };
+        shown.conference = others.map(participant).collect();
+    }
     let held = call.caller().filter(|_| shown.consult.is_some());
     if let Some(peer) = held.or_else(|| working::peer_after_transfer(call, own)) {
         shown.with = name_at(state, call, peer);
@@ -433,7 +443,7 @@ fn live_call(
 }
 
 /// The company for which a call is answered.
-fn client(site: &Site, name: Option<&ClientName>) -> Option<api::DeskClient> {
+pub(super) fn client(site: &Site, name: Option<&ClientName>) -> Option<api::DeskClient> {
     let name = name?;
     let title = &site.clients.get(name)?.title;
     Some(api::DeskClient {
@@ -703,6 +713,9 @@ pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     };
     if let Some(call) = &mut desk.call {
         call.with = call.with.take().filter(|with| own(with));
+        for participant in &mut call.conference {
+            participant.with = participant.with.take().filter(|with| own(with));
+        }
     }
     if let Some(last) = &mut desk.last_caller {
         last.name = last.name.take().filter(|name| own(name));

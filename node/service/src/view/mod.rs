@@ -55,6 +55,7 @@ pub mod conversations;
 mod current_customer;
 mod customers;
 pub mod dead_letters;
+pub mod desk_interaction;
 pub mod desktop;
 pub mod dialer;
 mod emergencies;

@@ -4,8 +4,10 @@
 import { restoreUnsaved } from './desk/autosave.js';
 import { syncCases } from './desk/cases.js';
 import { acceptFromTabs, clickedNumber, confirmDial, handOver } from './desk/click-to-dial.js';
+import { loadFaxLines, refreshSent } from './desk/compose.js';
 import { syncConversations } from './desk/conversations.js';
 import { closeStaleDialog } from './desk/dialog.js';
+import { followInbox, yieldToCall } from './desk/inbox.js';
 import { guardTyping, installShortcuts } from './desk/keyboard.js';
 import { App } from './desk/layout.js';
 import { announce } from './desk/notifications.js';
@@ -26,6 +28,7 @@ const CLOCK_MS = 500;
 function onDesk(desk, previous) {
   syncSoftphone(desk);
   syncConversations(desk);
+  yieldToCall(desk, previous);
   if (desk.call?.id !== previous?.call?.id) {
     const isRinging = ['ringing', 'preview'].includes(stageOf(desk));
     guardTyping(isRinging);
@@ -53,10 +56,12 @@ async function start() {
   acceptFromTabs();
   await refresh();
   restoreSoftphone();
-  // The nodes already known stay in use if this fails.
-  const discover = () => link.learnNodes().catch(() => {});
+  // The nodes and lines already known stay in use if this fails.
+  const discover = () => Promise.allSettled([link.learnNodes(), loadFaxLines()]);
   discover();
   link.follow();
+  followInbox();
+  setInterval(refreshSent, POLL_MS);
   setInterval(refresh, POLL_MS);
   setInterval(discover, DISCOVERY_MS);
   setInterval(redraw, CLOCK_MS);

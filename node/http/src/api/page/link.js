@@ -3,6 +3,8 @@
 const ANSWER_MS = 800; // A node that takes longer to answer is passed over.
 const ONLY_NODE_MS = 3000; // Without another node to try, a slow network gets more time.
 const COMMIT_MS = 8000; // A command waits for the agreement of the nodes.
+const LONG_POLL_MS = 40_000; // Longer than the server holds a long poll.
+const FILE_MS = 120_000;
 const REST_MS = 1000; // Pause before the event stream is tried again that ended at once.
 const ADDRESSES = '/v1/nodes/addresses';
 
@@ -11,6 +13,9 @@ const ONCE = ['call_dial', 'call_transfer', 'call_join', 'wrap_up_more', 'task_n
 
 /** True for an address of this computer. */
 const isHere = (host) => host.startsWith('127.') || ['localhost', '::1', '[::1]'].includes(host);
+
+/** An idempotency key. */
+export const newId = () => `page_${crypto.getRandomValues(new Uint32Array(3)).join('_')}`;
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
@@ -69,6 +74,24 @@ export class Link {
     return this.#ask(path, { cache: 'no-store' }, COMMIT_MS, true);
   }
 
+  poll(path) {
+    return this.#ask(path, { cache: 'no-store' }, LONG_POLL_MS, true);
+  }
+
+  download(path) {
+    return this.#ask(path, { cache: 'no-store', isFile: true }, FILE_MS, true);
+  }
+
+  upload(path, body) {
+    return this.#ask(path, { method: 'POST', body }, FILE_MS, false);
+  }
+
+  /** Sends JSON. Only an idempotent request is retried on another node after a timeout. */
+  write(method, path, body, isIdempotent) {
+    const headers = { 'Content-Type': 'application/json' };
+    return this.#ask(path, { method, headers, body: JSON.stringify(body) }, COMMIT_MS, isIdempotent);
+  }
+
   remove(path) {
     return this.#ask(path, { method: 'DELETE' }, COMMIT_MS, false);
   }
@@ -99,15 +122,12 @@ export class Link {
 
   /** Changes some of what a path shows. */
   change(path, body) {
-    const headers = { 'Content-Type': 'application/json' };
-    return this.#ask(path, { method: 'PATCH', headers, body: JSON.stringify(body) }, COMMIT_MS, false);
+    return this.write('PATCH', path, body, false);
   }
 
   /** Gives a command: its type and fields. */
   command(order) {
-    const body = JSON.stringify({ id: `page_${crypto.getRandomValues(new Uint32Array(3)).join('_')}`, ...order });
-    const headers = { 'Content-Type': 'application/json' };
-    return this.#ask('/v1/commands', { method: 'POST', headers, body }, COMMIT_MS, !ONCE.includes(order.type));
+    return this.write('POST', '/v1/commands', { id: newId(), ...order }, !ONCE.includes(order.type));
   }
 
   /** Asks one node after the other, each once. */
@@ -140,7 +160,7 @@ export class Link {
     if (node === location.origin) headers['X-Requested-With'] = 'strowger';
     const answer = await fetch(node + path, { credentials: 'omit', signal, ...options, headers });
     if (answer.status === 204) return null;
-    if (answer.headers.get('Content-Type')?.startsWith('audio/')) return answer.blob();
+    if ((answer.ok && options.isFile) || answer.headers.get('Content-Type')?.startsWith('audio/')) return answer.blob();
     const body = await answer.json();
     if (!answer.ok) throw new Refused(answer.status, body.error);
     return body;

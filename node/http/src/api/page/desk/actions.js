@@ -3,8 +3,10 @@
 import { say } from '../say.js';
 import { draftOf, existingCase, scheduleCallback, startCase, toggleClosing } from './case-draft.js';
 import { advanceCase, callCase, closeCase, selectedCase, toggleAllCases } from './cases.js';
+import { compose, senders } from './compose.js';
 import { choose, confirm, openDialog } from './dialog.js';
 import { pickDestination } from './directory.js';
+import { accept, offeredThread, selectNextThread, selectedThread, threads } from './inbox.js';
 import { answerField, confirmField, needsConfirmation } from './key-field.js';
 import { pickLead, startLead } from './leads.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
@@ -117,6 +119,11 @@ const WORK = [
 /** @type {Action[]} */
 const HELP = [{ name: 'help', key: '!', icon: 'hand', stages: ALWAYS, needs: 'help', run: requestHelp }];
 
+/** @type {Action[]} */
+const COMPOSE = [
+  { name: 'compose', key: 'N', icon: 'square-pen', stages: ALWAYS, when: () => senders().length, run: () => compose() },
+];
+
 /** Shortcuts for controls that the panels draw themselves. @type {Action[]} */
 const SHORTCUTS = [
   { name: 'note', key: 'n', stages: ALWAYS, when: (desk) => desk.call || selectedCase(desk), isHarmless: true,
@@ -132,6 +139,13 @@ const SHORTCUTS = [
   { name: 'records', key: 'v', stages: ALWAYS, when: ({ card }) => card?.records.length, run: toggleRecords },
   { name: 'call_lead', key: 'k', stages: IDLE, needs: 'lead_call', run: pickLead },
   { name: 'all_cases', key: 'v', stages: IDLE, run: toggleAllCases },
+];
+
+/** Shortcuts that also apply while a digital conversation is in the workspace. @type {Action[]} */
+const NAVIGATION = [
+  { name: 'accept', key: 'A', stages: ALWAYS, when: () => offeredThread(), run: () => accept(offeredThread()) },
+  { name: 'reply', key: 'R', stages: ALWAYS, when: () => selectedThread()?.acceptsReply, isHarmless: true, run: () => focus('reply') },
+  { name: 'next_thread', key: ']', stages: ALWAYS, when: () => threads.size, run: () => selectNextThread() },
   { name: 'dismiss', key: 'm', stages: ALWAYS, when: (desk) => !phone.isConnected() && unreadMessages(desk).length,
     run: dismissMessages },
   { name: 'find', key: '/', stages: ALWAYS, isHarmless: true, run: () => openTab('customers', 'customer-search') },
@@ -141,13 +155,14 @@ const SHORTCUTS = [
   { name: 'shortcuts', key: '?', stages: ALWAYS, run: showShortcuts },
 ];
 
-const AREAS = { call: CALL_CONTROLS, state: STATE_CONTROLS, work: WORK, help: HELP };
-const ALL = [...Object.values(AREAS).flat(), ...SHORTCUTS];
+const AREAS = { call: CALL_CONTROLS, state: STATE_CONTROLS, work: WORK, help: HELP, compose: COMPOSE };
+const ALL = [...Object.values(AREAS).flat(), ...SHORTCUTS, ...NAVIGATION];
+const BESIDE_THREAD = ALL.filter((action) => !WORK.includes(action) && !SHORTCUTS.includes(action));
 /** @type {Set<Action>} */
 const running = new Set();
 
 /** @param {Desk} desk @param {Action[]} actions */
-export function available(desk, actions = ALL) {
+export function available(desk, actions = selectedThread() ? BESIDE_THREAD : ALL) {
   const stage = stageOf(desk);
   return actions.filter(({ stages, needs, when }) =>
     stages.includes(stage) && (!needs || desk.can.includes(needs)) && (!when || when(desk)));

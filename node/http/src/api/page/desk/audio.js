@@ -1,7 +1,8 @@
-// The softphone's ringtone and level meters.
+// The softphone's ringtone and level meters, and the chime for messages.
 
 const CADENCE_MS = 3000;
 const RING_S = 1.2;
+const CHIME_S = 0.12;
 
 /** @type {AudioContext | null} */
 let shared = null;
@@ -14,18 +15,18 @@ function audioContext() {
   return shared;
 }
 
-function ringOnce() {
+function ringOnce(seconds = RING_S) {
   const context = audioContext();
   const now = context.currentTime;
   const volume = new GainNode(context, { gain: 0 });
   volume.connect(context.destination);
   volume.gain.setTargetAtTime(0.2, now, 0.02);
-  volume.gain.setTargetAtTime(0, now + RING_S, 0.05);
+  volume.gain.setTargetAtTime(0, now + seconds, 0.05);
   for (const frequency of [420, 530]) {
     const tone = new OscillatorNode(context, { frequency });
     tone.connect(volume);
     tone.start(now);
-    tone.stop(now + RING_S + 0.5);
+    tone.stop(now + seconds + 0.5);
   }
 }
 
@@ -36,6 +37,8 @@ export function startRinging() {
 }
 
 export const stopRinging = () => clearInterval(ringTimer);
+
+export const chime = () => ringOnce(CHIME_S);
 
 /** Returns a function that reads the stream's level, from 0 to 1. @param {MediaStream} stream */
 export function levelMeter(stream) {

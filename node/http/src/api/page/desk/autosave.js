@@ -22,7 +22,7 @@ export class Autosave {
   #timer = 0;
   #queue = Promise.resolve(true);
 
-  /** @param {Command} command The fixed fields of the command that saves the input. */
+  /** @param {Command} command The fixed fields of the command that saves the input, or the `path` to PUT it to. */
   constructor(command) {
     this.#command = command;
     this.#key = PREFIX + JSON.stringify(command);
@@ -61,12 +61,13 @@ export class Autosave {
     const { value } = this;
     if (!this.isDirty) return true;
     try {
-      await store.link.command({ ...this.#command, ...value });
+      const { path } = this.#command;
+      await (path ? store.link.write('PUT', path, value, true) : store.link.command({ ...this.#command, ...value }));
       if (this.value === value && this.isDirty) this.markSaved();
-      refresh();
+      if (!path) refresh();
       return true;
     } catch (error) {
-      if (this.value === value) this.#fail(error);
+      if (this.value === value && this.isDirty) this.#fail(error);
       return false;
     } finally {
       redraw();
@@ -82,7 +83,8 @@ export class Autosave {
     }
     // Rejected input stays in its field until it is corrected.
     this.status = describe(error);
-    if (this.#command.call === store.desk?.call?.id) return;
+    const { call, path } = this.#command;
+    if (path ? [400, 413].includes(error.status) : call === store.desk?.call?.id) return;
     unsaved.delete(this.#key);
     sessionStorage.removeItem(this.#key);
     warn(say('input_lost', { why: error.message }));

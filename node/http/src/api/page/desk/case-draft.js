@@ -73,15 +73,18 @@ export function existingCase(desk) {
 export const toggleClosing = (desk) =>
   editCase(desk, { case: existingCase(desk)?.id, state: draftOf(desk).case?.state === 'closed' ? null : 'closed' });
 
-/** A link field suggests the customer's products. @param {Desk} desk @param {CaseKind} kind */
-function CustomFields(desk, kind) {
-  const linked = desk.card?.records.flatMap((record) => record.fields.filter(({ link }) => link)) ?? [];
-  const values = draftOf(desk).case?.fields;
+/**
+ * A link field suggests the customer's products.
+ * @param {CaseKind} kind @param {Desk['card'] | undefined} card @param {CaseEdits['fields']} values
+ * @param {(fields: CaseEdits['fields']) => unknown} onChange
+ */
+export function CustomFields(kind, card, values, onChange) {
+  const linked = card?.records.flatMap((record) => record.fields.filter(({ link }) => link)) ?? [];
   return kind.fields.map(({ name, title, form, choices = [], link }) => {
     const id = `case-field-${name}`;
     const options = link ? linked.map((one) => [one.link, one.value]) : choices.map((one) => [one, one]);
     return html`
-      ${Field(id, title || name, values?.[name] ?? '', (text) => editCase(desk, { fields: { ...values, [name]: text || null } }),
+      ${Field(id, title || name, values?.[name] ?? '', (text) => onChange({ ...values, [name]: text || null }),
         form === 'date' ? { type: 'date' } : { list: `${id}-options` })}
       <datalist id="${id}-options">${options.map(([value, text]) => html`<option value=${value}>${text}</option>`)}</datalist>`;
   });
@@ -101,7 +104,7 @@ export function CaseDraft(desk) {
   return Panel('case-draft', title ?? say('again_title'), html`
     ${drafted && Field('subject', say(`case_${field}`), drafted[field] ?? '',
       (text) => editCase(desk, { [field]: text }), { maxlength: 250 })}
-    ${kind && CustomFields(desk, kind)}
+    ${kind && CustomFields(kind, desk.card, drafted?.fields, (fields) => editCase(desk, { fields }))}
     ${at && html`<p class="inline">${Icon('calendar-clock')}${say('calls_again', { time: appointment(at) })}</p>`}
     <p class="row">
       ${existing && Button(say('key_close_too'), () => toggleClosing(desk), { key, pressed: drafted?.state === 'closed' })}

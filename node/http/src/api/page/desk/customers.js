@@ -1,6 +1,7 @@
 // Customer search. Each search is audited, so it runs on Enter rather than on every keystroke.
 
 import { say } from '../say.js';
+import { selectedThread } from './inbox.js';
 import { Search } from './search.js';
 import { isDiallable } from './stage.js';
 import { dial, send, store } from './store.js';
@@ -22,12 +23,15 @@ export const DialButton = (desk, number) => desk.can.includes('call_dial') && is
 
 /** @param {Desk} desk @param {Customer} customer */
 function Match(desk, { id, name, tier, numbers }) {
-  const isConnected = ['talking', 'held', 'consulting'].includes(desk.call?.state ?? '');
+  const thread = selectedThread();
+  const isConnected = !thread && ['talking', 'held', 'consulting'].includes(desk.call?.state ?? '');
   const isAttached = id === desk.card?.customer?.id;
   return html`
     <li key=${id}>
       ${Lines(name, joined(id, tier), joined(...numbers))}
       ${isConnected && Button(say(isAttached ? 'detach' : 'attach'), () => attach(desk, isAttached ? null : id))}
+      ${thread && !thread.isOffered &&
+        Button(say('link_customer'), () => thread.command('link', { customer: id }), { pressed: id === thread.row.customer })}
       ${DialButton(desk, numbers[0])}
     </li>`;
 }

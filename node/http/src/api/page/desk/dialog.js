@@ -1,12 +1,13 @@
 // The modal dialog. There is one at a time, and its result is a promise that gives null on cancellation.
 
 import { say } from '../say.js';
-import { redraw } from './store.js';
-import { Button, IconButton, digit, html, submitting, withValue } from './ui.js';
+import { describe, redraw, warn } from './store.js';
+import { Button, Failure, IconButton, digit, html, joined, submitting, withValue } from './ui.js';
 
 /**
  * @typedef {object} Options
  * @property {boolean} [outlivesCall] It stays open when the current call ends.
+ * @property {object} [owner] The conversation that it acts on.
  * @property {(event: KeyboardEvent) => void} [onKeyDown]
  */
 
@@ -42,7 +43,38 @@ export function openDialog(title, body, options = {}) {
 
 /** Keeps a dialog from acting on the next call or covering its Answer button. @param {boolean} isRinging */
 export function closeStaleDialog(isRinging) {
-  if (isRinging || !current?.outlivesCall) current?.cancel();
+  if (isRinging || !(current?.outlivesCall || current?.owner)) current?.cancel();
+}
+
+/** @param {object} owner */
+export function closeDialogOf(owner) {
+  if (current?.owner === owner) current.cancel();
+}
+
+/**
+ * A form that stays open, with the error, until `submit` succeeds.
+ * @template T
+ * @param {string} title @param {string} label @param {() => unknown} fields @param {() => Promise<T>} submit
+ * @param {Options} options
+ * @returns {Promise<T | null>}
+ */
+export function openForm(title, label, fields, submit, options) {
+  let [isBusy, failure] = [false, ''];
+  /** @param {(result: T) => void} close */
+  const run = async (close) => {
+    [isBusy, failure] = [true, ''];
+    redraw();
+    await submit().then(close, (error) => (failure = describe(error)));
+    // An incoming call may have closed the form.
+    if (failure && !current) warn(joined(title, failure));
+    isBusy = false;
+    redraw();
+  };
+  return openDialog(title, (close) => html`
+    <form class="stack" onSubmit=${submitting(() => run(close))}>
+      ${fields()}${Failure(failure)}
+      <p><button id="submit" class="main" disabled=${isBusy}>${label}</button></p>
+    </form>`, options);
 }
 
 /**

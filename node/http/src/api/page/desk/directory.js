@@ -137,11 +137,11 @@ class Picker {
 }
 
 /** @param {Destination} entry */
-function Entry({ kind, name, to, presence, waiting, ready }) {
+export function Entry({ kind, name, to, presence, waiting, ready }) {
   const details = joined(
     ICONS[kind] && say(`kind_${kind}`),
     presence && say(`presence_${presence}`),
-    kind === 'queue' ? say('queue_load', { waiting, ready }) : to !== name && to,
+    kind === 'queue' ? say(ready === null ? 'waiting' : 'queue_load', { n: waiting, waiting, ready }) : to !== name && to,
   );
   return [Avatar(name, ICONS[kind], presence), Lines(name, details)];
 }

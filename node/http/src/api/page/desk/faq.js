@@ -1,9 +1,10 @@
-// FAQ search, which counts the answers that agents read.
+// FAQ search, which counts the answers that agents read. The answers are also the canned replies.
 
 import { say } from '../say.js';
+import { selectedThread } from './inbox.js';
 import { Search } from './search.js';
-import { store } from './store.js';
-import { Empty, Failure, SearchBox, html } from './ui.js';
+import { focus, store } from './store.js';
+import { Button, Empty, Failure, SearchBox, html } from './ui.js';
 /** @import { Faq } from './types.js' */
 
 /** The best match opens by itself, and counts as read after this time. */
@@ -25,16 +26,29 @@ function count(entry) {
 function type(text) {
   faq.type(text);
   clearTimeout(readTimer);
-  if (text.trim()) readTimer = setTimeout(() => count(faq.result?.[0]), READ_MS);
+  if (text.trim()) readTimer = setTimeout(() => count(results()?.[0]), READ_MS);
   else counted.clear();
 }
+
+/** Appends an answer to the reply. @param {Faq | undefined} entry */
+function insert(entry) {
+  const thread = selectedThread();
+  if (!entry || !thread?.acceptsReply) return;
+  thread.edit({ text: `${thread.reply.text}\n${entry.answer}`.trimStart() });
+  count(entry);
+  focus('reply');
+}
+
+/** Another client's answers are hidden during a conversation. */
+const results = () => faq.result?.filter(({ client }) => !client || !selectedThread() || client === selectedThread()?.row.client);
 
 export const FaqTab = () => html`
   ${SearchBox('question', say('key_faq'), faq.text, type)}
   ${Failure(faq.error)}
-  ${faq.result?.map((entry, index) => html`
+  ${results()?.map((entry, index) => html`
     <details key=${entry.question} open=${index === 0 && Boolean(faq.text)}>
       <summary onClick=${() => count(entry)}>${entry.question}</summary>
       <p class="prose">${entry.answer}</p>
+      ${selectedThread()?.acceptsReply && Button(say('insert_reply'), () => insert(entry), { tone: 'link' })}
     </details>`)}
-  ${faq.result?.length === 0 && Empty('book-open', say('nothing_found'))}`;
+  ${results()?.length === 0 && Empty('book-open', say('nothing_found'))}`;

@@ -2,11 +2,12 @@
 
 import { clock, language, say } from '../say.js';
 import { Buttons, showShortcuts } from './actions.js';
+import { inbox } from './inbox.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
 import { openSettings, switchLanguage } from './settings.js';
 import { isConnected, isMuted, untrackedCall } from './softphone.js';
-import { headline, partyName, stageOf } from './stage.js';
-import { POLL_MS, inform, now, store } from './store.js';
+import { headline, partyName, stageName, stageOf } from './stage.js';
+import { POLL_MS, inform, now, send, store } from './store.js';
 import { Button, Icon, IconButton, Lines, html, joined } from './ui.js';
 /** @import { Desk, Stage } from './types.js' */
 
@@ -43,14 +44,16 @@ export function Header(desk) {
         <div id="keys" class="row" role="group" aria-label=${say('call_controls')}>${Buttons(desk, 'call')}</div>
       </div>
       ${Outage(desk)}
+      ${Away(desk)}
       ${Messages(desk)}
     </header>`;
 }
 
 /** `pending` is `sign-out` or `pause: REASON`. @param {Desk} desk @param {Stage} stage */
-function stateText({ reason, pending }, stage) {
+function stateText(desk, stage) {
+  const { reason, pending } = desk;
   const what = pending === 'sign-out' ? say('key_sign_out') : pending?.replace(/^pause(: $)?/, say('key_pause'));
-  return joined(say(`stage_${stage}`), stage === 'paused' && reason, what && say('then', { what }));
+  return joined(stageName(desk), stage === 'paused' && reason, what && say('then', { what }));
 }
 
 /** @param {Desk} desk @param {Stage} stage */
@@ -90,6 +93,12 @@ function Outage(desk) {
       ${isOffline && clock(silence)}
     </p>`;
 }
+
+/** @param {Desk} desk */
+const Away = ({ agent, state }) => inbox.away && state !== 'signed_out' && html`
+  <p id="away" class="banner note" role="alert">
+    ${Icon('triangle-alert')}${say('away')}${Button(say('key_ready'), () => send({ type: 'agent_ready', agent }))}
+  </p>`;
 
 /** @param {Desk} desk */
 function Messages(desk) {

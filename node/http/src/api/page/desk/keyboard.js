@@ -4,6 +4,7 @@ import { say } from '../say.js';
 import { available, perform } from './actions.js';
 import { selectCase } from './cases.js';
 import { isDialogOpen } from './dialog.js';
+import { selectedThread } from './inbox.js';
 import { selectAnswer } from './script.js';
 import { stageOf } from './stage.js';
 import { inform, store, warn } from './store.js';
@@ -43,7 +44,7 @@ export function guardTyping(isRinging) {
   const hasText = (field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement) && field.value;
   // A finished search must not swallow the Space that answers.
   const isAbandoned = !hasText || (field.closest('#tool') && Date.now() - typedAt > TYPING_MS);
-  if (isRinging && isAbandoned && field instanceof HTMLElement) field.blur();
+  if (isRinging && isAbandoned && field?.id !== 'reply' && field instanceof HTMLElement) field.blur();
   queueMicrotask(() => {
     if (!hasText || field.isConnected) return;
     isSuspended = true;
@@ -90,7 +91,7 @@ function dispatch(desk, key) {
   if (key.length === 1 && unconfirmed?.key !== key) unconfirmed = null;
   if (action) {
     if (action.isHarmless || isDeliberate(key, say(`key_${action.name}`))) perform(desk, action);
-  } else if (/^[1-9]$/.test(key)) {
+  } else if (/^[1-9]$/.test(key) && !selectedThread()) {
     const select = desk.call ? selectAnswer : selectCase;
     if (isDeliberate(key, say('this_key'))) (isWrapUp ? selectOutcome : select)(desk, Number(key) - 1);
   } else if (key === 'Escape' && isWrapUp) leaveOutcomeGroup(desk);

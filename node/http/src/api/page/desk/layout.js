@@ -4,18 +4,22 @@ import { clock, moment, say } from '../say.js';
 import { ANSWERED, Buttons, servesCustomer } from './actions.js';
 import { CaseDraft } from './case-draft.js';
 import { CaseDetails, CaseList } from './cases.js';
+import { SentList } from './compose.js';
 import { conversations, selected } from './conversations.js';
 import { Dialog } from './dialog.js';
 import { Header } from './header.js';
+import { ThreadList, selectThread, selectedThread, threads } from './inbox.js';
 import { KeyFieldQuestion } from './key-field.js';
 import { DueLeads, Lead } from './leads.js';
 import { NotificationsButton } from './notifications.js';
 import { PhonePanel } from './phone-panel.js';
 import { Offer, ScreenPop } from './screen-pop.js';
 import { Script } from './script.js';
-import { partyName, stageOf } from './stage.js';
+import { partyName, stageName, stageOf } from './stage.js';
 import { store } from './store.js';
+import { ThreadDetails } from './thread-details.js';
 import { Tools } from './tools.js';
+import { Transcript } from './transcript.js';
 import { Avatar, Facts, Icon, Lines, Panel, html, joined } from './ui.js';
 import { Note, Outcomes } from './wrap-up.js';
 /** @import { Conversation } from './conversations.js' */
@@ -32,11 +36,16 @@ const Inbox = (desk) => html`
     <section>
       <h2>${say('conversations')}</h2>
       ${[...conversations.values()].map((conversation) => html`
-        <p key=${conversation.call.id} class="item" aria-current=${conversation === selected(desk)}>
-          ${Icon('phone')}${Lines(partyName(desk), say(`stage_${stageOf(desk)}`))}
-        </p>`)}
-      ${!conversations.size && html`<p class="item vacant">${say('no_conversations')}</p>`}
+        <button key=${conversation.call.id} class="item" aria-current=${!selectedThread()} onClick=${() => selectThread('')}>
+          ${Icon('phone')}${Lines(partyName(desk), stageName(desk))}
+        </button>`)}
+      ${ThreadList()}
+      ${!conversations.size && (threads.size
+        ? html`<button class="item" aria-current=${!selectedThread()} onClick=${() => selectThread('')}>${Icon('clipboard-list')}${say('due_cases')}</button>`
+        : html`<p class="item vacant">${say('no_conversations')}</p>`)}
+      ${Buttons(desk, 'compose')}
     </section>
+    ${SentList()}
     <section id="queues">
       <h2>${say('queues')}</h2>
       <ul class="list">
@@ -60,6 +69,14 @@ const Inbox = (desk) => html`
 
 /** Keys replace a conversation's fields when it ends. Only the note keeps its element. @param {Desk} desk */
 function Workspace(desk) {
+  const thread = selectedThread();
+  if (thread) {
+    return html`
+      <main key=${thread.row.id} class="thread">
+        <div class="column">${Transcript(desk, thread)}</div>
+        <div class="column" tabindex="0" role="group" aria-label=${say('context')}>${ThreadDetails(desk, thread)}</div>
+      </main>`;
+  }
   const conversation = selected(desk);
   const id = conversation?.call.id;
   const isSignedIn = desk.state !== 'signed_out';

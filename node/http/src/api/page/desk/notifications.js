@@ -1,8 +1,10 @@
 // Alerts: desktop notifications while the window is in the background, the tab title, and failed call attempts.
 
 import { say } from '../say.js';
+import { chime } from './audio.js';
+import { unreadThreads } from './inbox.js';
 import { softphone } from './softphone.js';
-import { headline, partyName, stageOf } from './stage.js';
+import { headline, partyName, stageName, stageOf } from './stage.js';
 import { redraw, store, warn } from './store.js';
 import { Button, joined } from './ui.js';
 /** @import { Desk } from './types.js' */
@@ -45,13 +47,19 @@ softphone.onRingChange = () => store.desk && announceCall(store.desk);
 function announceCall(desk) {
   const stage = stageOf(desk);
   const text = stage === 'ringing' || stage === 'preview' ? joined(headline(desk), desk.call?.queue) : '';
-  document.title = text ? `☎ ${text}` : joined(say(`stage_${stage}`), 'Strowger');
+  document.title = text ? `☎ ${text}` : joined(unreadThreads() && `(${unreadThreads()})`, stageName(desk), 'Strowger');
   if (text === ringing.text) return;
   const title = say(stage === 'preview' ? 'campaigns' : 'incoming_call');
   // A notification with the same tag replaces the previous one without alerting again.
   const notification = text ? notify('call', title, text) : null;
   if (!notification) ringing.notification?.close();
   ringing = { text, notification };
+}
+
+/** Announces a conversation or message, silently during a call. @param {string} id @param {string} title @param {string} body */
+export function alertAgent(id, title, body) {
+  notify(id, title, body);
+  if (!store.desk?.call && navigator.userActivation?.hasBeenActive) chime();
 }
 
 /** @param {string} tag @param {string} title @param {string} body */

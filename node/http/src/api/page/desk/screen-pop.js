@@ -4,6 +4,7 @@ import { appointment, clock, dayText, isToday, moment, say, valueText } from '..
 import { caseName, openCases } from './case-draft.js';
 import { attach } from './customers.js';
 import { pickDestination } from './directory.js';
+import { CHANNEL_ICONS } from './inbox.js';
 import { headline, isDiallable, partyName, remoteNumber } from './stage.js';
 import { send, warn } from './store.js';
 import { openTab } from './tools.js';
@@ -13,7 +14,7 @@ import { Avatar, Button, Facts, Icon, Key, Lines, Panel, html, joined } from './
 /** Older data from an external CRM is shown with its time. */
 const STALE_MS = 3_600_000;
 /** All screen pops share one window. That requires an opener link, so the CRM is trusted with it. */
-const CRM_WINDOW = 'strowger-customer';
+export const CRM_WINDOW = 'strowger-customer';
 /** Call data with a translated label. The other names come from the site's flows. */
 const BUILT_IN_DATA = ['ivr_path', 'diverted_from', 'originally_called', 'diversion_reason', 'verstat', 'attestation'];
 
@@ -50,11 +51,11 @@ const Callout = (tone, icon, body) => html`<div class="callout ${tone}">${Icon(i
 export function ScreenPop(desk, call) {
   const { card } = desk;
   const data = Object.entries(call.call_data ?? {});
-  const cases = openCases(desk);
   const noted = card?.contacts.find(({ note }) => note);
   return html`
     <section id="card" class="panel">
       ${call.consult && Callout('consult', 'messages-square', html`<strong>${headline(desk)}</strong>`)}
+      ${Conference(call)}
       ${call.transferred_by && Callout('', 'phone-forwarded', say('transferred_by', { name: call.transferred_by }))}
       ${Identity(desk, call)}
       ${Chips(desk, call)}
@@ -67,6 +68,19 @@ export function ScreenPop(desk, call) {
     </section>
     ${data.length > 0 && Panel('call-data', say('call_data'),
       Facts(data.map(([name, value]) => [BUILT_IN_DATA.includes(name) ? say(`data_${name}`) : name, value])))}
+    ${CustomerPanels(desk)}`;
+}
+
+/** @param {Call} call */
+const Conference = ({ conference = [] }) => conference.length > 0 && Callout('consult', 'users', html`
+  <span id="conference">
+    ${Lines(say('stage_conference'), ...conference.map((party) => joined(party.with ?? say('no_number'), !party.answered && say('stage_ringing'))))}
+  </span>`);
+
+/** Open cases, profile and recent contacts. @param {Desk} desk */
+export function CustomerPanels(desk) {
+  const [{ card }, cases] = [desk, openCases(desk)];
+  return html`
     ${cases.length > 0 && Panel('open-cases', say('open_cases'),
       html`<ul class="list">${cases.map((one) => OpenCase(desk, one))}</ul>`)}
     ${Profile(desk)}
@@ -105,7 +119,7 @@ function Chips(desk, call) {
   const tier = card?.standing.tier ?? card?.customer?.tier;
   const fetched = card?.customer?.fetched_at;
   // A call in wrap-up is already among the contacts.
-  const today = (card?.contacts.filter(({ at }) => isToday(at)).length ?? 0) + (call.state === 'wrap_up' ? 0 : 1);
+  const today = (card?.contacts.filter(({ at, channel }) => isToday(at) && !(channel in CHANNEL_ICONS)).length ?? 0) + (call.state === 'wrap_up' ? 0 : 1);
   const facts = [
     call.queue && say('in_queue', { name: call.queue }),
     call.waited_ms && say('waited', { time: clock(call.waited_ms) }),
@@ -205,7 +219,7 @@ function Records(records) {
 function PastContact(desk, contact) {
   const { channel, disposition } = contact;
   const ending = say(channel === 'message' ? 'left_message' : `ended_${disposition}`);
-  const origin = channel === 'callback' ? say('called_back') : contact.campaign;
+  const origin = channel === 'callback' ? say('called_back') : joined(channel in CHANNEL_ICONS && say(`channel_${channel}`), contact.campaign);
   const duration = disposition === 'abandoned' ? contact.waited_ms : contact.talk_ms;
   return html`
     <li>

@@ -19,6 +19,14 @@ export function stageOf(desk) {
   return state === 'signed_out' || state === 'paused' || state === 'no_phone' ? state : 'ready';
 }
 
+/** The agent's state as displayed, which is more specific than the stage. @param {Desk} desk @returns {string} */
+export function stageName(desk) {
+  const [{ call, state }, stage] = [desk, stageOf(desk)];
+  if (stage === 'ready' && state === 'talking') return say('stage_chatting');
+  if (stage === 'consulting' && !call?.consult && call?.secrets.length && !desk.can.includes('call_complete')) return say('key_secret');
+  return say(stage === 'talking' && call?.conference?.length ? 'stage_conference' : `stage_${stage}`);
+}
+
 /** @param {Call} call */
 export const remoteNumber = (call) => (call.direction === 'out' ? call.to : call.from);
 

@@ -56,6 +56,7 @@ export interface Call {
   city: Maybe<string>;
   with: Maybe<string>;
   consult?: Maybe<{ incoming: boolean; with: string; answered: boolean }>;
+  conference?: { with: Maybe<string>; answered: boolean }[];
   transferred_by?: Maybe<string>;
   call_data?: Record<string, string>;
   recording: Maybe<string>;
@@ -69,6 +70,32 @@ export interface Call {
   lead: Maybe<{ interests: string[]; product: Maybe<Product> } & Record<'interest' | 'note' | 'next', Maybe<string>>>;
   secrets: { secret: string; outcome: string }[];
 }
+
+export interface Inbox { version: string; away: boolean; accounts: string[]; interactions: Interaction[] }
+
+export interface Interaction extends
+  Record<'id' | 'channel' | 'account' | 'state' | 'address' | 'name' | 'subject' | 'queue', string>,
+  Record<'claimed' | 'offer_ends_at' | 'client' | 'customer' | 'tier' | 'case', Maybe<string>>,
+  Record<'wait_ms' | 'messages' | 'revision', number> {
+  customer_left: boolean;
+}
+
+export interface InteractionContext extends Pick<Desk, 'card' | 'case_kinds' | 'pop'> {
+  client: Maybe<Titled>;
+  case: Maybe<Case>;
+  outcomes: string[];
+  outcome_required: boolean;
+  targets: Destination[];
+  agent_names: Record<string, string>;
+}
+
+export interface Message extends Record<'at' | 'sender' | 'text' | 'status', string>, Record<'author' | 'html' | 'error', Maybe<string>> {
+  seq: number;
+  attachments: Attachment[];
+}
+
+export interface Attachment { id: string; name: string; bytes: number }
+export interface Reply { id: string; text: string; attachments: string[]; note: boolean }
 
 export interface Card {
   customer: Maybe<Customer & { fields: Record<string, string>; fetched_at: Maybe<string> }>;
@@ -92,7 +119,7 @@ export interface KeyField extends Titled { ask: string; choices?: string[]; valu
 export interface Outcome { name: string; children: Outcome[] }
 export interface Step { id: string; say: string; choices: { label: string; go: string }[] }
 export interface Product { id: string; name: string }
-export interface Faq { question: string; answer: string }
+export interface Faq { question: string; answer: string; client?: Maybe<string> }
 export type LeadEdits = Partial<Record<'interest' | 'product' | 'note' | 'next', string>>;
 
 export interface CustomerRecord {

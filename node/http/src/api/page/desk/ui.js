@@ -77,6 +77,18 @@ export const SearchBox = (id, label, value, onInput, attributes = {}) => html`
   <input id=${id} key=${id} aria-label=${label} placeholder=${label} autocomplete="off" maxlength="100" value=${value}
     onInput=${withValue(onInput)} ...${attributes} />`;
 
+/**
+ * @param {string} id @param {string} label @param {string} value @param {(value: string) => unknown} onChange
+ * @param {string[][]} options Values with their labels. @param {object} attributes
+ */
+export const Select = (id, label, value, onChange, options, attributes = {}) => html`
+  <label class="field">
+    <span>${label}</span>
+    <select id=${id} value=${value} onChange=${withValue(onChange)} ...${attributes}>
+      ${options.map(([option, text]) => html`<option key=${option} value=${option}>${text}</option>`)}
+    </select>
+  </label>`;
+
 /** @param {string} icon @param {string} text */
 export const Empty = (icon, text) => html`<p class="empty">${Icon(icon)}${text}</p>`;
 

@@ -1,0 +1,129 @@
+// Beside a conversation: the customer, and the note, case, transfer and outcome.
+
+import { newId } from '../link.js';
+import { clock, say } from '../say.js';
+import { CustomFields, caseName } from './case-draft.js';
+import { compose, senders } from './compose.js';
+import { choose, confirm, openDialog, openForm } from './dialog.js';
+import { Entry } from './directory.js';
+import { CRM_WINDOW, CustomerPanels } from './screen-pop.js';
+import { attempt, redraw, store } from './store.js';
+import { openTab } from './tools.js';
+import { Avatar, Button, Empty, Field, Icon, Panel, SearchBox, Select, html, joined, submitting, withValue } from './ui.js';
+/** @import { Thread } from './thread.js' */
+/** @import { Case, CaseKind, Desk, Destination } from './types.js' */
+
+/** @param {Thread} thread */
+async function transfer(thread) {
+  if (!(await attempt(() => thread.reloadContext()))) return;
+  let filter = '';
+  /** @param {string} text */
+  const type = (text) => {
+    filter = text;
+    redraw();
+  };
+  /** @type {Destination | null} */
+  const target = await openDialog(say('transfer_title'), (close) => {
+    const matches = thread.context?.targets.filter(({ name, to }) => `${name} ${to}`.toLowerCase().includes(filter.toLowerCase()));
+    return html`
+      ${SearchBox('destination', say('search'), filter, type, { autofocus: true })}
+      <div id="destinations">
+        ${matches?.map((entry) => html`<button class="item" value=${entry.to} onClick=${() => close(entry)}>${Entry(entry)}</button>`)}
+      </div>
+      ${!matches?.length && Empty('book-user', say('nothing_found'))}`;
+  }, { owner: thread });
+  if (!target) return;
+  await thread.sendNote();
+  await thread.release('transfer', { [target.kind]: target.to });
+}
+
+/** @param {Thread} thread */
+async function linkCase(thread) {
+  /** @type {[string, CaseKind | Case][]} */
+  const choices = thread.context?.case_kinds.map((kind) => [say('new_case', { kind: kind.title || kind.name }), kind]) ?? [];
+  for (const one of thread.context?.card?.cases ?? []) choices.push([caseName(one), one]);
+  const chosen = await choose(say('case_title'), choices, { owner: thread });
+  const linked = chosen && ('id' in chosen ? chosen : await createCase(thread, chosen));
+  if (linked) await thread.command('link', { case: linked.id });
+}
+
+/** @param {Thread} thread @param {CaseKind} kind @returns {Promise<Case | null>} */
+function createCase(thread, kind) {
+  const { subject, customer, client } = thread.row;
+  const values = { kind: kind.name, subject, customer, client, fields: {} };
+  let command = newId();
+  /** @param {Partial<typeof values>} changes */
+  const edit = (changes) => {
+    Object.assign(values, changes);
+    command = newId();
+    redraw();
+  };
+  const fields = () => [
+    Field('subject', say('case_subject'), values.subject, (subject) => edit({ subject }), { maxlength: 250, autofocus: true }),
+    CustomFields(kind, thread.context?.card, values.fields, (fields) => edit({ fields })),
+  ];
+  const submit = () => store.link.write('POST', '/v1/cases', { command, ...values }, true);
+  return openForm(say('new_case', { kind: kind.title || kind.name }), say('add'), fields, submit, { owner: thread });
+}
+
+/** @param {Thread} thread */
+async function close(thread) {
+  const { reply, local } = thread;
+  const hasDraft = thread.acceptsReply && (reply.text.trim() || reply.attachments.length);
+  if (hasDraft && !(await confirm(say('unsent_draft'), say('close_thread')))) return;
+  await thread.release('close', { outcome: local.outcome || null, note: local.note });
+}
+
+/** @param {Thread} thread */
+function WrapUp(thread) {
+  const { local, context } = thread;
+  const outcomes = context?.outcomes ?? [];
+  return Panel('thread-wrap-up', say('work'), html`
+    <textarea id="thread-note" rows="2" maxlength="500" aria-label=${say('internal_note')} placeholder=${say('internal_note')}
+      value=${local.note} onInput=${withValue((note) => thread.remember({ note }))} />
+    <p class="row">
+      ${Button(say('add_note'), () => thread.sendNote(), { id: 'thread-add-note' })}
+      ${Button(say('key_case'), () => linkCase(thread), { id: 'thread-case' })}
+      ${Button(say('key_transfer'), () => transfer(thread), { id: 'thread-transfer' })}
+    </p>
+    ${context?.case && html`<p class="inline">${Icon('clipboard-list')}${caseName(context.case)}</p>`}
+    <form class="stack" onSubmit=${submitting(() => close(thread))}>
+      ${outcomes.length > 0 && Select('thread-outcome', say('outcome'), local.outcome, (outcome) => thread.remember({ outcome }),
+        ['', ...outcomes].map((path) => [path, path.replaceAll('/', ' / ')]), { required: context?.outcome_required })}
+      <p><button id="thread-close" class="main">${Icon('check')}${say('close_thread')}</button></p>
+    </form>`);
+}
+
+/** @param {Thread} thread */
+function Identity(thread) {
+  const { row, context, name } = thread;
+  const isChat = row.channel === 'chat';
+  const claim = joined(isChat && row.name, row.claimed);
+  const canEmail = row.claimed?.includes('@') && senders().some((account) => account.startsWith('email:'));
+  return html`
+    <section id="card" class="panel">
+      <div class="identity">
+        ${Avatar(name)}<div><h1>${name}</h1><p class="dim">${!isChat && row.address !== name && row.address}</p></div>
+      </div>
+      ${claim && html`<p id="claim" class="callout note">${Icon('triangle-alert')}${say('unverified', { claim })}</p>`}
+      <p class="row">
+        ${context?.client && html`<strong class="chip client">${context.client.title || context.client.name}</strong>`}
+        ${row.tier && html`<span class="chip note">${Icon('star')}${row.tier}</span>`}
+        <span class="chip plain">${say('in_queue', { name: row.queue })}</span>
+        <span class="chip plain">${say('waited', { time: clock(row.wait_ms) })}</span>
+      </p>
+      ${!thread.isOffered && html`
+        <p class="row links">
+          ${Button(say('key_find'), () => openTab('customers', 'customer-search'), { id: 'thread-find', tone: 'link' })}
+          ${canEmail && Button(say('reply_by_email'), () => compose('email'), { tone: 'link' })}
+          ${context?.pop && html`<a href=${context.pop} target=${CRM_WINDOW}>${say('open_customer')} ${Icon('external-link')}</a>`}
+        </p>`}
+    </section>`;
+}
+
+/** @param {Desk} desk @param {Thread} thread */
+export const ThreadDetails = (desk, thread) => [
+  Identity(thread),
+  !thread.isOffered && WrapUp(thread),
+  thread.context && CustomerPanels({ ...desk, call: null, card: thread.context.card, agent_names: thread.context.agent_names }),
+];
