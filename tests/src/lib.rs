@@ -16,6 +16,7 @@ pub mod browser;
 pub mod capture;
 pub mod carrier;
 pub mod channel_failover;
+pub mod chat;
 pub mod clock;
 pub mod cluster;
 pub mod commands;

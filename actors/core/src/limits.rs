@@ -72,6 +72,9 @@ pub const PLACES_KEPT: usize = 10_000;
 /// Callbacks in all queues; beyond them, the key has no effect.
 pub const CALLBACKS: usize = 10_000;
 
+/// Callbacks that a chat's visitors can request for one number in 24 hours, so that nobody is harassed.
+pub const WEB_CALLBACKS_PER_NUMBER: usize = 2;
+
 /// Callers kept who gave up and were not reached since. Of more, those go first who gave up longest
 /// ago.
 pub const UNREACHED: usize = 2_000;

@@ -211,6 +211,8 @@ tables! {
     Tombstone = 113, "tombstone";
     /// Daily call counts of predictive campaigns, by tenant, campaign and day.
     Compliance = 135, "compliance";
+    /// The recent callback requests of each web chat.
+    WebCallback = 132, "web_callback";
     /// Storage use and retention progress, by tenant and client.
     ClientStorage = 141, "client_storage";
 }

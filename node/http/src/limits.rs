@@ -82,6 +82,27 @@ pub const CHECKED_WHOLE_MAX: usize = 2_000;
 /// Broken invariants shown at most.
 pub const BREACHES_SHOWN_MAX: usize = 16;
 
+/// Characters of a chat visitor's message.
+pub const CHAT_TEXT_CHARS: usize = 4_000;
+
+/// A visitor's frame: the longest message, with every character escaped.
+pub const CHAT_FRAME_BYTES: usize = 64 << 10;
+
+/// Messages that are read at once for a resuming visitor.
+pub const CHAT_PAGE: usize = 50;
+
+/// Interval of status frames, which update the queue position and let the widget detect a dead node.
+pub const CHAT_HEARTBEAT: Duration = Duration::from_secs(5);
+
+/// The pause after a refused request or a ping, which bounds the cost of a flood.
+pub const CHAT_REFUSAL_DELAY: Duration = Duration::from_millis(100);
+
+/// How long a visitor can read a closed chat, such as the reply to an offline message.
+pub const CHAT_RESUME_MS: u64 = 7 * 86_400_000;
+
+/// Callback requests per client address and node, so that one visitor cannot quickly use up the daily limit.
+pub const CHAT_CALLBACKS_PER_HOUR: u32 = 3;
+
 /// Event readers at once; further ones are refused.
 pub const EVENT_READERS_MAX: usize = 256;
 

@@ -26,6 +26,8 @@ const AMPLE: usize = 65_536;
 /// Log, pollers, sockets of service addresses, connections between nodes, sound files, and questions of
 /// flows to other hosts.
 const OWN: usize = 224;
+/// Web chat visitors per node. Each takes a task and TLS buffers.
+const CHAT_MAX: usize = 4_096;
 /// Files the store writes and locks, besides those it keeps open for reading.
 const STORE_WRITES: usize = 32;
 /// Descriptors that can be closed last: those of the sockets for neighbours, in IPv4 and IPv6.
@@ -40,6 +42,8 @@ pub struct Shares {
     pub store_files: usize,
     /// Connections to the HTTP interface, at each address it listens at.
     pub http: usize,
+    /// WebSockets of web chat visitors.
+    pub chat: usize,
     /// Connections of phones that fetch their settings.
     pub phone_files: usize,
     /// TCP connections of phones and trunks.
@@ -54,8 +58,10 @@ impl Shares {
         let store_files = (limit / 8).min(512);
         let http = (limit / 20).min(limits::CONNECTIONS_MAX);
         let phone_files = (limit / 40).min(limits::PHONE_FILE_CONNECTIONS);
+        // A small limit is left to telephony.
+        let chat = (limit.saturating_sub(1_000) / 14).min(CHAT_MAX);
         // The interface may listen at two addresses.
-        let web = 2 * (http + limits::CONNECTIONS_KEPT) + phone_files;
+        let web = 2 * (http + limits::CONNECTIONS_KEPT) + phone_files + chat;
         let left = limit.saturating_sub(OWN + STORE_WRITES + store_files + web);
         // The audio of a call takes four descriptors, a phone over TCP one.
         let sip = (left / 4).min(SIP_CONNECTIONS_MAX);
@@ -63,6 +69,7 @@ impl Shares {
             limit,
             store_files,
             http,
+            chat,
             phone_files,
             sip,
             rtp_pairs: (left - sip) / 2,
@@ -154,7 +161,7 @@ mod tests {
         for limit in [LEAST, 1_024, 4_096, 20_000, AMPLE, 1 << 20, 1 << 30] {
             let shares = Shares::of(limit);
             let web = 2 * (shares.http + limits::CONNECTIONS_KEPT) + shares.phone_files;
-            let outsiders = web + shares.sip;
+            let outsiders = web + shares.sip + shares.chat;
             let taken = outsiders + 2 * shares.rtp_pairs + shares.store_files + STORE_WRITES;
             assert!(taken + OWN <= limit, "{limit}: {shares:?}");
             assert!(

@@ -82,6 +82,12 @@ pub mod code {
     pub const PUBLIC_CERTIFICATE: &str = "SW0735";
     /// HTTPS cannot be served on a service address.
     pub const WEB_LISTENER: &str = "SW0736";
+    /// The chat does not exist, or does not allow the origin.
+    pub const CHAT_NOT_ENABLED: &str = "SW0830";
+    /// A chat visitor has reached a rate or connection limit.
+    pub const CHAT_RATE_LIMIT: &str = "SW0831";
+    /// A chat visitor's callback request is refused.
+    pub const CHAT_CALLBACK: &str = "SW0832";
     /// A supervised task has panicked.
     pub const TASK_CRASHED: &str = "SW0130";
     /// The store failed because the disk refused: the process ends to be started again.

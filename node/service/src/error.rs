@@ -106,12 +106,16 @@ impl Refused {
 
     fn status(&self) -> StatusCode {
         match &*self.0.code {
-            code::LOGIN_THROTTLED | code::API_QUOTA => StatusCode::TOO_MANY_REQUESTS,
+            code::LOGIN_THROTTLED | code::API_QUOTA | code::CHAT_RATE_LIMIT => {
+                StatusCode::TOO_MANY_REQUESTS
+            }
             code::SSO_FAILED => StatusCode::BAD_GATEWAY,
             code::UNAUTHORIZED | code::LOGIN_FAILED | code::TOTP_REQUIRED => {
                 StatusCode::UNAUTHORIZED
             }
-            code::FORBIDDEN | code::CROSS_SITE | code::SSO_UNLINKED => StatusCode::FORBIDDEN,
+            code::FORBIDDEN | code::CROSS_SITE | code::SSO_UNLINKED | code::CHAT_NOT_ENABLED => {
+                StatusCode::FORBIDDEN
+            }
             code::NOT_FOUND | code::INVITATION_INVALID => StatusCode::NOT_FOUND,
             code::BAD_REQUEST | code::WEAK_PASSWORD => StatusCode::BAD_REQUEST,
             code::REFUSED | code::NOBODY_DUE | code::CALLERS_WAIT | code::ERASURE_OPEN => {

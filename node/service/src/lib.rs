@@ -7,6 +7,7 @@ pub mod billing;
 pub mod boards;
 pub mod campaign_rule;
 pub mod cdr_search;
+pub mod chat_limits;
 pub mod clients;
 pub mod commit;
 pub mod conversations;
@@ -238,6 +239,8 @@ pub struct NodeContext {
     pub forbidden: principal::Forbidden,
     /// How many commands each token may still give.
     pub allowance: rate_limit::Allowance,
+    /// The limits of web chat visitors.
+    pub chat: chat_limits::ChatLimits,
     /// Login rate limits and the identity provider.
     pub logins: login::Logins,
     /// Recordings that somebody has begun to hear lately.
@@ -358,6 +361,7 @@ impl NodeContext {
             breaches: AtomicU64::new(0),
             forbidden: principal::Forbidden::default(),
             allowance: rate_limit::Allowance::default(),
+            chat: chat_limits::ChatLimits::default(),
             logins: login::Logins::default(),
             heard: playback_audit::Heard::default(),
             notes: notes::Notes::default(),

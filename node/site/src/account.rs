@@ -118,7 +118,7 @@ pub(super) const CAPACITY: AgentKey = AgentKey::own(
 /// The channel-specific keys of a section.
 pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
     match medium {
-        Medium::Chat => &[],
+        Medium::Chat => super::chat::CHAT,
 
         Medium::Sms => &[],
 

@@ -10,6 +10,7 @@ mod carrier;
 mod carrier_cost;
 mod cases;
 mod centre;
+mod chat;
 mod client;
 mod client_content;
 mod codes;

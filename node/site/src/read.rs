@@ -319,6 +319,7 @@ pub(super) fn site(
     let (menus, flows, look_ups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
     let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
     let languages = parts("language")?;
+    let chats = parts("chat")?;
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
@@ -438,6 +439,7 @@ pub(super) fn site(
     reading.each("codes", codes.into_iter().collect(), Reading::codes);
     reading.each("page", pages, Reading::paging_group);
     reading.each("secret", secrets, Reading::secret);
+    reading.each("chat", chats, Reading::chat);
     reading.each("privacy", privacy.into_iter().collect(), Reading::privacy);
     reading.each("provisioning", provisioning, Reading::provisioning);
     reading.each("phone_model", phone_models, Reading::phone_model);

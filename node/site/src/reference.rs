@@ -125,6 +125,13 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[chat]]",
+        "Web chat accounts. See [web chat](../operators/web-chat.md).",
+        &[super::account::ACCOUNT, super::chat::CHAT],
+        &strowger_core::site::AccountSpec::new(strowger_core::conversation::Medium::Chat),
+    );
+    section(
+        into,
         "[[page]]",
         "Paging groups. See [paging and intercom](../operators/paging.md).",
         &[super::paging::PAGE],

@@ -17,3 +17,4 @@ pub mod stages;
 pub mod survey;
 pub mod wait_reason;
 pub mod waiting_line;
+pub mod web_callback;

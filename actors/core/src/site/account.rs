@@ -29,6 +29,9 @@ pub struct AccountSpec {
     pub interruptible: bool,
     /// Conversations are assigned without an offer.
     pub auto_accept: bool,
+    /// The settings of a web chat.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub chat: super::ChatSpec,
     /// The timeout of an offer.
     pub accept_ms: u64,
     /// The service-level target.
@@ -60,6 +63,7 @@ impl AccountSpec {
             hours: None,
             interruptible: medium != Medium::Chat,
             auto_accept: false,
+            chat: super::ChatSpec::default(),
             accept_ms: accept_s * 1_000,
             sl_ms: sl_s * 1_000,
             reply_ms: reply_s * 1_000,

@@ -370,6 +370,8 @@ pub enum Command {
         /// The change.
         change: Box<ConversationChange>,
     },
+    /// A web chat visitor asks to be called.
+    WebCallback(crate::acd::web_callback::WebCallback),
     /// Stores or deletes a secret that changes independently of the site: the public certificate, or OAuth tokens.
     SecretSet {
         /// The tenant.

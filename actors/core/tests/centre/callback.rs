@@ -646,3 +646,49 @@ fn a_customer_served_in_another_call_is_not_called_back() {
     world.agent_answers(first);
     assert_eq!(withdrawn(&world), [second.to_string()]);
 }
+
+#[test]
+fn web_callbacks_are_limited_per_number_and_per_day() {
+    use strowger_core::acd::web_callback::WebCallback;
+    use strowger_core::conversation::Medium;
+    use strowger_core::ids::AccountId;
+    use strowger_core::site::AccountSpec;
+
+    let (mut site, account) = (site(), AccountId::new(Medium::Chat, "web"));
+    let mut spec = AccountSpec::new(Medium::Chat);
+    (spec.queue, spec.chat.callbacks_per_day) = (QueueName::from("support"), 3);
+    spec.chat.callback_numbers = vec!["+4930".to_owned()];
+    site.accounts.insert(account.clone(), spec);
+    let mut world = World::with_site(site);
+    let is_admitted = |world: &mut World, number: &str| {
+        let request = WebCallback {
+            tenant: tenant(),
+            account: account.clone(),
+            number: number.parse().expect("E.164"),
+        };
+        let command = Command::WebCallback(request);
+        let replies = [world.propose(command.clone()), world.propose(command)];
+        assert_eq!(replies[0], replies[1], "a retry is not counted");
+        let pending: Vec<CallId> =
+            world.state(|state| state.callbacks.values().map(|row| row.id).collect());
+        assert_eq!(pending.len(), usize::from(replies[0] == Reply::Done));
+        for callback in pending {
+            world.act(Action::Withdraw { callback });
+        }
+        replies[0] == Reply::Done
+    };
+    let numbers = [
+        "+494023125100",
+        "+493023125100",
+        "+493023125100",
+        "+493023125100",
+        "+493023125101",
+        "+493023125102",
+    ];
+    assert_eq!(
+        numbers.map(|number| is_admitted(&mut world, number)),
+        [false, true, true, false, true, false]
+    );
+    world.advance(86_400_000);
+    assert!(is_admitted(&mut world, "+493023125100"));
+}

@@ -124,6 +124,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::CaseSum => rows!(CaseSumRow),
         Table::History => rows!(Version),
         Table::Merged => rows!(MergedRow),
+        Table::WebCallback => rows!(strowger_core::acd::web_callback::WebCallbackLog),
         Table::Faq => rows!(FaqRow),
         Table::Blocklist => rows!(BlockRow),
         Table::Outage => rows!(OutageRow),

@@ -88,6 +88,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/abandoned",
             "acd/rules/agents",
             "acd/rules/callback",
+            "acd/rules/web_callback",
             "call/rules/leg_move",
             "call/rules/legs",
             "clients/rules/retention",

@@ -277,6 +277,17 @@ struct Place {
     hold: Hold,
 }
 
+/// A connection's share of the connection limits, in the extensions of each request.
+#[derive(Clone, Debug)]
+pub struct ConnectionSlot(Arc<Mutex<Option<Place>>>);
+
+impl ConnectionSlot {
+    /// Stops counting a connection that another limit now covers.
+    pub fn release(&self) {
+        *self.0.lock() = None;
+    }
+}
+
 /// The limit that a place counts against.
 #[derive(Debug)]
 enum Hold {
@@ -390,9 +401,10 @@ impl Host {
             return;
         };
         let proven = place.proven.clone();
+        let slot = ConnectionSlot(Arc::new(Mutex::new(Some(place))));
         let stream = Stream {
             kind,
-            _place: place,
+            _slot: slot.clone(),
         };
         let Self {
             app, bounds, stop, ..
@@ -405,6 +417,7 @@ impl Host {
             request.extensions_mut().insert(ConnectInfo(peer));
             request.extensions_mut().insert(ConnectInfo(peer.0));
             request.extensions_mut().insert(proven.clone());
+            request.extensions_mut().insert(slot.clone());
             proven.clone().during(router.call(request))
         });
         let mut http = http1::Builder::new();
@@ -456,7 +469,7 @@ impl Host {
 #[derive(Debug)]
 struct Stream {
     kind: Kind,
-    _place: Place,
+    _slot: ConnectionSlot,
 }
 
 #[derive(Debug)]

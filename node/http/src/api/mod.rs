@@ -18,6 +18,7 @@ mod cards;
 mod cases;
 mod certificate;
 mod changes;
+mod chat;
 mod compliance;
 mod connectors;
 mod contacts;
@@ -26,6 +27,7 @@ mod copies;
 mod crm;
 mod customers;
 mod dead_letters;
+mod desk_interaction;
 mod desk_lists;
 mod dial;
 mod events;
@@ -276,6 +278,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/desk/customers", get(desk_lists::customer_search))
         .route("/v1/desk/directory", get(desk_lists::directory))
         .route("/v1/desk/history", get(desk_lists::call_history))
+        .route("/v1/interactions/{id}/desk", get(desk_interaction::show))
         .route("/v1/desk/phone", post(page_phone::begin))
         .route("/v1/desk/products", get(leads::products))
         .route("/v1/faq", get(faq::faq))
@@ -431,6 +434,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/agent", get(pages::agent))
         .route("/wall", get(pages::wall))
         .route("/page/{*name}", get(pages::part))
+        .merge(chat::routes())
         .merge(login::public_routes())
         .merge(closed)
         .fallback(error::no_such_path)

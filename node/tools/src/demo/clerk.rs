@@ -245,7 +245,7 @@ impl Clerk {
         self.send("POST", "/v1/commands", &command).await;
     }
 
-    async fn get<T: DeserializeOwned>(&self, path: &str) -> Option<T> {
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Option<T> {
         for api in &self.apis {
             match api.get(path).await {
                 Ok(found) => return Some(found),
@@ -260,7 +260,7 @@ impl Clerk {
         None
     }
 
-    async fn send(&self, method: &str, path: &str, body: &impl Serialize) {
+    pub(super) async fn send(&self, method: &str, path: &str, body: &impl Serialize) {
         for api in &self.apis {
             match api.send::<Value>(method, path, body, PATIENCE).await {
                 Ok(_) => return,

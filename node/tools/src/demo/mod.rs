@@ -15,8 +15,10 @@
 //! | `traffic`, `line`, `voice` | the phones of the demonstration |
 //! | `town` | customers who call and are called |
 //! | `clerk` | agents at their screens: outcomes and cases |
+//! | `chat` | the same agents in web chat |
 //! | `screen` | what is printed, and the console |
 
+mod chat;
 mod clerk;
 mod company;
 mod establish;
@@ -40,6 +42,7 @@ use folder::Folder;
 use nodes::Nodes;
 pub use nodes::note_pid;
 use site::DemoSite;
+use strowger_core::conversation::Medium;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -155,6 +158,19 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
     }
     screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
     screen::note(&files_text(folder));
+    for chat in site
+        .read
+        .site
+        .accounts
+        .keys()
+        .filter(|id| id.medium() == Medium::Chat)
+    {
+        screen::note(&format!(
+            "web chat     {}/chat?name={}",
+            exchange.first().url(),
+            chat.name()
+        ));
+    }
     let phones = folder.phones()?;
     let start = || Traffic::start(&site, &phones, &sip, exchange.apis());
     let traffic = (!options.no_traffic).then(start);

@@ -83,6 +83,13 @@ impl Traffic {
             screen::note("no simulated calls: extensions 1011 to 1020 are not configured");
         }
         let mut lines = JoinSet::new();
+        if let Some(clerk) = &clerk {
+            let agents = cast.iter().filter_map(|(_, role)| match role {
+                Role::Agent(id) => Some(id.clone()),
+                Role::Caller(..) => None,
+            });
+            lines.spawn(super::chat::answer(clerk.clone(), agents.collect()));
+        }
         for (at, (extension, role)) in cast.into_iter().enumerate() {
             let Some(spec) = spec(at, &extension, site, phones, servers) else {
                 continue;

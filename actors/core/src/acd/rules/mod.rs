@@ -21,3 +21,4 @@ pub(crate) mod silent_guests;
 pub(crate) mod survey;
 pub(crate) mod tiers;
 pub mod treatment;
+pub(crate) mod web_callback;

@@ -48,6 +48,7 @@ impl Command {
             | Self::DeadLetters(_)
             | Self::Block(_)
             | Self::Unblock(..)
+            | Self::WebCallback(_)
             | Self::OutageStart(_)
             | Self::OutageEnd(_)
             | Self::LocalCallEnded(_)

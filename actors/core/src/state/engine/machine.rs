@@ -530,6 +530,7 @@ impl State {
             Command::Block(entries) => self.block_callers(entries),
             Command::Unblock(tenant, pattern) => self.unblock_caller(&tenant, &pattern),
             Command::OutageStart(row) => self.start_outage(*row),
+            Command::WebCallback(request) => self.web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),
             Command::Statement(row) => self.keep_statement(rows, &row),
             Command::RecordingArchived { recording, object } => {

@@ -202,6 +202,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         | Table::CustomerBySegment => value.is_empty(),
         // A way back is empty.
         Table::Merged => value.is_empty() || reads::<crate::crm::MergedRow>(value),
+        Table::WebCallback => reads::<crate::acd::web_callback::WebCallbackLog>(value),
         Table::Faq => reads::<FaqRow>(value),
         Table::Standing => reads::<SortingRow>(value) || reads::<StandingCounts>(value),
         Table::Record => reads::<crate::crm::Record>(value),

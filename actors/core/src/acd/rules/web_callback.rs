@@ -1,0 +1,159 @@
+//! Admits "call me back" requests as queue callbacks.
+//!
+//! Anybody can enter any number, so the limits against toll fraud and harassment are enforced here, cluster-wide. An
+//! admitted request is dialled only for a free agent, within the usual spending limits, and gets no VIP priority.
+
+use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::acd::web_callback::{WebCallback, WebCallbackLog};
+use crate::call::Caller;
+use crate::crm::customer::customers_with;
+use crate::ids::{CallId, TrunkName};
+use crate::limits;
+use crate::number::E164;
+use crate::operations::event::Value;
+use crate::ports::{Rows, Table};
+use crate::site::{AccountSpec, Site};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::state::engine::store::of_tenant;
+
+const DAY_MS: u64 = 86_400_000;
+
+impl State {
+    /// Queues the callback. A number that already has one keeps it, which also makes retries safe.
+    pub(crate) fn web_callback(&mut self, rows: &mut dyn Rows, request: &WebCallback) -> Reply {
+        match self.admit_web_callback(rows, request) {
+            Ok(()) => Reply::Done,
+            Err(why) => Reply::Refused(Refusal::Conflict(why.to_owned())),
+        }
+    }
+
+    fn admit_web_callback(
+        &mut self,
+        rows: &mut dyn Rows,
+        request: &WebCallback,
+    ) -> Result<(), &'static str> {
+        let WebCallback {
+            tenant,
+            account,
+            number,
+        } = request;
+        let site = self.site(tenant).cloned().ok_or("no site is configured")?;
+        let spec = site.accounts.get(account).ok_or("the chat was removed")?;
+        let from = self.web_caller(&site, spec, *number)?;
+        if self.own_callback(tenant, &spec.queue, &from).is_some() {
+            return Ok(());
+        }
+        self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
+        // The agent talks to whoever owns the number, so the screen pop reveals nothing to the visitor.
+        let mut customers = customers_with(&*rows, tenant, *number).into_iter();
+        let customer = customers.find(|one| one.is_known_to(site.client_of_queue(&spec.queue)));
+        let (id, now) = (CallId(self.mint()), self.meta.now);
+        let fields = [
+            ("queue", Value::from(spec.queue.as_str())),
+            ("number", from.number.as_str().into()),
+        ];
+        self.event("callback.taken", id, fields);
+        self.callbacks.insert(CallbackRow {
+            id,
+            tenant: tenant.clone(),
+            queue: spec.queue.clone(),
+            from,
+            to: spec.chat.callback_caller_id.clone(),
+            order: id.0,
+            since: now,
+            priority: 0,
+            step: 0,
+            customer: customer.map(|one| one.profile.id),
+            taken_at: now,
+            attempts: 0,
+            passed_over: Vec::new(),
+            state: CallbackState::Waiting,
+            message: None,
+            came_in: None,
+            has_talked: false,
+            data: Default::default(),
+            from_outage: false,
+        });
+        self.index_callback(id);
+        Ok(())
+    }
+
+    /// The party to dial, if the number may be called.
+    fn web_caller(
+        &self,
+        site: &Site,
+        spec: &AccountSpec,
+        number: E164,
+    ) -> Result<Caller, &'static str> {
+        let rule = site
+            .queues
+            .get(&spec.queue)
+            .and_then(|queue| queue.treatment.callback.as_ref());
+        let rule = rule.ok_or("the queue has no callbacks")?;
+        let e164 = number.to_string();
+        if !spec
+            .chat
+            .callback_numbers
+            .iter()
+            .any(|prefix| e164.starts_with(prefix.as_str()))
+        {
+            return Err("the number is not in `callback_numbers`");
+        }
+        // A dial prefix is put before the number in national format.
+        let numbering = &site.numbering;
+        let dialled = match e164.strip_prefix(&format!("+{}", numbering.country)) {
+            _ if rule.prefix.is_empty() => e164.clone(),
+            Some(national) => format!("{}{national}", numbering.trunk_prefix),
+            None => e164.replace('+', &numbering.international_prefix),
+        };
+        let from = Caller {
+            number: dialled,
+            display: String::new(),
+            extension: None,
+            // It marks an external party. The trunk that reaches it replaces the name.
+            trunk: Some(TrunkName::from("web")),
+            e164: Some(number),
+            hidden: false,
+        };
+        let is_allowed =
+            Self::may_call_back(site, &e164) && self.can_be_dialled(&site.tenant, &from, rule);
+        is_allowed
+            .then_some(from)
+            .ok_or("the number is barred or has no outbound route")
+    }
+
+    fn count_web_callback(
+        &mut self,
+        rows: &mut dyn Rows,
+        request: &WebCallback,
+        per_day: usize,
+    ) -> Result<(), &'static str> {
+        let (key, now) = (
+            of_tenant(&request.tenant, request.account.as_str()),
+            self.meta.now,
+        );
+        let mut log: WebCallbackLog = self
+            .writer(rows)
+            .read(Table::WebCallback, &key)
+            .unwrap_or_default();
+        log.requests.retain(|(at, _)| now.since(*at) < DAY_MS);
+        let [high, low, ..] = *blake3::hash(request.number.to_string().as_bytes()).as_bytes();
+        let digest = u16::from_be_bytes([high, low]);
+        if log.requests.len() >= per_day || self.callbacks.len() >= limits::CALLBACKS {
+            return Err("`callbacks_per_day` or the limit of pending callbacks is reached");
+        }
+        if log
+            .requests
+            .iter()
+            .filter(|(_, other)| *other == digest)
+            .count()
+            >= limits::WEB_CALLBACKS_PER_NUMBER
+        {
+            return Err("the daily limit of this number is reached");
+        }
+        log.requests.push((now, digest));
+        self.writer(rows).put(Table::WebCallback, &key, &log);
+        Ok(())
+    }
+}

@@ -1,0 +1,25 @@
+//! Callbacks that anonymous web chat visitors request.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{AccountId, TenantId};
+use crate::number::E164;
+use crate::time::TimeMs;
+
+/// A "call me back" request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebCallback {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The chat.
+    pub account: AccountId,
+    /// The number, which nobody has verified.
+    pub number: E164,
+}
+
+/// A chat's accepted requests of the last 24 hours.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebCallbackLog {
+    /// The time of each, and a digest of its number that is too short to identify anybody.
+    pub requests: Vec<(TimeMs, u16)>,
+}

@@ -1,0 +1,95 @@
+//! Connection and rate limits of web chat visitors, per node and client address.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_platform::descriptors;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::rate_limit::{Buckets, source_of};
+
+/// Addresses tracked per rate. Further ones are refused until a bucket has drained.
+const ADDRESSES_MAX: usize = 50_000;
+
+/// A limit, which is also the permitted burst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Rate {
+    /// Messages, connections and downloads per minute.
+    Requests(u32),
+    /// New conversations per hour.
+    Chats(u32),
+    /// Callback requests per hour.
+    Callbacks(u32),
+}
+
+type Connections = Arc<Mutex<HashMap<IpAddr, usize>>>;
+
+/// The usage of this node's visitors.
+#[derive(Default)]
+pub struct ChatLimits {
+    connections: Connections,
+    rates: Mutex<HashMap<Rate, Buckets<IpAddr>>>,
+}
+
+/// One connection, until dropped.
+pub struct ChatPermit(Connections, IpAddr);
+
+impl ChatLimits {
+    /// Admits a connection.
+    ///
+    /// # Errors
+    /// The address or the node has too many.
+    pub fn connect(&self, address: IpAddr, per_address: usize) -> Result<ChatPermit, Fault> {
+        let (mut connections, source) = (self.connections.lock(), source_of(address));
+        let per_node = descriptors::shares().chat;
+        if connections.values().sum::<usize>() >= per_node {
+            return Err(exceeded(&format!("{per_node} connections per node")));
+        }
+        let own = connections.entry(source).or_default();
+        if *own >= per_address {
+            return Err(exceeded(&format!("{per_address} connections per address")));
+        }
+        *own += 1;
+        Ok(ChatPermit(Arc::clone(&self.connections), source))
+    }
+
+    /// Counts one use.
+    ///
+    /// # Errors
+    /// The rate is exceeded.
+    pub fn count(&self, address: IpAddr, rate: Rate) -> Result<(), Fault> {
+        let (limit, seconds, unit) = match rate {
+            Rate::Requests(limit) => (limit, 60, "messages per minute"),
+            Rate::Chats(limit) => (limit, 3_600, "new chats per hour"),
+            Rate::Callbacks(limit) => (limit, 3_600, "callback requests per hour"),
+        };
+        let (mut rates, source, now) = (self.rates.lock(), source_of(address), Instant::now());
+        let interval = Duration::from_secs(seconds) / limit.max(1);
+        let buckets = rates
+            .entry(rate)
+            .or_insert_with(|| Buckets::new(ADDRESSES_MAX, interval));
+        if buckets.has_room(&source, limit, now) && buckets.add(source, limit, now) {
+            return Ok(());
+        }
+        Err(exceeded(&format!("{limit} {unit}")))
+    }
+}
+
+impl Drop for ChatPermit {
+    fn drop(&mut self) {
+        let mut connections = self.0.lock();
+        if let Some(count @ 2..) = connections.remove(&self.1) {
+            connections.insert(self.1, count - 1);
+        }
+    }
+}
+
+fn exceeded(limit: &str) -> Fault {
+    Fault::new(
+        code::CHAT_RATE_LIMIT,
+        format!("the chat's limit of {limit} is reached"),
+        "try again later",
+    )
+}

@@ -1,0 +1,201 @@
+//! `[[chat]]`: web chat accounts.
+
+use rustls::pki_types::ServerName;
+use strowger_core::conversation::Medium;
+use strowger_dialplan::numbering::plain;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::account::AccountKey;
+use super::read::{Part, Reading, wrong};
+use super::{sources, words};
+
+pub(super) const CHAT: &[AccountKey] = &[
+    AccountKey::texts(
+        "origins",
+        "[\"https://www.example.com\", \"https://*.example.com\"]",
+        "websites that may embed the widget; `\"*\"` allows all. The hosted page needs no entry",
+        |_, spec, texts| {
+            spec.chat.origins = texts.iter().map(origin).collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.chat.origins)),
+    AccountKey::text(
+        "title",
+        "\"Customer service\"",
+        "heading of the widget",
+        |_, spec, text| {
+            spec.chat.title = limited(text, 60)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| shown(&spec.chat.title)),
+    AccountKey::text(
+        "greeting",
+        "\"How can we help?\"",
+        "text above the first message, such as a privacy notice",
+        |_, spec, text| {
+            spec.chat.greeting = limited(text, 1_000)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| shown(&spec.chat.greeting)),
+    AccountKey::texts(
+        "proxies",
+        "[\"192.0.2.80\"]",
+        "reverse proxies whose X-Forwarded-For names the visitor",
+        |_, spec, texts| {
+            spec.chat.proxies = texts
+                .iter()
+                .map(sources::network)
+                .collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.chat.proxies)),
+    AccountKey::number(
+        "connections_per_address",
+        "50",
+        1..=10_000,
+        "open widgets per IP address and node",
+        |spec| &mut spec.chat.connections_per_address,
+    ),
+    AccountKey::number(
+        "chats_per_hour",
+        "30",
+        1..=1_000_000,
+        "new chats per IP address and node",
+        |spec| &mut spec.chat.chats_per_hour,
+    ),
+    AccountKey::number(
+        "messages_per_minute",
+        "120",
+        1..=1_000_000,
+        "messages, connections and downloads per IP address and node",
+        |spec| &mut spec.chat.messages_per_minute,
+    ),
+    AccountKey::texts(
+        "callback_numbers",
+        "[\"+4915\", \"+4930\"]",
+        "enables \"call me back\" for numbers with these prefixes",
+        |_, spec, texts| {
+            spec.chat.callback_numbers = texts.into_iter().map(prefix).collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.chat.callback_numbers)),
+    AccountKey::text(
+        "callback_caller_id",
+        "\"+493023125000\"",
+        "caller ID of these callbacks, subject to the trunk's `caller_id`",
+        |_, spec, text| {
+            let invalid = || wrong(&text, "a phone number", "use one of your DIDs");
+            spec.chat.callback_caller_id = plain(&text.value).ok_or_else(invalid)?;
+            Ok(())
+        },
+    )
+    .needs("callback_numbers")
+    .shown(|spec| shown(&spec.chat.callback_caller_id)),
+    AccountKey::number(
+        "callbacks_per_day",
+        "50",
+        1..=2_000,
+        "callbacks in any 24 hours, for all visitors together",
+        |spec| &mut spec.chat.callbacks_per_day,
+    )
+    .needs("callback_numbers"),
+];
+
+impl Reading<'_> {
+    /// Reads `[[chat]]`, after the queues.
+    pub(super) fn chat(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let (id, spec) = self.account(Medium::Chat, CHAT, &mut part)?;
+        let site = &mut self.read.site;
+        let queue = site.queues.get(&spec.queue);
+        let requirements = [
+            (
+                spec.chat.callback_caller_id.is_empty(),
+                "`callback_caller_id`",
+            ),
+            // Without a country, premium-rate numbers are not barred.
+            (
+                site.numbering.country.is_empty(),
+                "`country` under [tenant]",
+            ),
+            (
+                queue.is_some_and(|queue| queue.treatment.callback.is_none()),
+                "`callback_key` on the chat's queue",
+            ),
+        ];
+        if !spec.chat.callback_numbers.is_empty()
+            && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
+        {
+            let place = part
+                .written("callback_numbers")
+                .unwrap_or_else(|| part.place());
+            let what = format!("`callback_numbers` requires {key}");
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                what,
+                "set it, or remove `callback_numbers`",
+            )
+            .at(place));
+        }
+        site.accounts.insert(id, spec);
+        Ok(())
+    }
+}
+
+/// Normalises an origin to the form that browsers send (RFC 6454 §6.2).
+fn origin(text: &At<String>) -> Result<String, Fault> {
+    let invalid = || {
+        let next = "use a scheme and host without a path, such as \"https://www.example.com\", and Punycode for non-ASCII names";
+        wrong(text, "a web origin", next)
+    };
+    let lower = text.value.trim_end_matches('/').to_ascii_lowercase();
+    let (authority, default_port) = match lower.split_once("://") {
+        Some(("https", authority)) => (authority, ":443"),
+        Some(("http", authority)) => (authority, ":80"),
+        None if lower == "*" => return Ok(lower),
+        _ => return Err(invalid()),
+    };
+    let with_port = authority
+        .rsplit_once(':')
+        .filter(|(_, port)| port.parse::<u16>().is_ok());
+    let host = with_port.map_or(authority, |(host, _)| host);
+    ServerName::try_from(
+        host.strip_prefix("*.")
+            .unwrap_or(host)
+            .trim_matches(['[', ']']),
+    )
+    .map_err(|_| invalid())?;
+    Ok(lower.trim_end_matches(default_port).to_owned())
+}
+
+fn prefix(text: At<String>) -> Result<String, Fault> {
+    match text.value.as_bytes() {
+        [b'+', b'1'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => Ok(text.value),
+        _ => Err(wrong(
+            &text,
+            "an E.164 prefix",
+            "begin with a country code, such as \"+49\"",
+        )),
+    }
+}
+
+fn limited(text: At<String>, max: usize) -> Result<String, Fault> {
+    if text.value.chars().count() > max {
+        return Err(Fault::new(
+            code::SITE_VALUE,
+            "the text is too long",
+            format!("use at most {max} characters"),
+        )
+        .at(text.place));
+    }
+    Ok(text.value)
+}
+
+fn shown(text: &str) -> String {
+    words::optional(Some(text).filter(|text| !text.is_empty()))
+}

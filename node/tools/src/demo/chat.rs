@@ -1,0 +1,68 @@
+//! The simulated agents' side of web chat. They hand a chat to a real agent if one is signed in, and else answer it.
+
+use std::time::Duration;
+
+use serde_json::json;
+use strowger_api::{Agent, Conversation};
+
+use super::clerk::Clerk;
+
+/// The agents' reaction time.
+const INTERVAL: Duration = Duration::from_secs(1);
+const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yourself, run \
+    `strowger user add me --agent a1`, open the link that it prints, and sign in.";
+const REPLY: &str =
+    "I have your message. Try reloading this page or killing a node: the chat continues.";
+
+/// Works the chats of the `simulated` agents for ever.
+pub(super) async fn answer(clerk: Clerk, simulated: Vec<String>) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let chats: Vec<Conversation> = clerk
+            .get("/v1/interactions?channel=chat")
+            .await
+            .unwrap_or_default();
+        for chat in &chats {
+            if chat
+                .agent
+                .as_ref()
+                .is_some_and(|agent| simulated.contains(agent))
+            {
+                work(&clerk, chat, &simulated).await;
+            }
+        }
+    }
+}
+
+async fn work(clerk: &Clerk, chat: &Conversation, simulated: &[String]) {
+    let agents: Vec<Agent> = clerk.get("/v1/agents").await.unwrap_or_default();
+    let real = agents.iter().find(|agent| {
+        !simulated.contains(&agent.id) && ["ready", "no_phone"].contains(&agent.state.as_str())
+    });
+    let (resource, body) = match (chat.state.as_str(), real) {
+        ("offered", _) => ("commands", json!({"type": "accept"})),
+        ("active", _) if chat.customer_left => {
+            ("commands", json!({"type": "close", "outcome": "question"}))
+        }
+        ("active", Some(agent)) => ("commands", json!({"type": "transfer", "agent": agent.id})),
+        ("active", None) if chat.unanswered_at.is_some() => {
+            let text = if chat.first_response_ms.is_none() {
+                GREETING
+            } else {
+                REPLY
+            };
+            (
+                "messages",
+                json!({"id": format!("demo-{}-{}", chat.id, chat.messages), "text": text}),
+            )
+        }
+        _ => return,
+    };
+    clerk
+        .send(
+            "POST",
+            &format!("/v1/interactions/{}/{resource}", chat.id),
+            &body,
+        )
+        .await;
+}
