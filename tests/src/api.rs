@@ -58,6 +58,11 @@ impl Api {
         }
     }
 
+    /// The same interface with a connection pool of its own.
+    pub fn with_own_connections(&self) -> Self {
+        Self::new(&self.base, &self.token)
+    }
+
     /// `GET path`.
     ///
     /// # Errors

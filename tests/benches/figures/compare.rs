@@ -36,7 +36,7 @@ const LOW_RATE: u32 = 2;
 const TALKS: u32 = 200;
 const TALK_S: f64 = 4.0;
 /// Extensions of which the first half calls the second. The others are those of the talks.
-const EXTENSIONS: u32 = REGISTRATIONS - 2 * TALKS;
+pub const EXTENSIONS: u32 = REGISTRATIONS - 2 * TALKS;
 /// A server finishes its work within this time, and SIPp opens its port.
 const SETTLES: Duration = Duration::from_millis(300);
 
@@ -185,17 +185,19 @@ fn sipp(scenario: &str, port: u16) -> Sipp {
 }
 
 /// The extensions from `first` on register, again and again.
-fn registering(server: &Server, first: u32) -> Sipp {
+pub fn registering(server: &Server, first: u32) -> Sipp {
     let rows = (first..EXTENSIONS).map(extension);
     let rows = rows.map(|own| format!("{own};{}", digest(&own)));
     sipp("register", 6_090).to(server.address(), "0").rows(rows)
 }
 
-fn answering() -> Running {
+/// The called phones.
+pub fn answering() -> Running {
     sipp("stay", 6_090).calls(1_000_000, 10).start()
 }
 
-fn callers(server: &Server, talk_ms: &str) -> Sipp {
+/// The first half of the extensions calls the second.
+pub fn callers(server: &Server, talk_ms: &str) -> Sipp {
     let rows = (0..EXTENSIONS / 2).map(|n| {
         let (from, to) = (extension(n), extension(n + EXTENSIONS / 2));
         format!("{from};{};{to}", digest(&from))
@@ -204,7 +206,8 @@ fn callers(server: &Server, talk_ms: &str) -> Sipp {
     callers.rows(rows).key("talk_ms", talk_ms)
 }
 
-fn asked(name: &str, usual: f64) -> f64 {
+/// A number from the environment.
+pub fn asked(name: &str, usual: f64) -> f64 {
     let text = std::env::var(name).ok();
     text.map_or(usual, |text| {
         text.parse().expect("PAIRS and SCALE are numbers")

@@ -3,6 +3,7 @@
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
 mod centre;
+mod chat;
 mod clients;
 mod compare;
 mod gap;
@@ -31,6 +32,7 @@ type Part = (&'static str, fn(&mut String));
 const PARTS: [Part; 10] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
+    ("chat", chat::measure),
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),

@@ -1,0 +1,275 @@
+//! Web chat under load: latency to the agent's screen, memory, and the effect on call set-up.
+
+use std::collections::HashMap;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use serde_json::json;
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::api::Api;
+use strowger_tests::browser::{self, Browser};
+use strowger_tests::chat::Visitor;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+use strowger_tests::usage::resident_kib;
+
+use crate::compare::server::Server;
+use crate::compare::{EXTENSIONS, answering, asked, callers, registering};
+use crate::{CALL_RATE, checked, extension, write_users};
+
+const OPEN: usize = 1_000;
+const AGENTS: u32 = 100;
+const STORED: f64 = 100_000.0;
+/// Concurrent visitors that create the stored conversations.
+const WRITERS: usize = 200;
+/// Between two messages of all open chats together.
+const INTERVAL: Duration = Duration::from_millis(20);
+/// Between two messages of the chat on screen.
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// A message's text is the time at which it was sent.
+const OBSERVE: &str = "window.latencies = [];
+    new MutationObserver((changes) => changes.flatMap((change) => [...change.addedNodes]).forEach((bubble) =>
+        requestAnimationFrame(() => latencies.push(Date.now() - parseInt(bubble.querySelector('p').textContent, 16)))
+    )).observe(document.querySelector('#transcript > div'), { childList: true })";
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    let (chromium, scale) = (browser::install(), asked("SCALE", 1.0));
+    let cluster = Cluster::start_with("figures.toml", write_site);
+    let (apis, pids) = (cluster.apis(), [1, 2, 3].map(|node| cluster.pid(node)));
+    let token = |n| {
+        cluster
+            .command(&[
+                "token",
+                "create",
+                "--role",
+                "agent",
+                "--agent",
+                &format!("a{n}"),
+            ])
+            .1
+            .trim()
+            .to_owned()
+    };
+    let tokens: Vec<String> = (0..AGENTS).map(token).collect();
+    let server = Server::Strowger(cluster);
+    checked(
+        "registrations",
+        &registering(&server, EXTENSIONS / 2)
+            .calls(EXTENSIONS / 2, 500)
+            .together(50)
+            .run(),
+        EXTENSIONS / 2,
+    );
+    let _phones = answering();
+    let calls = (1_000.0 * scale) as u32;
+    call_setup(&server, CALL_RATE);
+    let alone = call_setup(&server, calls);
+
+    let stored = store(&apis, (STORED * scale) as usize);
+    let mut visitors: Vec<Visitor> = (0..OPEN)
+        .map(|n| Visitor::new(apis[n % 3].base(), WRITERS + n))
+        .collect();
+    visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
+    let inbox = apis[0].get("/v1/agents/a0/inbox").expect("an inbox").json;
+    let first = inbox["interactions"][0]["id"]
+        .as_str()
+        .expect("a0 has chats");
+    let mut probe = visitors.remove(
+        visitors
+            .iter()
+            .position(|one| one.path().ends_with(first))
+            .expect("its visitor"),
+    );
+    let is_running = &AtomicBool::new(true);
+    let (loaded, on_screen, fetched) = scope(|threads| {
+        let desktops = tokens
+            .iter()
+            .enumerate()
+            .skip(1)
+            .map(|(n, token)| (n, Api::new(apis[n % 3].base(), token)));
+        let desktops: Vec<_> = desktops
+            .map(|(n, api)| threads.spawn(move || follow(&api, n, is_running)))
+            .collect();
+        threads.spawn(|| {
+            send(&mut visitors, INTERVAL, |_| {
+                is_running.load(Ordering::Relaxed)
+            })
+        });
+        let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
+        let _stop = Stop(is_running);
+        let loaded = call_setup(&server, calls);
+        let on_screen =
+            chromium.map(|chromium| watch(&chromium, &url, &mut probe, (200.0 * scale) as u32));
+        is_running.store(false, Ordering::Relaxed);
+        let fetched: Vec<f64> = desktops
+            .into_iter()
+            .flat_map(|desktop| desktop.join().expect("no panic"))
+            .collect();
+        (loaded, on_screen, fetched)
+    });
+    let memory_mb = pids.map(resident_kib).into_iter().fold(0.0, f64::max) * 1.024e-3;
+    let _ = writeln!(
+        text,
+        "## Web chat\n\n{OPEN} open chats with {AGENTS} agents, beside {stored} closed one-message conversations. Each \
+         visitor writes every 20 s. One agent uses Chromium and watches a chat with ten messages a second; the others \
+         make the inbox's requests without a browser. Calls arrive at {CALL_RATE} a second, before Chromium starts.\n\n\
+         | Latency | p50, ms | p99, ms | Samples |\n|---|---|---|---|"
+    );
+    for (name, samples) in [
+        ("Visitor to the agent's screen", on_screen.as_ref()),
+        ("Visitor to the other agents' HTTP clients", Some(&fetched)),
+        ("Call set-up without conversations", Some(&alone)),
+        ("Call set-up with them", Some(&loaded)),
+    ] {
+        let cells = samples.map(|ms| {
+            format!(
+                "{:.1} | {:.1} | {}",
+                quantile(ms, 0.5),
+                quantile(ms, 0.99),
+                ms.len()
+            )
+        });
+        let _ = writeln!(
+            text,
+            "| {name} | {} |",
+            cells.as_deref().unwrap_or("no browser | | 0")
+        );
+    }
+    let ratio = quantile(&loaded, 0.99) / quantile(&alone, 0.99);
+    let _ = writeln!(
+        text,
+        "\nThe ratio of the call set-up p99 is {ratio:.2}. The largest node has {memory_mb:.0} MB resident.\n"
+    );
+}
+
+/// Ends the load threads if a measurement panics.
+struct Stop<'a>(&'a AtomicBool);
+
+impl Drop for Stop<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
+fn write_site(directory: &Path) {
+    write_users(directory);
+    let path = directory.join("figures.toml");
+    let mut site = std::fs::read_to_string(&path).expect("the fixture was copied");
+    site.push_str(
+        "[[queue]]\nname = 'main'\n[[chat]]\nname = 'web'\nqueue = 'main'\nauto_accept = true\n\
+         connections_per_address = 10000\nchats_per_hour = 1000000\nmessages_per_minute = 1000000\n",
+    );
+    for n in 0..AGENTS {
+        let (extension, capacity) = (extension(EXTENSIONS + n), OPEN / AGENTS as usize);
+        let _ = writeln!(
+            site,
+            "[[agent]]\nid = 'a{n}'\nextension = '{extension}'\nqueues = ['main']\nsigned_in = true\ncapacity = {{ chat = {capacity} }}"
+        );
+    }
+    std::fs::write(path, site).expect("a temporary directory");
+}
+
+/// The times from the authenticated INVITE to its 200, ms.
+fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
+    let counts = callers(server, "0")
+        .calls(calls, CALL_RATE)
+        .response_times()
+        .run();
+    checked("calls", &counts, calls);
+    counts.response_ms
+}
+
+/// Opens and closes about `count` chats, and returns how many.
+fn store(apis: &[Api], count: usize) -> usize {
+    let each = count.div_ceil(WRITERS);
+    scope(|threads| {
+        for writer in 0..WRITERS {
+            let api = apis[writer % 3].with_own_connections();
+            threads.spawn(move || {
+                let mut visitor = Visitor::new(api.base(), writer);
+                for n in 0..each {
+                    visitor.say(&format!(
+                        "Where is my order {writer}-{n}? It was due on Monday."
+                    ));
+                    let closed = api.post(
+                        &format!("{}/commands", visitor.path()),
+                        &json!({"type": "close"}),
+                    );
+                    assert_eq!(closed.expect("a response").json["state"], "closed");
+                    visitor.messages.clear();
+                }
+            });
+        }
+    });
+    each * WRITERS
+}
+
+fn now_ms() -> u128 {
+    UNIX_EPOCH.elapsed().expect("after 1970").as_millis()
+}
+
+/// Sends on a fixed schedule without waiting for acknowledgements, so that a stall cannot hide itself.
+fn send(visitors: &mut [Visitor], interval: Duration, continues: impl Fn(u32) -> bool) {
+    let (began, count) = (Instant::now(), visitors.len());
+    for n in (0..u32::MAX).take_while(|n| continues(*n)) {
+        sleep((interval * n).saturating_sub(began.elapsed()));
+        let message =
+            json!({"type": "message", "id": n.to_string(), "text": format!("{:x}", now_ms())});
+        visitors[n as usize % count]
+            .write(&message)
+            .expect("the chat is open");
+    }
+}
+
+/// Follows an inbox as the desktop does, and returns the latency of each message.
+fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
+    let (mut version, mut cursors, mut latencies) = (String::new(), HashMap::new(), Vec::new());
+    while is_running.load(Ordering::Relaxed) {
+        // An idle long poll outlasts the client's timeout.
+        let Ok(inbox) = api.get(&format!("/v1/agents/a{agent}/inbox?after={version}")) else {
+            continue;
+        };
+        inbox.json["version"]
+            .as_str()
+            .expect("a version")
+            .clone_into(&mut version);
+        for row in inbox.json["interactions"].as_array().expect("a list") {
+            let id = row["id"].as_str().expect("an id");
+            let after = cursors.entry(id.to_owned()).or_insert(1_u64);
+            if row["messages"] == *after {
+                continue;
+            }
+            for message in api
+                .list(&format!("/v1/interactions/{id}/messages?after={after}"))
+                .expect("messages")
+            {
+                let sent_ms = u128::from_str_radix(message["text"].as_str().expect("a text"), 16)
+                    .expect("a time");
+                latencies.push((now_ms() - sent_ms) as f64);
+                *after += 1;
+            }
+        }
+    }
+    latencies
+}
+
+/// The time from sending each of `count` messages to the frame that shows it.
+fn watch(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f64> {
+    let mut page = Browser::start(chromium, (1366, 768));
+    page.open(url);
+    page.shows_in(TIMEOUT, "#transcript", "hello");
+    // Chromium's start-up would compete with the nodes.
+    sleep(Duration::from_secs(3));
+    page.run(OBSERVE);
+    send(std::slice::from_mut(visitor), PROBE_INTERVAL, |n| n < count);
+    eventually(TIMEOUT, "every message is shown once", || {
+        serde_json::from_value::<Vec<f64>>(page.run("latencies"))
+            .ok()
+            .filter(|all| all.len() == count as usize)
+    })
+}
