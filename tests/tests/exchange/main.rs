@@ -29,6 +29,7 @@ mod compat;
 mod complaint;
 mod connector_api;
 mod console;
+mod conversations;
 mod corrections;
 mod crowded_menus;
 mod customers;

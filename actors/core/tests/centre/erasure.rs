@@ -72,7 +72,7 @@ fn talk(world: &mut World) -> CallId {
     call
 }
 
-fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Reply {
+pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Reply {
     let has_key = world.copy.rows.scan(Table::Secret, &[], None, usize::MAX);
     let has_key = has_key
         .iter()
@@ -87,7 +87,7 @@ fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -> Re
     crm(world, CrmChange::Erase(wish))
 }
 
-fn begun(reply: Reply) -> ErasureId {
+pub fn begun(reply: Reply) -> ErasureId {
     match reply {
         Reply::Erasure { id } => id,
         other => panic!("it did not begin: {other:?}"),
@@ -124,7 +124,7 @@ fn card_goes(world: &mut World, id: ErasureId) {
 }
 
 /// Goes on with an erasure, as a node does, until nothing is left.
-fn goes_on(world: &mut World, id: ErasureId) {
+pub fn goes_on(world: &mut World, id: ErasureId) {
     card_goes(world, id);
     for table in searched() {
         for some in found(world, id, table).chunks(2) {

@@ -19,7 +19,7 @@ const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
 /// Open for nine hours of each day from `BEGIN`, with an hour's pause after the third.
-fn times(days: u64) -> OpenTimes {
+pub fn times(days: u64) -> OpenTimes {
     let spans = (0..days).flat_map(|day| {
         let begin = BEGIN + day * DAY;
         [
@@ -39,7 +39,7 @@ fn queue(name: &str) -> Target {
 }
 
 /// The usual site, where 4008 follows the hours.
-fn site_with(closed: Closed) -> Site {
+pub fn site_with(closed: Closed) -> Site {
     let mut site = site();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
@@ -52,7 +52,7 @@ fn site_with(closed: Closed) -> Site {
     site
 }
 
-fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) -> Reply {
+pub fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) -> Reply {
     world.propose(Command::SiteApply(SiteApply {
         site: site.into(),
         text: String::new(),

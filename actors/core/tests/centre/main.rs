@@ -22,6 +22,7 @@ mod codes;
 mod compare;
 mod conference;
 mod consult;
+mod conversations;
 mod crm;
 mod days;
 mod destination;

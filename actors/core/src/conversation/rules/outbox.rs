@@ -215,6 +215,26 @@ impl State {
         claimed
     }
 
+    /// After a restore: the old cluster has probably sent what was in the outbox of the backup.
+    pub(crate) fn mark_outboxes_unknown(&mut self, rows: &mut dyn Rows) {
+        for account in self.accounts.keys().cloned().collect::<Vec<_>>() {
+            // Newest first, so that the head of the outbox is searched for only at the end.
+            for (_, id) in outbox_page(rows, (&account.0, &account.1), TimeMs(0), usize::MAX)
+                .into_iter()
+                .rev()
+            {
+                let Ok((row, message)) = self.load_message(rows, &account, id) else {
+                    continue;
+                };
+                self.update_message(rows, &row, message, |message| {
+                    (message.status, message.due) = (Status::Unknown, None);
+                    message.error = Some("it was in the outbox of the restored data".to_owned());
+                });
+                self.save_conversation(rows, row);
+            }
+        }
+    }
+
     pub(crate) fn settle_message(
         &mut self,
         rows: &mut dyn Rows,

@@ -459,7 +459,10 @@ impl State {
                 site_version,
                 times,
             } => self.hours_set(&tenant, site_version, times),
-            Command::Refounded => self.refounded(rows),
+            Command::Refounded => {
+                self.mark_outboxes_unknown(rows);
+                self.refounded(rows)
+            }
             Command::AddressBarred {
                 node,
                 incarnation,

@@ -1,0 +1,218 @@
+//! Conversations: shared fixtures, and random histories with a restart before every step.
+
+mod messages;
+mod routing;
+
+use proptest::prelude::*;
+use strowger_core::conversation::{
+    Content, ConversationAction as Act, ConversationChange as Change, ConversationReply,
+    ConversationRow, Inbound, Medium, Party, Sender, read,
+};
+use strowger_core::ids::{AccountId, InteractionId};
+use strowger_core::site::{AccountSpec, Site};
+use strowger_core::state::command::{Action, Command, Reply};
+use strowger_core::statistics::tally::{Subject, Tally};
+
+use crate::harness::{World, queue_key, site, tenant};
+use crate::rows::Copy;
+
+const CHAT: &str = "chat:web";
+const EMAIL: &str = "email:help";
+const SMS: &str = "sms:main";
+
+fn with_accounts(mut site: Site) -> Site {
+    for id in [CHAT, EMAIL, SMS].map(AccountId::from) {
+        let spec = AccountSpec {
+            queue: "support".into(),
+            ..AccountSpec::new(id.medium())
+        };
+        site.accounts.insert(id, spec);
+    }
+    site
+}
+
+fn configure(world: &mut World, site: Site) {
+    let base = world.state(|state| state.sites[&tenant()].version);
+    assert_eq!(
+        world.apply_site(site, base),
+        Reply::Site { version: base + 1 }
+    );
+}
+
+fn staffed(agents: &[&str]) -> World {
+    let mut world = World::at_work(agents);
+    configure(&mut world, with_accounts(site()));
+    world
+}
+
+fn attempt(world: &mut World, change: Change) -> Result<ConversationReply, String> {
+    match world.propose(Command::Conversation {
+        tenant: tenant(),
+        change: Box::new(change),
+    }) {
+        Reply::Conversation(reply) => Ok(reply),
+        other => Err(format!("{other:?}")),
+    }
+}
+
+fn commit(world: &mut World, change: Change) -> ConversationReply {
+    attempt(world, change).expect("accepted")
+}
+
+fn inbound(account: &str, from: &str, text: &str) -> Inbound {
+    let from = Party {
+        address: from.to_owned(),
+        ..Party::default()
+    };
+    Inbound {
+        account: account.into(),
+        from,
+        content: Content::text(text),
+        ..Inbound::default()
+    }
+}
+
+fn receive(world: &mut World, message: Inbound) -> InteractionId {
+    commit(world, Change::Receive(message)).message.conversation
+}
+
+fn write(world: &mut World, account: &str, from: &str) -> InteractionId {
+    receive(world, inbound(account, from, "你好"))
+}
+
+/// Acts as an agent, or as a supervisor if `agent` is empty.
+fn try_act(
+    world: &mut World,
+    id: InteractionId,
+    agent: &str,
+    action: Act,
+) -> Result<ConversationReply, String> {
+    attempt(
+        world,
+        Change::Act {
+            id,
+            agent: (!agent.is_empty()).then(|| agent.into()),
+            action,
+        },
+    )
+}
+
+fn act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> ConversationReply {
+    try_act(world, id, agent, action).expect("accepted")
+}
+
+fn reply(text: &str) -> Act {
+    Act::Send {
+        sender: Sender::Agent("amy".to_owned()),
+        content: Content::text(text),
+        dedup: Some(text.to_owned()),
+    }
+}
+
+fn close() -> Act {
+    Act::Close {
+        outcome: None,
+        note: String::new(),
+    }
+}
+
+fn row(world: &World, id: InteractionId) -> ConversationRow {
+    read::conversation(&world.copy.rows, id).expect("stored")
+}
+
+/// The state, with the agent or the reason for it.
+fn status(world: &World, id: InteractionId) -> String {
+    let row = row(world, id);
+    let delay = world.state(|state| state.conversation_delay(&row));
+    let detail = row
+        .holder()
+        .map(|agent| agent.as_str())
+        .or(delay)
+        .or(row.closed().map(|(_, reason)| reason.as_str()));
+    format!("{} {}", row.state(), detail.unwrap_or_default())
+}
+
+fn tally(world: &World, medium: Medium, queue: &str) -> Tally {
+    let key = (tenant(), Subject::ChannelQueue(medium, queue.into()));
+    world
+        .state(|state| state.figures.get(&key).map(|row| row.tally.clone()))
+        .unwrap_or_default()
+}
+
+fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usize) {
+    let agent = ["amy", "bob", "dan"][n % 3];
+    match kind {
+        0..=3 => ids.push(write(
+            world,
+            [CHAT, EMAIL, SMS][n % 3],
+            &format!("v{}", n % 7),
+        )),
+        4 => drop(world.sign_in(agent)),
+        5 => drop(world.act(Action::SignOut {
+            agent: agent.into(),
+        })),
+        6 => drop(world.act(Action::Pause {
+            agent: agent.into(),
+            reason: String::new(),
+        })),
+        7 => world.advance(n as u64 * 500),
+        8 => match world.state(|state| state.calls.keys().next().copied()) {
+            Some(call) => world.leaves(call),
+            None => {
+                world.call("anonymous", "4008");
+            }
+        },
+        9 => drop(commit(
+            world,
+            Change::Claim {
+                account: SMS.into(),
+                max: 2,
+                lease_ms: 1_000,
+                resend: false,
+            },
+        )),
+        _ => {
+            let actions = [
+                Act::Accept,
+                Act::Accept,
+                Act::Decline,
+                reply(&n.to_string()),
+                close(),
+                Act::Leave,
+                Act::Delete,
+                Act::ToQueue("sales".into()),
+                Act::ToAgent(agent.into()),
+            ];
+            let _ = try_act(
+                world,
+                ids[n % ids.len()],
+                "",
+                actions[usize::from(kind) - 10].clone(),
+            );
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+
+    #[test]
+    fn a_restarted_node_routes_like_the_others(steps in prop::collection::vec((0..19_u8, 0..120_usize), 60)) {
+        let mut world = staffed(&["amy", "bob"]);
+        let mut ids = vec![write(&mut world, CHAT, "first")];
+        for (kind, n) in steps {
+            let (mut restarted, from) = (Copy::restored(&world.copy.rows), world.log.len());
+            random_step(&mut world, &mut ids, kind, n);
+            for (meta, batch) in &world.log[from..] {
+                restarted.apply(*meta, batch);
+            }
+            let hash = restarted.state.read().meta.hash;
+            prop_assert_eq!(hash, world.state(|state| state.meta.hash));
+        }
+        for medium in Medium::ALL {
+            let waiting = world.state(|state| state.conversations_waiting(&queue_key("support"), medium));
+            let tally = tally(&world, medium, "support");
+            prop_assert_eq!(tally.entered, tally.left() + waiting as u64);
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Threading, the outbox, wrap-up, retention and erasure.
+
+use strowger_core::conversation::{Attachment, MessageId, Outbound, Routing, SendResult, Status};
+use strowger_core::crm::case::read_case;
+use strowger_core::limits::DAY_MS;
+use strowger_core::ports::Table;
+use strowger_core::state::command::CrmChange;
+
+use super::*;
+use crate::crm::{LEE, crm, profile, put, rows_of, timeline};
+use crate::{cases, erasure};
+
+const TABLES: [Table; 8] = [
+    Table::Conversation,
+    Table::ClosedConversation,
+    Table::ConversationMessage,
+    Table::ConversationIndex,
+    Table::ConversationDraft,
+    Table::Attachment,
+    Table::AttachmentChunk,
+    Table::Explanation,
+];
+
+fn send(world: &mut World, account: &str, to: &str) -> MessageId {
+    let to = Party {
+        address: to.to_owned(),
+        ..Party::default()
+    };
+    commit(
+        world,
+        Change::Start(Outbound {
+            account: account.into(),
+            to,
+            content: Content::text("news"),
+            ..Outbound::default()
+        }),
+    )
+    .message
+}
+
+fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
+    commit(
+        world,
+        Change::Claim {
+            account: account.into(),
+            max: 10,
+            lease_ms: 1_000,
+            resend: false,
+        },
+    )
+    .claimed
+}
+
+fn delivery(world: &World, id: MessageId) -> Status {
+    read::message(&world.copy.rows, id).expect("stored").status
+}
+
+fn with_file(world: &mut World, from: &str) -> Inbound {
+    let mut file = Attachment {
+        bytes: 20_000,
+        ..Attachment::default()
+    };
+    file.id = commit(
+        world,
+        Change::Upload {
+            file: file.clone(),
+            conversation: None,
+            offset: 0,
+            bytes: vec![7; 20_000],
+        },
+    )
+    .attachment;
+    let mut message = inbound(EMAIL, from, "see the file");
+    message.content.attachments.push(file);
+    message
+}
+
+#[test]
+fn a_repeated_message_only_moves_the_cursor() {
+    let mut world = staffed(&[]);
+    let replies = ["1", "2"].map(|cursor| {
+        let message = Inbound {
+            dedup: Some("id".to_owned()),
+            cursor: Some(cursor.to_owned()),
+            ..with_file(&mut world, "a@example.org")
+        };
+        commit(&mut world, Change::Receive(message))
+    });
+    assert_eq!(
+        (
+            replies[1].message,
+            replies[0].duplicate,
+            replies[1].duplicate
+        ),
+        (replies[0].message, false, true)
+    );
+    assert_eq!(
+        world
+            .state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))]
+                .cursor
+                .clone())
+            .as_deref(),
+        Some("2")
+    );
+    assert_eq!(rows_of(&world.copy.rows, &[Table::Attachment]).len(), 1);
+}
+
+#[test]
+fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
+    let mut world = staffed(&["amy", "bob"]);
+    let sent = send(&mut world, EMAIL, "a@example.org");
+    claim(&mut world, EMAIL);
+    commit(
+        &mut world,
+        Change::Settle(EMAIL.into(), sent, SendResult::Sent(vec!["<1>".to_owned()])),
+    );
+    let answer = |from| Inbound {
+        thread: vec!["<1>".to_owned()],
+        ..inbound(EMAIL, from, "re")
+    };
+    let id = receive(
+        &mut world,
+        Inbound {
+            routing: Routing::Store,
+            ..answer("A@example.org")
+        },
+    );
+    assert_eq!(
+        (id, status(&world, id).as_str()),
+        (sent.conversation, "closed automatic")
+    );
+    for _ in 0..2 {
+        assert_eq!(receive(&mut world, answer("a@example.org")), id);
+        act(&mut world, id, "amy", Act::Accept);
+        act(&mut world, id, "amy", close());
+    }
+    assert_ne!(receive(&mut world, answer("b@example.org")), id);
+    world.now += 31 * DAY_MS;
+    assert_ne!(receive(&mut world, answer("a@example.org")), id);
+}
+
+#[test]
+fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
+    let mut world = staffed(&[]);
+    let id = send(&mut world, SMS, LEE);
+    assert_eq!(
+        (claim(&mut world, SMS), claim(&mut world, SMS)),
+        (vec![id], vec![])
+    );
+    world.advance(1_000);
+    assert_eq!(
+        (claim(&mut world, SMS), delivery(&world, id)),
+        (vec![], Status::Unknown)
+    );
+    assert_eq!(read::problems(&world.copy.rows, None, 9), [id]);
+    act(&mut world, id.conversation, "", Act::Retry(1));
+    assert_eq!(claim(&mut world, SMS), [id]);
+    commit(
+        &mut world,
+        Change::Settle(
+            SMS.into(),
+            id,
+            SendResult::Sent(vec!["a".to_owned(), "b".to_owned()]),
+        ),
+    );
+    for (part, expected) in [
+        ("a", Status::Sent),
+        ("a", Status::Sent),
+        ("b", Status::Delivered),
+    ] {
+        commit(
+            &mut world,
+            Change::Receipt {
+                account: SMS.into(),
+                part: part.to_owned(),
+                error: None,
+            },
+        );
+        assert_eq!(delivery(&world, id), expected);
+    }
+    let account = world.state(|state| state.accounts[&(tenant(), AccountId::from(SMS))].clone());
+    assert_eq!(
+        (account.outbox, account.problems, account.next_due),
+        (0, 0, None)
+    );
+    assert_eq!(tally(&world, Medium::Sms, "support").message_parts, 2);
+}
+
+#[test]
+fn a_restore_does_not_resend_the_outbox() {
+    let mut world = staffed(&[]);
+    let id = send(&mut world, SMS, LEE);
+    world.propose(Command::Refounded);
+    assert_eq!(delivery(&world, id), Status::Unknown);
+}
+
+#[test]
+fn closing_records_the_outcome_the_case_and_the_survey_once() {
+    let (mut world, mut site) = (World::at_work(&["amy"]), with_accounts(cases::house()));
+    site.accounts
+        .values_mut()
+        .for_each(|spec| spec.survey = Some("1 to 5?".to_owned()));
+    configure(&mut world, site);
+    put(&mut world, profile("lee", &[LEE]));
+    let id = write(&mut world, SMS, LEE);
+    for action in [
+        Act::Accept,
+        reply("sorry"),
+        Act::Close {
+            outcome: Some("complaint".to_owned()),
+            note: "broken".to_owned(),
+        },
+    ] {
+        assert!(try_act(&mut world, id, "amy", close()).is_err());
+        assert!(!act(&mut world, id, "amy", action.clone()).duplicate);
+        assert!(act(&mut world, id, "amy", action).duplicate);
+    }
+    receive(&mut world, inbound(SMS, LEE, " 5 "));
+    assert_eq!(
+        (status(&world, id).as_str(), row(&world, id).messages),
+        ("closed resolved", 4)
+    );
+    let case = read_case(
+        &world.copy.rows,
+        &tenant(),
+        row(&world, id).case.expect("linked"),
+    )
+    .expect("opened");
+    assert_eq!(case.content.customer, Some("lee".into()));
+    let entries = timeline(&world, "lee");
+    assert_eq!(
+        (
+            entries.len(),
+            entries[0].channel.as_str(),
+            entries[0].survey["score"].as_str()
+        ),
+        (1, "sms", "5")
+    );
+    assert_eq!(
+        world.outcomes(&Subject::ChannelQueue(Medium::Sms, "support".into()))[0]
+            .1
+            .calls["complaint"],
+        1
+    );
+}
+
+#[test]
+fn retention_leaves_no_row_behind() {
+    let mut world = staffed(&["amy"]);
+    let message = with_file(&mut world, "a@example.org");
+    let id = receive(&mut world, message.clone());
+    assert!(
+        attempt(&mut world, Change::Receive(message)).is_err(),
+        "the file has a conversation"
+    );
+    with_file(&mut world, "never sent");
+    receive(
+        &mut world,
+        Inbound {
+            routing: Routing::SetAside("broken".to_owned()),
+            ..inbound(EMAIL, "", "")
+        },
+    );
+    act(&mut world, id, "", close());
+    for (days, kept) in [(179, 2), (2, 0)] {
+        world.now += days * DAY_MS;
+        world.advance(1_000);
+        assert_eq!(
+            rows_of(&world.copy.rows, &[Table::ClosedConversation]).len(),
+            kept
+        );
+    }
+    assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
+}
+
+#[test]
+fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
+    let mut world = staffed(&["amy"]);
+    let message = with_file(&mut world, "lee@example.org");
+    let unlinked = receive(&mut world, message);
+    act(&mut world, unlinked, "", close());
+    let mut lee = profile("lee", &[]);
+    lee.fields
+        .insert("email".to_owned(), "lee@example.org".to_owned());
+    put(&mut world, lee);
+    put(&mut world, profile("old", &[LEE]));
+    let (sent, chat) = (
+        send(&mut world, SMS, LEE).conversation,
+        write(&mut world, CHAT, "v"),
+    );
+    for action in [
+        Act::Accept,
+        Act::Link {
+            customer: Some("old".into()),
+            case: None,
+        },
+        Act::Draft(Content::text("Dear Lee")),
+    ] {
+        act(&mut world, chat, "amy", action);
+    }
+    crm(&mut world, CrmChange::Merge("old".into(), "lee".into()));
+    assert_eq!(
+        [sent, chat].map(|id| row(&world, id).customer),
+        [Some("lee".into()), Some("lee".into())]
+    );
+    let other = send(&mut world, EMAIL, "other@example.org").conversation;
+    let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
+    erasure::goes_on(&mut world, id);
+    act(&mut world, other, "", Act::Delete);
+    assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
+}
