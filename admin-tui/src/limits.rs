@@ -45,6 +45,12 @@ pub const RECORDINGS_SHOWN: usize = 200;
 
 /// Calls with an outcome that the console lists.
 pub const TALKS_SHOWN: usize = 200;
+/// Open conversations, and problem messages, that the console loads.
+pub const CONVERSATIONS_SHOWN: usize = 1_000;
+/// The latest messages of a conversation that the console shows.
+pub const MESSAGES_SHOWN: u32 = 20;
+/// Characters that it shows of each.
+pub const MESSAGE_CHARACTERS_SHOWN: usize = 2_000;
 
 /// Tasks of a campaign that the console lists.
 pub const TASKS_SHOWN: usize = 200;

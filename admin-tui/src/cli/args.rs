@@ -257,6 +257,13 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::blocklist::BlocklistVerb,
     },
+    /// Conversations by chat, e-mail, SMS, messenger and fax
+    #[command(alias = "conversation")]
+    Interaction {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::interaction::InteractionVerb,
+    },
     /// Outage mode: play a notice to callers and offer a callback
     Outage {
         /// The subcommand.

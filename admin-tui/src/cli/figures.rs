@@ -38,6 +38,10 @@ pub struct FiguresArgs {
     /// Statistics for all tenants, or the named one
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub tenant: Option<Option<String>>,
+    /// Digital channels instead of calls, by queue or with --agent; all, or the named one
+    #[arg(long, value_name = "CHANNEL", num_args = 0..=1, value_parser = super::interaction::CHANNELS,
+        conflicts_with_all = ["team", "client", "tier", "ivr", "tenant", "calls", "outcome", "pauses"])]
+    pub channel: Option<Option<String>>,
     /// Since midnight in the site's time zone
     #[arg(long, conflicts_with_all = ["last", "from", "to"])]
     pub today: bool,
@@ -156,6 +160,9 @@ impl FiguresArgs {
 
 /// Shows figures, the calls behind one of them, or writes them into a file.
 pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
+    if let Some(channel) = &asked.channel {
+        return channels(session, asked, channel.as_deref());
+    }
     let subject = asked.subject();
     let mut query = format!("of={}", subject.of);
     if let Some(name) = subject.name {
@@ -204,6 +211,62 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
         }
         _ => session.print(&with_legend(shape, &items, subject.has_callers())),
     }
+}
+
+/// Statistics of digital channels.
+fn channels(
+    session: &Session,
+    asked: &FiguresArgs,
+    channel: Option<&str>,
+) -> Result<Exit, Failure> {
+    let subject = asked.subject();
+    let (of, shape) = if subject.has_callers() {
+        ("channel", &shape::CHANNEL)
+    } else {
+        ("agent_channel", &shape::AGENT_CHANNEL)
+    };
+    let times = asked.times(jiff::Timestamp::now());
+    let path = if times.is_some() {
+        "/v1/figures/intervals"
+    } else {
+        "/v1/figures"
+    };
+    let query = format!("of={of}{}", times.unwrap_or_default());
+    if let Some(file) = &asked.file {
+        if let Some(name) = channel.or(subject.name) {
+            return Err(Failure::Usage {
+                what: "--file exports all channels".to_owned(),
+                next: format!("omit {name}, or use --output csv"),
+            });
+        }
+        return write(session, &query, file);
+    }
+    let mut items: Vec<Value> = session.client.get(&format!("{path}?{query}"))?;
+    // The node resolves prefixes and agents' names.
+    let resolve = |name| {
+        session.client.get::<Value>(&format!(
+            "/v1/figures?of={}&name={}",
+            subject.of,
+            segment(name)
+        ))
+    };
+    let resolved = subject.name.map(resolve).transpose()?;
+    items.retain(|one| {
+        let (own, owner) = one["name"]
+            .as_str()
+            .and_then(|name| name.split_once(':'))
+            .unwrap_or_default();
+        channel.is_none_or(|channel| channel == own)
+            && resolved
+                .as_ref()
+                .is_none_or(|found| found[0]["name"] == owner)
+    });
+    session.localise(shape, &mut items);
+    if asked.outcomes && session.output != Output::Json {
+        let lines = by_outcome(&items, session.output == Output::Table);
+        return session.print(&render::list(session.output, &shape::OUTCOME_CALLS, &lines));
+    }
+    session.print(&render::list(session.output, shape, &items))
 }
 
 /// One line for each pause reason.

@@ -15,7 +15,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("IVR", "ivr hours lookup say"),
     (
         "Contact centre",
-        "queue agent callback outage why recording faq",
+        "queue agent interaction callback outage why recording faq",
     ),
     (
         "CRM and outbound",

@@ -28,6 +28,7 @@ mod figures;
 mod help;
 mod hours;
 mod import;
+mod interaction;
 mod ladder;
 mod limit;
 mod listing;
@@ -177,6 +178,7 @@ fn carry_out(
         Verb::Record { verb } => record::run(&session()?, verb),
         Verb::Case { verb } => case::run(&session()?, verb),
         Verb::Faq { verb, client } => faq::run(&session()?, verb, client),
+        Verb::Interaction { verb } => interaction::run(&session()?, verb),
         Verb::Why { call } => why::run(&session()?, &call),
         Verb::Extension { verb } => extension::run(&session()?, verb),
         Verb::Phone { verb } => phone::run(&session()?, verb),
@@ -247,6 +249,9 @@ fn patience(verb: &Verb) -> Duration {
         } => limits::APPLY_TIMEOUT,
         Verb::Recording {
             verb: RecordingVerb::Export { .. },
+        }
+        | Verb::Interaction {
+            verb: interaction::InteractionVerb::Download { .. },
         }
         | Verb::Report {
             verb: report::ReportVerb::Html(_),

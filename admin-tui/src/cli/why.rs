@@ -34,6 +34,9 @@ pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
 
 /// Says what became of a call for which the exchange explains no offer.
 fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
+    if call.starts_with("int_") {
+        return Ok("no offer to an agent is recorded".to_owned());
+    }
     let id = segment(call);
     if let Some(live) = found(session.client.get(&format!("/v1/calls/{id}")))? {
         return Ok(of_live(&live));

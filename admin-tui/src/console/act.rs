@@ -5,6 +5,7 @@ mod agent;
 mod alarm;
 mod caller;
 pub mod config;
+mod conversation;
 mod recording;
 mod service;
 
@@ -231,7 +232,9 @@ impl App {
             Kind::Phone | Kind::Node | Kind::Trunk | Kind::Hours => {
                 self.plan_for_machine(verb, target)
             }
+            Kind::Conversation | Kind::MessageProblem => self.plan_for_conversation(verb, target),
             Kind::Actor
+            | Kind::Channel
             | Kind::Alarm
             | Kind::Queue
             | Kind::Mailbox
@@ -674,6 +677,7 @@ impl App {
                 let text = answer;
                 Plan::Now(deed(what, Action::Message { agent, text }, None))
             }
+            Then::TransferConversation(id) => self.transfer_conversation(&id, &answer),
             Then::Mark(call) => self.mark(&call, &answer),
             Then::Dial(to) => {
                 let what = words.fill(

@@ -26,6 +26,8 @@ pub enum Then {
     Forward(String),
     /// This message is put into the mailbox.
     Give(String),
+    /// This conversation is transferred to `queue:NAME` or `agent:ID`.
+    TransferConversation(String),
     /// This number is called at the phone.
     Dial(String),
     /// The text is sent to the screen of this agent.

@@ -8,7 +8,7 @@ use tokio::sync::mpsc::Sender;
 use super::act::{Deed, Order};
 use super::app::Msg;
 use super::due::Ask;
-use super::model::{Answer, Belongings, Causes, Steps, Told, Topic};
+use super::model::{Answer, Belongings, Causes, Steps, Told, Topic, Transcript};
 use super::trial::TrialPart;
 use crate::client::{Client, Verb, segment};
 use crate::error::Failure;
@@ -34,6 +34,19 @@ pub fn ask(client: &Client, ask: Ask, to: &Sender<Msg>) {
     });
 }
 
+fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
+    let conversation: api::Conversation = client.get(path)?;
+    let after = conversation.messages.saturating_sub(limits::MESSAGES_SHOWN);
+    Ok(Transcript {
+        messages: client.get(&format!("{path}/messages?after={after}"))?,
+        // Not every role may read routing decisions.
+        offers: client
+            .get(&format!("/v1/calls/{}/why", segment(&conversation.id)))
+            .unwrap_or_default(),
+        conversation,
+    })
+}
+
 fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
     let path = ask.path.as_str();
     Ok(match ask.topic {
@@ -48,6 +61,9 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Nodes => Answer::Nodes(client.get(path)?),
         Topic::Cluster => Answer::Cluster(client.get(path)?),
         Topic::Trunks => Answer::Trunks(client.get(path)?),
+        Topic::Conversations => Answer::Conversations(client.get(path)?),
+        Topic::MessageProblems => Answer::MessageProblems(client.get(path)?),
+        Topic::Transcript => Answer::Transcript(Box::new(transcript(client, path)?)),
         Topic::Actors => Answer::Actors(client.get(path)?),
         Topic::Hours => Answer::Hours(client.get(path)?),
         Topic::Customers => Answer::Customers(client.get(path)?),

@@ -72,6 +72,10 @@ pub enum Verb {
     Cancel,
     /// Hands a message to an agent or queue.
     Give,
+    /// Resends a message, or queues a set-aside one.
+    Retry,
+    /// Removes a message from the problem list.
+    Dismiss,
     /// Deletes a message.
     Delete,
     /// Forwards the calls of an extension.
@@ -259,6 +263,10 @@ pub static BINDINGS: &[Binding] = bindings![
     "h" [Char('h')] "play" "voicemail: play on your phone" [Message] Do(Verb::Hear);
     "t" [Char('t')] "assign" "voicemail: assign to an agent or queue" [Message] Do(Verb::Give);
     "x" [Char('x')] "delete" "voicemail: delete" [Message] Do(Verb::Delete);
+    "t" [Char('t')] "transfer" "conversation: transfer to a queue or agent" [Kind::Conversation] Do(Verb::PassOn);
+    "x" [Char('x')] "close" "conversation: close" [Kind::Conversation] Do(Verb::Settle);
+    "r" [Char('r')] "retry" "message: resend, or queue for an agent" [Kind::MessageProblem] Do(Verb::Retry);
+    "d" [Char('d')] "dismiss" "message: dismiss the problem" [Kind::MessageProblem] Do(Verb::Dismiss);
     "f" [Char('f')] "forward" "phone: forward all calls" [Phone] Do(Verb::Forward);
     "d" [Char('d')] "DND on" "phone: enable do not disturb (DND)" [Phone] Do(Verb::Silence);
     "r" [Char('r')] "DND off" "phone: disable DND" [Phone] Do(Verb::Ring);
@@ -290,6 +298,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "V" [Char('V')] "" "customers: data coverage and segments" [] Act::Show(View::Steps);
     "H" [Char('H')] "" "recordings: play and score" [] Act::Show(View::Recordings);
     "D" [Char('D')] "" "call history: search and play" [] Act::Show(View::History);
+    "X" [Char('X')] "" "conversations: chat, e-mail, SMS" [] Act::Show(View::Conversations);
     "Shift-Tab" [BackTab] "" "previous panel or view" [] Act::Previous;
     "S" [Char('S')] "" "reverse the sort order" [] Act::Turn;
     "j ↓" [Char('j'), Down] "" "move down" [] Act::Go(Step::Down);

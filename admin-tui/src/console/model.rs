@@ -39,6 +39,12 @@ pub enum Topic {
     Cluster,
     /// Trunks.
     Trunks,
+    /// Open conversations.
+    Conversations,
+    /// Set-aside, failed and unknown messages.
+    MessageProblems,
+    /// One conversation with its latest messages.
+    Transcript,
     /// Actors.
     Actors,
     /// Opening hours.
@@ -91,7 +97,8 @@ pub enum Topic {
 
 impl Topic {
     /// Topics that are about the thing that is open, and nothing else.
-    pub const OF_ONE: [Self; 7] = [
+    pub const OF_ONE: [Self; 8] = [
+        Self::Transcript,
         Self::Card,
         Self::Belongings,
         Self::OwnCases,
@@ -115,6 +122,8 @@ impl Topic {
             | Self::Nodes
             | Self::Cluster
             | Self::Trunks
+            | Self::Conversations
+            | Self::Transcript
             | Self::Actors
             | Self::Hours
             | Self::Customers
@@ -125,6 +134,7 @@ impl Topic {
             | Self::OwnCases
             | Self::Versions
             | Self::Talk
+            | Self::MessageProblems
             | Self::Outcomes
             | Self::Cases
             | Self::Case
@@ -204,6 +214,17 @@ pub struct Steps {
     pub segments: api::CustomerSegments,
 }
 
+/// A conversation in detail.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Transcript {
+    /// The conversation.
+    pub conversation: api::Conversation,
+    /// Its latest messages.
+    pub messages: Vec<api::ConversationMessage>,
+    /// Its routing decisions.
+    pub offers: Vec<api::Explanation>,
+}
+
 /// An answer to a request.
 #[derive(Clone, Debug)]
 pub enum Answer {
@@ -229,6 +250,12 @@ pub enum Answer {
     Cluster(Cluster),
     /// To [`Topic::Trunks`].
     Trunks(Vec<Trunk>),
+    /// To [`Topic::Conversations`].
+    Conversations(Vec<api::Conversation>),
+    /// To [`Topic::MessageProblems`].
+    MessageProblems(Vec<api::MessageProblem>),
+    /// To [`Topic::Transcript`].
+    Transcript(Box<Transcript>),
     /// To [`Topic::Actors`].
     Actors(Vec<api::Actor>),
     /// To [`Topic::Hours`].
@@ -294,6 +321,9 @@ impl Answer {
             Self::Nodes(_) => Topic::Nodes,
             Self::Cluster(_) => Topic::Cluster,
             Self::Trunks(_) => Topic::Trunks,
+            Self::Conversations(_) => Topic::Conversations,
+            Self::MessageProblems(_) => Topic::MessageProblems,
+            Self::Transcript(_) => Topic::Transcript,
             Self::Actors(_) => Topic::Actors,
             Self::Hours(_) => Topic::Hours,
             Self::Customers(_) => Topic::Customers,
@@ -339,6 +369,13 @@ pub fn concerned(event: &str) -> &'static [Topic] {
         ],
         "callback" => &[Topic::Board, Topic::Callbacks, Topic::Unreached],
         "mailbox" => &[Topic::Mailboxes, Topic::Messages],
+        "interaction" => &[
+            Topic::Board,
+            Topic::Conversations,
+            Topic::MessageProblems,
+            Topic::Transcript,
+            Topic::Card,
+        ],
         "trunk" => &[Topic::Board, Topic::Trunks],
         "customer" => &[
             Topic::Customers,
@@ -381,6 +418,12 @@ pub struct Model {
     pub cluster: Option<Cluster>,
     /// Trunks.
     pub trunks: Vec<Trunk>,
+    /// Open conversations.
+    pub conversations: Vec<api::Conversation>,
+    /// Set-aside, failed and unknown messages.
+    pub message_problems: Vec<api::MessageProblem>,
+    /// The conversation that was opened last.
+    pub transcript: Box<Transcript>,
     /// Actors.
     pub actors: Vec<api::Actor>,
     /// Opening hours.
@@ -465,6 +508,9 @@ impl Model {
                 put(&mut self.cluster, Some(cluster))
             }
             Answer::Trunks(trunks) => put(&mut self.trunks, trunks),
+            Answer::Conversations(new) => put(&mut self.conversations, new),
+            Answer::MessageProblems(new) => put(&mut self.message_problems, new),
+            Answer::Transcript(new) => put(&mut self.transcript, new),
             Answer::Actors(actors) => put(&mut self.actors, actors),
             Answer::Hours(hours) => put(&mut self.hours, hours),
             Answer::Customers(customers) => put(&mut self.customers, customers),

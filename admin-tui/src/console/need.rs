@@ -46,6 +46,9 @@ pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | Kind::Mailbox
         | Kind::Message
         | Kind::Phone
+        | Kind::Conversation
+        | Kind::MessageProblem
+        | Kind::Channel
         | Kind::Actor
         | Kind::Hours
         | Kind::Customer

@@ -19,6 +19,12 @@ pub enum Kind {
     Mailbox,
     /// A message in a mailbox.
     Message,
+    /// A conversation.
+    Conversation,
+    /// A set-aside, failed or unknown message, as `int_….3`.
+    MessageProblem,
+    /// A digital channel of a queue, as `chat:sales`.
+    Channel,
     /// A registered phone.
     Phone,
     /// A node.

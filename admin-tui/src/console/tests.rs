@@ -1,6 +1,7 @@
 //! The whole console on a drawn screen. Here is its look; [`acts`] is about keys and clicks.
 
 mod acts;
+mod conversations;
 mod monitoring;
 mod passing;
 mod service;

@@ -25,6 +25,10 @@ pub enum View {
     Unreached,
     /// Mailboxes.
     Mailboxes,
+    /// Open conversations, and messages that need attention.
+    Conversations,
+    /// The service level of each digital channel.
+    Channels,
     /// Cases that are open.
     Cases,
     /// Cases by kind and product: what makes people call.
@@ -53,7 +57,7 @@ pub enum View {
 
 impl View {
     /// All; the first ten have number keys.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 24] = [
         Self::Now,
         Self::Queues,
         Self::Agents,
@@ -74,6 +78,8 @@ impl View {
         Self::Unwritten,
         Self::Recordings,
         Self::History,
+        Self::Conversations,
+        Self::Channels,
         Self::Actors,
         Self::Anyone,
     ];
@@ -101,6 +107,8 @@ impl View {
             Self::Unwritten => "CRM write-backs",
             Self::Recordings => "Recordings",
             Self::History => "Call history",
+            Self::Conversations => "Conversations",
+            Self::Channels => "Channels",
             Self::Actors => "Actors",
             Self::Anyone => "Search",
         }
@@ -113,6 +121,7 @@ impl View {
             (Self::Phones, "registrations extensions"),
             (Self::Nodes, "cluster"),
             (Self::History, "cdr log"),
+            (Self::Conversations, "interactions chat email sms fax"),
             (Self::Alarms, "alerts"),
             (Self::Mailboxes, "mailboxes"),
             (Self::Steps, "segments"),
@@ -131,7 +140,8 @@ impl View {
     /// The topic that its list shows.
     pub fn topic(self) -> Topic {
         match self {
-            Self::Now | Self::Queues | Self::Alarms => Topic::Board,
+            Self::Now | Self::Queues | Self::Alarms | Self::Channels => Topic::Board,
+            Self::Conversations => Topic::Conversations,
             Self::Agents => Topic::Agents,
             Self::Calls => Topic::Calls,
             Self::Phones => Topic::Phones,

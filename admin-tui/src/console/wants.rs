@@ -52,6 +52,9 @@ impl App {
         match (open, self.view) {
             (Some(Kind::Queue | Kind::Agent), _) => &[Topic::Calls, Topic::Agents, Topic::Outcomes],
             (Some(Kind::Call), _) => &[Topic::Calls, Topic::Agents, Topic::Card],
+            (Some(Kind::Conversation | Kind::MessageProblem), _) => &[Topic::Transcript],
+            (Some(Kind::Channel), _) => &[Topic::Conversations],
+            (None, View::Conversations) => &[Topic::MessageProblems],
             (Some(Kind::Mailbox), _) => &[Topic::Messages],
             (Some(Kind::Customer), _) => &[
                 Topic::Card,
@@ -113,6 +116,13 @@ impl App {
             Topic::Nodes => "/v1/nodes".to_owned(),
             Topic::Cluster => "/v1/cluster".to_owned(),
             Topic::Trunks => "/v1/trunks".to_owned(),
+            Topic::Conversations => {
+                format!("/v1/interactions?limit={}", limits::CONVERSATIONS_SHOWN)
+            }
+            Topic::MessageProblems => {
+                format!("/v1/message-problems?limit={}", limits::CONVERSATIONS_SHOWN)
+            }
+            Topic::Transcript => format!("/v1/interactions/{}", segment(id.split('.').next()?)),
             Topic::Actors => "/v1/actors".to_owned(),
             Topic::Hours => "/v1/hours".to_owned(),
             Topic::Customers => return self.customers_path(),

@@ -440,6 +440,29 @@ shapes! {
     IVR: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "CALLS" "ivr_calls",
         "SELF-SERVICE" "self_service", "CONTAINMENT" "containment_permille"],
         csv ["tenant" "name" "from_at" "to_at" "ivr_calls" "self_service" "containment_permille"];
+    /// Statistics of a digital channel of a queue.
+    CHANNEL: ["FROM" "from_at", "QUEUE" "queue", "CHANNEL" "channel", "OFFERED" "offered", "ACCEPTED" "answered",
+        "ABANDONED" "abandoned", "WAITING" "waiting", "SL" "sl_permille", "WITHIN" "sl_target_ms",
+        "FIRST RESPONSE" "first_response_ms", "AHT" "aht_ms", "IN" "messages_in", "OUT" "messages_out"],
+        csv ["queue" "channel" "from_at" "to_at" "offered" "answered" "abandoned" "waiting" "handled" "sl_permille"
+            "sl_target_ms" "asa_ms" "first_response_ms" "aht_ms" "messages_in" "messages_out" "sms_parts" "satisfied_permille"];
+    /// Statistics of a digital channel of an agent.
+    AGENT_CHANNEL: ["FROM" "from_at", "NAME" "name", "OFFERS" "offers", "ACCEPTED" "answered", "MISSED" "missed",
+        "TRANSFERS" "transfers", "HANDLED" "handled", "AHT" "aht_ms", "CSAT" "satisfied_permille"],
+        csv ["name" "channel" "from_at" "to_at" "offers" "answered" "missed" "transfers" "handled" "aht_ms" "satisfied_permille"];
+    /// A conversation.
+    CONVERSATION: ["ID" "id", "CHANNEL" "channel", "STATE" "state", "QUEUE" "queue", "AGENT" "agent", "ADDRESS" "address",
+        "NAME" "name", "WAITED" "wait_ms", "MESSAGES" "messages", "SUBJECT" "subject"],
+        csv ["id" "channel" "account" "direction" "state" "waits_for" "queue" "agent" "client" "address" "name" "subject"
+            "customer" "case" "started_at" "closed_at" "close_reason" "wait_ms" "first_response_ms" "handle_ms" "messages"
+            "outcome" "score"];
+    /// A message of a conversation.
+    CONVERSATION_MESSAGE: ["INTERACTION" "interaction", "MESSAGE" "seq", "STATUS" "status"],
+        csv ["interaction" "seq" "at" "sender" "author" "status" "error" "text"];
+    /// A set-aside, failed or unknown message.
+    MESSAGE_PROBLEM: ["INTERACTION" "interaction", "MESSAGE" "seq", "TIME" "at", "ACCOUNT" "account", "ADDRESS" "address",
+        "STATUS" "status", "REASON" "error"],
+        csv ["interaction" "seq" "at" "account" "address" "status" "error"];
     /// Pause time for one reason.
     PAUSES: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "REASON" "reason", "TIME" "paused_ms"],
         csv ["tenant" "of" "name" "from_at" "to_at" "reason" "paused_ms"];

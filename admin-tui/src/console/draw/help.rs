@@ -48,6 +48,8 @@ fn describe(view: View) -> (Option<Kind>, &'static str) {
         View::Unwritten => (Some(Kind::Talk), english("Calls not yet written back to the external CRM.")),
         View::Recordings => (Some(Kind::Talk), english("The latest recordings. Press D to search older calls.")),
         View::History => (Some(Kind::Talk), english("Finished calls; ● marks a recording. Press / to search by number, customer, agent, queue, outcome or day (yesterday, 2026-11-22).")),
+        View::Conversations => (Some(Kind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
+        View::Channels => (None, english("Service level of each queue's digital channels.")),
         View::Actors => (None, english("Running actors, with their nodes and restarts.")),
         View::Anyone => (None, english("Searches agents, queues, customers, and live and finished calls.")),
     }

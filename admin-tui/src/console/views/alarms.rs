@@ -20,6 +20,8 @@ const HELP: &str = "SW0670";
 const PAUSES: usize = 3;
 /// The code of the alarm that cases are overdue.
 const CASES_OVERDUE: &str = "SW0690";
+/// The code of the alarm for set-aside, failed and unknown messages.
+const MESSAGE_PROBLEMS: &str = "SW0801";
 /// With fewer callers in half an hour, a missed goal may be chance.
 const CALLERS_JUDGED_MIN: u64 = 10;
 
@@ -45,7 +47,19 @@ pub fn grid(look: &Look<'_>) -> Grid {
 pub fn problem_count(model: &Model) -> usize {
     let is_unheard = model.mailboxes.iter().any(|one| one.new > 0);
     let tasks = usize::from(is_unheard) + usize::from(model.board.unreached > 0);
-    model.board.alarms.len() + below_goal(model).count() + tasks
+    model.board.alarms.len()
+        + below_goal(model).count()
+        + tasks
+        + usize::from(conversations_waiting(model) > 0)
+}
+
+fn conversations_waiting(model: &Model) -> u64 {
+    model
+        .board
+        .channels
+        .iter()
+        .map(|channel| channel.waiting)
+        .sum()
 }
 
 /// A queue that has missed its goal in the last half hour. The figures are thousandths.
@@ -119,6 +133,7 @@ fn meant(alarm: &Alarm) -> Target {
         (CASES_OVERDUE, _) => list(View::Cases),
         (CAMPAIGN_IDLE, [campaign]) => Target::new(Kind::Campaign, campaign),
         (CAMPAIGN_IDLE, _) => list(View::Campaigns),
+        (MESSAGE_PROBLEMS, _) => list(View::Conversations),
         (REPORT_MISSING, _) => list(View::Reports),
         (CALLS_UNWRITTEN, _) => list(View::Unwritten),
         // The only call without sound, or the only VIP who waits, is meant at once too.
@@ -175,7 +190,19 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
             unreached,
         )
     });
-    let tasks = callers.into_iter().chain(messages);
+    let waiting = conversations_waiting(look.model);
+    let conversations = (waiting > 0).then(|| {
+        let count = waiting.to_string();
+        let values = [("n", count.as_str())];
+        let what = look.words.fill("conversations waiting: {n}", &values);
+        (
+            View::Conversations,
+            what,
+            look.say("press X to view"),
+            waiting,
+        )
+    });
+    let tasks = conversations.into_iter().chain(callers).chain(messages);
     let rows = tasks.map(|(view, what, next, count)| {
         let dash = || words("");
         let cells = vec![words(&what), words(next), dash(), number(count), dash()];

@@ -126,15 +126,17 @@ pub(super) fn contact(look: &Look<'_>, contact: &Interaction) -> Vec<Line> {
     let queue = contact.queue.as_deref().unwrap_or_default();
     let at = look.model.moment(&contact.at);
     let line = plain(&format!("{at} {result} {talk}  {agent} {queue}"));
+    let channel = super::conversations::channel_title(look, &contact.channel);
     let mut lines = vec![match &contact.call {
         Some(call) => line.of(Kind::Talk, call),
+        None if channel.is_some() => line.of(Kind::Conversation, &contact.id),
         None => line,
     }];
     let way = match contact.channel.as_str() {
         "message" => Some(look.say("left voicemail")),
         "callback" => Some(look.say("called back")),
         "campaign" => contact.campaign.as_deref(),
-        _ => None,
+        _ => channel,
     };
     let chosen = contact.outcome.iter().map(|one| one.replace('/', " / "));
     let chosen = way.map(str::to_owned).into_iter().chain(chosen);

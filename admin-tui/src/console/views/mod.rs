@@ -9,6 +9,7 @@ mod calls;
 mod campaigns;
 mod card;
 mod cases;
+mod conversations;
 mod customers;
 mod history;
 mod machines;
@@ -215,6 +216,8 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Unreached => customers::unreached(look),
         View::Mailboxes => mailboxes::grid(look),
         View::Callbacks => customers::callbacks(look),
+        View::Conversations => conversations::grid(look),
+        View::Channels => conversations::channels(look),
         View::Actors => actors::grid(look),
         View::Hours => machines::hours(look),
         View::Causes => cases::causes(look),
@@ -231,7 +234,9 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn heads() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 25] = [
+    let all: [&'static [super::grid::Column]; 27] = [
+        &conversations::COLUMNS,
+        &conversations::CHANNELS,
         &alarms::COLUMNS,
         &queues::BOARD,
         &queues::CALLERS,
@@ -269,6 +274,7 @@ pub fn main_topic(kind: Kind) -> Option<Topic> {
         Kind::Customer => Some(Topic::Card),
         Kind::Talk => Some(Topic::Talk),
         Kind::Talks => Some(Topic::Talks),
+        Kind::Conversation | Kind::MessageProblem => Some(Topic::Transcript),
         Kind::Case => Some(Topic::Case),
         Kind::Campaign => Some(Topic::Campaigns),
         Kind::Tasks => Some(Topic::Tasks),
@@ -288,6 +294,7 @@ pub fn main_topic(kind: Kind) -> Option<Topic> {
         | Kind::Node
         | Kind::Trunk
         | Kind::Actor
+        | Kind::Channel
         | Kind::Hours
         | Kind::Cases
         | Kind::List => None,
@@ -346,6 +353,8 @@ fn known(target: &Target, look: &Look<'_>) -> Vec<Line> {
         Kind::Mailbox => mailboxes::detail(look, id),
         Kind::Message => mailboxes::message(look, id),
         Kind::Phone => machines::phone(look, id),
+        Kind::Conversation | Kind::MessageProblem => conversations::detail(look, id),
+        Kind::Channel => conversations::channel_detail(look, id),
         Kind::Actor => actors::detail(look, id),
         Kind::Hours => machines::hours_detail(look, id),
         Kind::Node => nodes::detail(look, id),
@@ -424,6 +433,7 @@ pub fn thing_name(model: &Model, target: &Target) -> String {
             .agent(id)
             .map(|one| agent_label(one.name.as_deref(), id)),
         Kind::Call | Kind::Talk => calls::name(model, id).or_else(|| talks::name(model, id)),
+        Kind::Conversation | Kind::MessageProblem => conversations::name(model, id),
         Kind::Case => cases::name(model, id),
         Kind::Campaign | Kind::Trial => campaigns::name(model, id),
         Kind::Task => campaigns::task_name(model, id),
@@ -442,6 +452,7 @@ pub fn thing_name(model: &Model, target: &Target) -> String {
         | Kind::Node
         | Kind::Trunk
         | Kind::Actor
+        | Kind::Channel
         | Kind::Hours
         | Kind::Cases
         | Kind::Tasks

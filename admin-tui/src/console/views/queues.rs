@@ -121,7 +121,7 @@ fn recent(queue: &BoardQueue) -> [Cell; 2] {
     [shown, gone.map_or_else(|| maybe(None), number)]
 }
 
-fn share(permille: Option<u64>) -> Cell {
+pub(super) fn share(permille: Option<u64>) -> Cell {
     permille.map_or_else(|| maybe(None), |level| words(&percent(level)).rank(level))
 }
 

@@ -1,0 +1,91 @@
+//! Transferring and closing conversations, and resolving problem messages.
+
+use serde_json::json;
+use strowger_api::ConversationCommand;
+
+use super::{Deed, Order, Plan, item};
+use crate::client::segment;
+use crate::console::app::App;
+use crate::console::ask::{Freedom, Question, Then};
+use crate::console::keys::Verb;
+use crate::console::target::{Kind, Target};
+use crate::console::views::thing_name;
+use crate::console::words::english;
+use crate::text;
+
+fn deed(what: &str, id: &str, command: &ConversationCommand) -> Deed {
+    Deed {
+        what: text::clean(what).into_owned(),
+        order: Order::Post(
+            format!("/v1/interactions/{}/commands", segment(id)),
+            json!(command),
+        ),
+        back: None,
+    }
+}
+
+impl App {
+    pub(super) fn plan_for_conversation(&self, verb: Verb, target: &Target) -> Plan {
+        let who = thing_name(&self.model, target);
+        let fill = |text: &str| self.words().fill(text, &[("who", who.as_str())]);
+        let (id, seq) = target.id.split_once('.').unwrap_or((&target.id, ""));
+        let (text, command) = match (verb, seq.parse::<u32>()) {
+            (Verb::Retry, Ok(seq)) => (
+                english("retry the message ({who})"),
+                ConversationCommand::Retry { seq },
+            ),
+            (Verb::Dismiss, Ok(seq)) => (
+                english("dismiss the problem ({who})"),
+                ConversationCommand::Dismiss { seq },
+            ),
+            (Verb::Settle, _) => (
+                english("close the conversation with {who}"),
+                ConversationCommand::Close {
+                    outcome: None,
+                    note: None,
+                },
+            ),
+            (Verb::PassOn, _) => {
+                let mut items = self.agents(
+                    |agent| agent.state != "signed_out",
+                    |agent| agent.id.clone(),
+                );
+                for agent in &mut items {
+                    agent.value.insert_str(0, "agent:");
+                }
+                let kind = self.words().say("queue");
+                items.extend(self.model.board.queues.iter().map(|queue| {
+                    item(
+                        &format!("queue:{}", queue.name),
+                        &format!("{kind} {}", queue.name),
+                    )
+                }));
+                let text = fill(english("transfer {who} to which agent or queue?"));
+                return Plan::Ask(Question::new(
+                    text,
+                    Then::TransferConversation(id.to_owned()),
+                    items,
+                    Freedom::None,
+                ));
+            }
+            _ => return self.no_plan(),
+        };
+        Plan::Sure(deed(&fill(text), id, &command))
+    }
+
+    pub(super) fn transfer_conversation(&self, id: &str, destination: &str) -> Plan {
+        let who = thing_name(&self.model, &Target::new(Kind::Conversation, id));
+        let (kind, to) = destination.split_once(':').unwrap_or_default();
+        let [queue, agent] =
+            ["queue", "agent"].map(|wanted| (kind == wanted).then(|| to.to_owned()));
+        let what = self.words().fill(
+            "transfer {call} to {to}",
+            &[("call", who.as_str()), ("to", to)],
+        );
+        Plan::Now(deed(
+            &what,
+            id,
+            &ConversationCommand::Transfer { queue, agent },
+        ))
+    }
+}

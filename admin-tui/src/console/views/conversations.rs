@@ -1,0 +1,353 @@
+//! Digital channels: their service level, open conversations, problem messages and transcripts.
+
+use std::cmp::Reverse;
+
+use strowger_api::{Conversation, ConversationMessage, Explanation, MessageProblem};
+
+use super::queues::share;
+use super::{
+    LINE_WIDTH, Line, Look, field, heading, name_of, outsider, plain, short_label, styled, wrapped,
+};
+use crate::console::grid::{
+    Cell, Column, Grid, Row, Tone, lasting, left, maybe, number, right, row, vital, words,
+};
+use crate::console::model::Model;
+use crate::console::target::Kind;
+use crate::{limits, text};
+
+/// The columns of conversations.
+pub static COLUMNS: [Column; 6] = [
+    left("CHANNEL", 7),
+    left("CUSTOMER", 14),
+    left("QUEUE", 8),
+    right("WAITED", 6),
+    vital("STATE", 20),
+    left("SUBJECT", 10),
+];
+
+/// The columns of channel statistics.
+pub static CHANNELS: [Column; 10] = [
+    left("QUEUE", 8),
+    left("CHANNEL", 7),
+    right("WAIT", 4),
+    right("LONGEST", 7),
+    right("WITHIN", 7),
+    right("SL DAY", 6),
+    right("SL 30M", 6),
+    right("ABAND", 5),
+    right("ASA", 5),
+    right("AHT", 5),
+];
+
+/// The title of a digital channel; `None` for a voice channel.
+pub fn channel_title<'a>(look: &'a Look<'_>, channel: &str) -> Option<&'a str> {
+    Some(match channel {
+        "chat" => look.say("chat"),
+        "email" => look.say("e-mail"),
+        "sms" => look.say("SMS"),
+        "connector" => look.say("messenger"),
+        "fax" => look.say("fax"),
+        _ => return None,
+    })
+}
+
+/// One row for each channel of each queue.
+pub fn channels(look: &Look<'_>) -> Grid {
+    let rows = look.model.board.channels.iter().map(|one| {
+        let longest = one
+            .waiting_since_at
+            .as_deref()
+            .and_then(|since| look.since(since));
+        let level = |permille: Option<u64>| match permille {
+            Some(level) if level < one.sl_goal_permille => share(permille).tone(Tone::Warn),
+            _ => share(permille),
+        };
+        let cells = vec![
+            words(&one.queue),
+            maybe(channel_title(look, &one.channel)),
+            number(one.waiting),
+            lasting(longest),
+            lasting(one.sl_target_ms),
+            level(one.today.sl_permille),
+            level(one.half_hour.sl_permille),
+            number(one.today.abandoned),
+            lasting(one.today.asa_ms),
+            lasting(one.today.aht_ms),
+        ];
+        let is_late = one.sl_target_ms.is_some() && longest > one.sl_target_ms;
+        row(
+            Kind::Channel,
+            &format!("{}:{}", one.channel, one.queue),
+            cells,
+        )
+        .urgent(is_late)
+    });
+    Grid::new(&CHANNELS, rows.collect(), look.words)
+}
+
+/// The open conversations of a queue's channel.
+pub fn channel_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+    let (channel, queue) = id.split_once(':').unwrap_or_default();
+    let own = by_urgency(look)
+        .into_iter()
+        .filter(|one| one.channel == channel && one.queue == queue);
+    let lines = own.map(|one| {
+        plain(&format!(
+            "{} {}",
+            text::fit(&party(one), 24),
+            state(look, one).text
+        ))
+        .of(Kind::Conversation, &one.id)
+    });
+    std::iter::once(heading(id)).chain(lines).collect()
+}
+
+/// Problem messages, then open conversations.
+pub fn grid(look: &Look<'_>) -> Grid {
+    let problems = look
+        .model
+        .message_problems
+        .iter()
+        .map(|problem| problem_row(look, problem));
+    let open = by_urgency(look).into_iter().map(|one| {
+        let cells = vec![
+            maybe(channel_title(look, &one.channel)),
+            words(&party(one)),
+            words(&one.queue),
+            lasting(unanswered_ms(look, one)),
+            state(look, one),
+            words(&one.subject),
+        ];
+        row(Kind::Conversation, &one.id, cells).also(Some(one.address.as_str()))
+    });
+    let longest = look
+        .model
+        .conversations
+        .len()
+        .max(look.model.message_problems.len());
+    Grid::new(&COLUMNS, problems.chain(open).collect(), look.words)
+        .beginning(longest >= limits::CONVERSATIONS_SHOWN)
+}
+
+fn by_urgency<'a>(look: &Look<'a>) -> Vec<&'a Conversation> {
+    let mut open: Vec<_> = look.model.conversations.iter().collect();
+    open.sort_by_cached_key(|one| {
+        (
+            one.state == "deferred",
+            one.state == "active",
+            Reverse(unanswered_ms(look, one)),
+        )
+    });
+    open
+}
+
+fn unanswered_ms(look: &Look<'_>, conversation: &Conversation) -> Option<u64> {
+    look.since(conversation.unanswered_at.as_deref()?)
+}
+
+fn problem_row(look: &Look<'_>, problem: &MessageProblem) -> Row {
+    let channel = problem.account.split(':').next().unwrap_or_default();
+    let cells = vec![
+        maybe(channel_title(look, channel)),
+        words(&problem.address),
+        maybe(None),
+        lasting(look.since(&problem.at)),
+        status(look, &problem.status),
+        maybe(problem.error.as_deref()),
+    ];
+    row(
+        Kind::MessageProblem,
+        &format!("{}.{}", problem.interaction, problem.seq),
+        cells,
+    )
+    .urgent(true)
+}
+
+fn party(conversation: &Conversation) -> String {
+    text::clean(&outsider(
+        Some(conversation.name.as_str()),
+        &conversation.address,
+    ))
+    .into_owned()
+}
+
+/// The external party of a conversation or message.
+pub fn name(model: &Model, id: &str) -> Option<String> {
+    let id = id.split('.').next()?;
+    let mut known = model
+        .conversations
+        .iter()
+        .chain([&model.transcript.conversation]);
+    let problem = model
+        .message_problems
+        .iter()
+        .find(|problem| problem.interaction == id);
+    known
+        .find(|one| one.id == id)
+        .map(party)
+        .or(problem.map(|problem| problem.address.clone()))
+}
+
+/// Who has a conversation, or why it waits.
+fn state(look: &Look<'_>, conversation: &Conversation) -> Cell {
+    let agent = conversation.agent.as_ref();
+    let agent = agent
+        .map(|id| short_label(look.model, id, name_of(look.model, agent)))
+        .unwrap_or_default();
+    let values = [("agent", agent.as_str())];
+    let reason = match (
+        conversation.state.as_str(),
+        conversation.waits_for.as_deref(),
+    ) {
+        ("active", _) => return words(&look.words.fill("handled by {agent}", &values)),
+        ("offered", _) => return words(&look.words.fill("offered to {agent}", &values)),
+        ("closed", _) => return words(&look.word("case", "closed")),
+        (_, Some("closed_hours")) => look.say("outside business hours"),
+        (_, Some("no_queue")) => look.say("its queue was removed"),
+        (_, Some("kept")) => look.say("reserved for an agent"),
+        (_, Some("nobody_at_work")) => look.say("no eligible agent signed in"),
+        (_, Some("skills")) => look.say("no ready agent has the skills"),
+        (_, Some("missed")) => look.say("ready agents did not answer"),
+        _ => look.say("no agent has capacity"),
+    };
+    words(reason).tone(Tone::Warn)
+}
+
+fn status(look: &Look<'_>, status: &str) -> Cell {
+    let (text, tone) = match status {
+        "set_aside" => (look.say("set aside"), Tone::Bad),
+        "failed" => (look.say("not delivered"), Tone::Bad),
+        "unknown" => (look.say("delivery unknown"), Tone::Bad),
+        "queued" | "sending" => (look.say("in the outbox"), Tone::Warn),
+        "sent" => (look.say("sent"), Tone::Dim),
+        "delivered" => (look.say("delivered"), Tone::Dim),
+        _ => ("", Tone::Dim),
+    };
+    words(text).tone(tone)
+}
+
+/// A conversation with its latest messages and its routing decisions.
+pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+    let transcript = &look.model.transcript;
+    let one = &transcript.conversation;
+    if id.split('.').next() != Some(one.id.as_str()) {
+        return Vec::new();
+    }
+    let mut lines = vec![
+        heading(&format!("{}  {}", party(one), one.subject)),
+        plain(&format!("{}  {}", one.account, one.id)),
+        field(look.say("address"), words(&one.address)),
+        field(look.say("state"), state(look, one)),
+        field(look.say("queue"), words(&one.queue)),
+    ];
+    lines.extend(
+        one.claimed
+            .iter()
+            .map(|claimed| field(look.say("unverified"), words(claimed))),
+    );
+    lines.extend(
+        one.customer
+            .iter()
+            .map(|id| field(look.say("customer"), words(id)).of(Kind::Customer, id)),
+    );
+    lines.extend(
+        one.case
+            .iter()
+            .map(|id| field(look.say("case"), words(id)).of(Kind::Case, id)),
+    );
+    lines.extend(
+        one.outcome
+            .iter()
+            .map(|outcome| field(look.say("outcome"), words(outcome))),
+    );
+    lines.push(heading(look.say("Latest messages")));
+    lines.extend(
+        transcript
+            .messages
+            .iter()
+            .flat_map(|message| message_lines(look, message)),
+    );
+    if !transcript.offers.is_empty() {
+        lines.push(heading(look.say("Routing decisions")));
+    }
+    lines.extend(
+        transcript
+            .offers
+            .iter()
+            .flat_map(|offer| offer_lines(look, offer)),
+    );
+    lines
+}
+
+fn message_lines(look: &Look<'_>, message: &ConversationMessage) -> Vec<Line> {
+    let sender = match message.sender.as_str() {
+        "customer" => look.say("customer"),
+        "agent" => look.say("agent"),
+        "note" => look.say("note"),
+        _ => look.say("automatic"),
+    };
+    let (status, at) = (
+        status(look, &message.status),
+        look.model.moment(&message.at),
+    );
+    let author = message.author.as_deref().unwrap_or_default();
+    let mut header = styled(
+        words(&format!(
+            "#{} {at} {sender} {author}  {}",
+            message.seq, status.text
+        ))
+        .tone(status.tone),
+    );
+    if status.tone == Tone::Bad {
+        header = header.of(
+            Kind::MessageProblem,
+            &format!("{}.{}", message.interaction, message.seq),
+        );
+    }
+    let mut body: String = message
+        .text
+        .chars()
+        .take(limits::MESSAGE_CHARACTERS_SHOWN)
+        .collect();
+    if body.len() < message.text.len() {
+        body.push('…');
+    }
+    let mut lines = vec![header];
+    lines.extend(message.error.iter().flat_map(|error| wrapped(error)));
+    let quoted = body
+        .lines()
+        .flat_map(|line| text::wrap(&text::clean(line), LINE_WIDTH));
+    lines.extend(quoted.map(|line| plain(&format!("> {line}"))));
+    lines.extend(
+        message
+            .attachments
+            .iter()
+            .map(|file| field(look.say("attachment"), words(&file.name))),
+    );
+    lines
+}
+
+fn offer_lines(look: &Look<'_>, offer: &Explanation) -> Vec<Line> {
+    let agents = offer.winners.join(", ");
+    let offered = look
+        .words
+        .fill("offered to {agent}", &[("agent", agents.as_str())]);
+    let mut lines = wrapped(&format!(
+        "{} {offered} ({})",
+        look.model.moment(&offer.at),
+        offer.strategy
+    ));
+    lines.extend(
+        offer
+            .missed
+            .iter()
+            .map(|missed| plain(&format!("  {missed}"))),
+    );
+    lines.extend(
+        offer
+            .excluded
+            .iter()
+            .map(|one| plain(&format!("  {}: {}", one.agent, look.state(&one.reason)))),
+    );
+    lines
+}
