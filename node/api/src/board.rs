@@ -23,6 +23,8 @@ pub struct Board {
     pub total: BoardQueue,
     /// Queues, most at risk first.
     pub queues: Vec<BoardQueue>,
+    /// The digital channels of each queue.
+    pub channels: Vec<BoardChannel>,
     /// The queue that `callers` and `trend` describe: the requested one, or the first.
     pub queue: Option<String>,
     /// Its waiting callers, in service order.
@@ -74,6 +76,28 @@ pub struct BoardQueue {
     /// Additional agents needed to meet the goal, based on the last 30 minutes; `null` if it is met or call volume
     /// is too low.
     pub missing_agents: Option<u64>,
+}
+
+/// A digital channel of a queue on the dashboard.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct BoardChannel {
+    /// The queue.
+    pub queue: String,
+    /// `chat`, `email`, `sms`, `connector` or `fax`.
+    pub channel: String,
+    /// Conversations that are waiting or offered.
+    pub waiting: u64,
+    /// When the oldest of them entered the queue.
+    pub waiting_since_at: Option<String>,
+    /// Statistics since midnight in the tenant's time zone.
+    pub today: BoardService,
+    /// Statistics for the 15-minute intervals that overlap the last 30 minutes.
+    pub half_hour: BoardService,
+    /// Service level threshold; `null` if the accounts differ.
+    pub sl_target_ms: Option<u64>,
+    /// The queue's service level goal.
+    pub sl_goal_permille: u64,
 }
 
 /// Queue statistics for a period.

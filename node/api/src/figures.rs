@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 pub struct Figures {
     /// Tenant.
     pub tenant: String,
-    /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `tenant`, or `all` tenants.
+    /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `channel`, `agent_channel`, `tenant`, or `all` tenants.
     pub of: String,
     /// Name.
     pub name: String,
@@ -125,6 +125,24 @@ pub struct Figures {
     pub self_service: u64,
     /// IVR containment rate: `self_service` as a share of `ivr_calls`.
     pub containment_permille: Option<u64>,
+    /// The digital channel. This and the next five fields appear only in channel statistics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub channel: Option<String>,
+    /// Conversations that were closed after an agent had accepted them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub handled: Option<u64>,
+    /// Average time to the first reply by a person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_response_ms: Option<u64>,
+    /// Messages received.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages_in: Option<u64>,
+    /// Messages sent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages_out: Option<u64>,
+    /// SMS parts that the carrier accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sms_parts: Option<u64>,
     /// Not ready time by reason code. Unlike `paused_ms`, it includes productive reasons.
     pub pauses: Vec<PauseTime>,
     /// For an interval: the outcomes of the calls that ended in it, the most frequent first. A transferred call has

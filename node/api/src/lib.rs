@@ -59,7 +59,8 @@ pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
-    Board, BoardAgent, BoardCall, BoardCaller, BoardQueue, BoardService, BoardTrend, Unreached,
+    Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue, BoardService, BoardTrend,
+    Unreached,
 };
 pub use self::cases::{
     Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,

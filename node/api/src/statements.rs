@@ -65,7 +65,7 @@ pub struct Statement {
 pub struct StatementFigure {
     /// Metric name. If it counts calls, the `statement` filter of CDR lists accepts it.
     pub name: String,
-    /// `volume`, `service`, `work`, `quality` or `outcomes`.
+    /// `volume`, `service`, `work`, `quality`, `outcomes`, or a digital channel.
     pub part: String,
     /// Display name.
     pub title: String,
@@ -73,7 +73,7 @@ pub struct StatementFigure {
     pub words: String,
     /// Value; `null` if the denominator is zero or no target was agreed.
     pub value: Option<u64>,
-    /// `calls`, `ms` or `permille`.
+    /// `calls`, `count`, `ms` or `permille`.
     pub unit: String,
     /// Link to the underlying CDRs; `null` for ratios and averages.
     pub calls: Option<String>,
@@ -83,7 +83,7 @@ pub struct StatementFigure {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StatementCharge {
-    /// `call`, `minute`, `outcome`, `month`, `agent_minute` or `trunk_minute`.
+    /// `call`, `minute`, `outcome`, `month`, a digital channel, `sms_part`, `agent_minute` or `trunk_minute`.
     pub per: String,
     /// The billed outcome, if any.
     pub outcome: Option<String>,

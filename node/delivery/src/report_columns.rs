@@ -33,7 +33,7 @@ fn field_of(outcome: &str) -> String {
 pub fn row(figures: &Figures) -> Result<Value, serde_json::Error> {
     let mut row = serde_json::to_value(figures)?;
     // Calls enter queues only; what an agent is offered are offers.
-    if matches!(figures.of.as_str(), "agent" | "team") {
+    if matches!(figures.of.as_str(), "agent" | "agent_channel" | "team") {
         row["offered"] = figures.offers.into();
     }
     for one in outcomes(figures) {
@@ -78,6 +78,15 @@ pub fn figures(list: &[Figures]) -> Vec<Column> {
     ]);
     if list.iter().any(|one| one.of == "agent") {
         columns.push(column("Agent name", "agent_name", Kind::Text));
+    }
+    if list.iter().any(|one| one.channel.is_some()) {
+        columns.extend([
+            column("Handled", "handled", Kind::Number),
+            column("First response (s)", "first_response_ms", Kind::Duration),
+            column("Messages in", "messages_in", Kind::Number),
+            column("Messages out", "messages_out", Kind::Number),
+            column("SMS parts", "sms_parts", Kind::Number),
+        ]);
     }
     let names = list.iter().flat_map(outcomes);
     let names: BTreeSet<&str> = names.map(|one| one.outcome.as_str()).collect();

@@ -1,5 +1,6 @@
 //! Labels, values and links as HTML reports show them.
 
+use strowger_core::conversation::Medium;
 use strowger_core::ivr::speech::Language;
 use strowger_document::Cell;
 use strowger_service::view::call_summary::clock;
@@ -18,6 +19,18 @@ pub fn translator(
         } else {
             english
         }
+    }
+}
+
+/// The title of a digital channel.
+pub fn channel(medium: Medium, language: Language) -> &'static str {
+    let t = translator(language);
+    match medium {
+        Medium::Chat => t("Chat", "在线客服"),
+        Medium::Sms => t("SMS", "短信"),
+        Medium::Connector => t("Messenger", "即时消息"),
+        Medium::Email => t("E-mail", "邮件"),
+        Medium::Fax => t("Fax", "传真"),
     }
 }
 

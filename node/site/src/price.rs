@@ -1,5 +1,6 @@
 //! The agreement with a client company: the service level, and the prices. Its monthly statements are made by it.
 
+use strowger_core::conversation::Medium;
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
@@ -129,16 +130,20 @@ pub(super) const PRICE: &[PriceKey] = &[
     PriceKey::text(
         "per",
         "\"call\"",
-        "billing unit: handled `call`, `minute` of talk time (rounded up), `outcome` or `month`",
+        "billing unit: handled `call`, `minute` of talk time (rounded up), `outcome`, `month`, \
+         a handled conversation (`chat`, `email`, `sms`, `connector`, `fax`), or `sms_part` sent",
         |_, price, text| {
             price.unit = Some(match text.value.as_str() {
                 "call" => PricedUnit::Call,
                 "minute" => PricedUnit::Minute,
                 "outcome" => PricedUnit::Outcome(String::new()),
                 "month" => PricedUnit::Month,
-                _ => {
-                    let next = "use \"call\", \"minute\", \"outcome\" or \"month\"";
-                    return Err(wrong(&text, "a valid billing unit", next));
+                "sms_part" => PricedUnit::SmsPart,
+                other => {
+                    let next = "use \"call\", \"minute\", \"outcome\", \"month\", \"sms_part\" \
+                                or a channel such as \"chat\"";
+                    let unit = Medium::named(other).map(PricedUnit::Conversation);
+                    unit.ok_or_else(|| wrong(&text, "a valid billing unit", next))?
                 }
             });
             Ok(())

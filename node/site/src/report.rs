@@ -22,7 +22,7 @@ pub(super) const REPORT: &[ReportKey] = &[
     ReportKey::word(
         "of",
         "\"queue\"",
-        "report type: statistics by `queue`, `agent`, `team`, `client` or `tenant`; CDRs \
+        "report type: statistics by `queue`, `channel`, `agent`, `team`, `client` or `tenant`; CDRs \
          (`calls`); or a client's [monthly statement](../supervisors/statements.md) \
          (`statement`), as a printable page and an Excel workbook",
         |report| &mut report.of,

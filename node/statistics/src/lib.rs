@@ -5,6 +5,7 @@
 //! Hours, days and months are sums of quarters of an hour in the tenant's time zone, which the
 //! log does not know.
 
+pub mod channels;
 pub mod erlang;
 mod formula_text;
 pub mod limits;
@@ -50,6 +51,10 @@ pub enum Of {
     Tenant,
     /// Each IVR menu or flow in which calls start.
     Ivr,
+    /// Each digital channel of each queue, named like `chat:sales`.
+    Channel,
+    /// Each digital channel of each agent, named like `chat:amy`.
+    AgentChannel,
 }
 
 impl Of {
@@ -62,6 +67,8 @@ impl Of {
             Self::Client => "client",
             Self::Tier => "tier",
             Self::Ivr => "ivr",
+            Self::Channel => "channel",
+            Self::AgentChannel => "agent_channel",
             Self::Tenant => "tenant",
         }
     }
@@ -159,6 +166,7 @@ fn groups(state: &State, of: Of) -> Vec<Group> {
         Of::Client => clients(state),
         Of::Tier => tiers(state),
         Of::Ivr => ivr_entries(state),
+        Of::Channel | Of::AgentChannel => channels::groups(state, of),
         Of::Tenant => tenants(state),
     }
 }
@@ -338,6 +346,7 @@ pub fn live(state: &State, of: Of, now: TimeMs) -> Vec<Figures> {
             figures.aht_ms.take_if(|_| of == Of::Tier);
             figures.tenant = group.tenant.to_string();
             figures.queue = (of == Of::Queue).then(|| group.name.clone());
+            channels::complete(&mut figures, &group, &tally);
             figures.name = group.name;
             figures
         })
@@ -390,6 +399,12 @@ fn sum(state: &State, group: &Group, now: TimeMs) -> (Tally, Waiting) {
                 in_time: u64::try_from(in_time).unwrap_or(u64::MAX),
             });
         }
+    }
+    for (_, is_in_time) in channels::waiting(state, group, now) {
+        waiting.add(Waiting {
+            all: 1,
+            in_time: u64::from(is_in_time),
+        });
     }
     (sum, waiting)
 }
@@ -582,10 +597,14 @@ fn source(state: &State, of: Of, group: Group, zone: TimeZone, now: TimeMs) -> S
     });
     let queues: Vec<_> = queues.collect();
     let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));
-    let in_time = in_time.collect();
+    let mut in_time: Vec<TimeMs> = in_time.collect();
     let waiting = queues.iter().flat_map(|queue| state.waiting(queue));
     let waiting = waiting.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
-    let waiting = waiting.collect();
+    let mut waiting: Vec<TimeMs> = waiting.collect();
+    for (entered, is_in_time) in channels::waiting(state, &group, now) {
+        waiting.push(entered);
+        in_time.extend(is_in_time.then_some(entered));
+    }
     Source {
         outcomes_of: outcomes::subjects(of, &group),
         group,
@@ -698,6 +717,7 @@ pub fn intervals(
             figures.tenant = source.group.tenant.to_string();
             figures.name.clone_from(&source.group.name);
             figures.queue = (wanted.of == Of::Queue).then(|| source.group.name.clone());
+            channels::complete(&mut figures, &source.group, &tally);
             figures.from_at = Some(from.rfc3339());
             figures.to_at = Some(to.rfc3339());
             list.push(figures);

@@ -133,7 +133,7 @@ pub struct PriceSpec {
     pub amount: u64,
 }
 
-/// A unit that has a price: the first four for a client company, the others for the house.
+/// A billing unit, or a unit of internal cost.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PricedUnit {
     /// A call in which somebody talked.
@@ -152,6 +152,10 @@ pub enum PricedUnit {
     InboundMinute,
     /// A month's rental of a trunk.
     TrunkRental(TrunkName),
+    /// A handled conversation of this channel.
+    Conversation(crate::conversation::Medium),
+    /// A part of an outbound SMS.
+    SmsPart,
 }
 
 impl PricedUnit {
@@ -166,16 +170,28 @@ impl PricedUnit {
             Self::TrunkMinute => "trunk_minute",
             Self::InboundMinute => "inbound_minute",
             Self::TrunkRental(_) => "trunk_rental",
+            Self::Conversation(medium) => medium.as_str(),
+            Self::SmsPart => "sms_part",
         }
+    }
+
+    /// True for the units of digital channels, which need feature level 2.
+    pub fn is_digital(&self) -> bool {
+        matches!(self, Self::Conversation(_) | Self::SmsPart)
     }
 
     /// True for what the house pays, and false for what the client company pays.
     pub fn is_cost(&self) -> bool {
         match self {
-            Self::Call | Self::Minute | Self::Outcome(_) | Self::Month => false,
             Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => {
                 true
             }
+            Self::Call
+            | Self::Minute
+            | Self::Outcome(_)
+            | Self::Month
+            | Self::Conversation(_)
+            | Self::SmsPart => false,
         }
     }
 }

@@ -40,6 +40,17 @@ impl Site {
                 reports().any(|spec| spec.every == ReportEvery::Week),
                 "a weekly report",
             ),
+            (
+                reports().any(|spec| spec.of == ReportOf::Channel),
+                "a channel report",
+            ),
+            (
+                self.clients
+                    .values()
+                    .flat_map(|spec| &spec.prices)
+                    .any(|price| price.per.is_digital()),
+                "a price for a digital channel",
+            ),
             (!self.issuer.is_empty(), "`issuer`"),
             (!self.statement_footer.is_empty(), "`statement_footer`"),
             (
@@ -74,6 +85,8 @@ macro_rules! words {
     };
 }
 
+pub(super) use words;
+
 words! {
     /// The subjects of a report.
     ReportOf {
@@ -92,6 +105,8 @@ words! {
         Calls = "calls",
         /// The monthly statement of a client company.
         Statement = "statement",
+        /// The digital channels of each queue.
+        Channel = "channel",
     }
 }
 

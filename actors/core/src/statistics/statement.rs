@@ -1,7 +1,8 @@
 //! The monthly statement of a client company: the calls that ended in a month, how well callers were served,
 //! and the money.
 //!
-//! Everything comes from the records of calls. [`Entry::of`] says how a statement sees a record, and
+//! Digital channels come from interval statistics, everything else from CDRs.
+//! [`Entry::of`] says how a statement sees a record, and
 //! [`Entry::is_in`] which figures count it. The sums ask there, and so do the lists of calls behind a figure:
 //! they cannot differ.
 //!
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::cdr::CdrRow;
 use crate::call::{LegRole, LegRow};
+use crate::conversation::Medium;
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
 use crate::site::{Agreed, ClientSpec, Numbering, PricedUnit, Site, Tariff};
@@ -382,6 +384,9 @@ pub struct Statement {
     /// The work in the client's queues; `None` in a statement of feature level 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inbound: Option<InboundWork>,
+    /// The conversations in its queues.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub channels: BTreeMap<Medium, Tally>,
 }
 
 impl Statement {
@@ -445,6 +450,7 @@ pub struct Reckoning {
     agents_ms: BTreeMap<u64, u64>,
     /// The facts of the client's queues.
     inbound: Tally,
+    channels: BTreeMap<Medium, Tally>,
 }
 
 impl Reckoning {
@@ -477,6 +483,33 @@ impl Reckoning {
         self.add_outside(row, terms);
     }
 
+    /// Adds an interval of a digital channel.
+    pub fn add_channel(&mut self, medium: Medium, tally: &Tally, terms: &Terms) {
+        self.channels.entry(medium).or_default().add(tally);
+        self.charge_if_priced(&PricedUnit::Conversation(medium), tally.handled, terms);
+        if medium == Medium::Sms {
+            self.charge_if_priced(&PricedUnit::SmsPart, tally.message_parts, terms);
+        }
+    }
+
+    /// Bills the outcomes of conversations.
+    pub fn add_channel_outcomes(&mut self, outcomes: &BTreeMap<String, u64>, terms: &Terms) {
+        for (name, count) in outcomes {
+            self.charge_if_priced(&PricedUnit::Outcome(name.clone()), *count, terms);
+        }
+    }
+
+    fn charge_if_priced(&mut self, per: &PricedUnit, units: u64, terms: &Terms) {
+        if let Some(price) = terms
+            .client
+            .prices
+            .iter()
+            .find(|price| price.per == *per && units > 0)
+        {
+            self.charge(per, price.amount, units);
+        }
+    }
+
     fn add_contact(&mut self, row: &CdrRow, terms: &Terms) {
         let outcomes = terms.outcomes(row);
         for outcome in &outcomes {
@@ -492,6 +525,7 @@ impl Reckoning {
                     .sum(),
                 // It is charged once, at the end.
                 PricedUnit::Month => 0,
+                PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
                 // These are costs, and no price of a client company.
                 PricedUnit::AgentMinute
                 | PricedUnit::TrunkMinute
@@ -537,6 +571,7 @@ impl Reckoning {
         Statement {
             calls: names.into_iter().zip(self.counts).collect(),
             outcomes: self.outcomes,
+            channels: self.channels,
             waited_ms: self.waited_ms,
             talk_ms: self.talk_ms,
             wrap_ms: self.wrap_ms,

@@ -17,9 +17,12 @@ use strowger_service::access_scope::AccessScope;
 use strowger_service::boards::Asked;
 use strowger_service::commit::defect;
 use strowger_service::customer_names::{People, name_alarms};
+use strowger_service::customers::reading;
 use strowger_service::error::Refused;
 use strowger_service::principal::{Bearer, scope};
 use strowger_service::view::board::{self, Watching};
+use strowger_statistics::Of;
+use strowger_statistics::channels::board_sources;
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -52,7 +55,7 @@ pub(super) fn shared(json: Bytes) -> Response {
 }
 
 /// The part that the boards of all who see the same have in common.
-fn look(context: &NodeContext, scope: &AccessScope) -> Arc<api::Board> {
+fn look(context: &NodeContext, scope: &AccessScope) -> api::Board {
     let (now, alarms) = (context.now(), context.alarms(scope));
     let sounds = context.gauges.sounds();
     let by = Watching {
@@ -61,7 +64,30 @@ fn look(context: &NodeContext, scope: &AccessScope) -> Arc<api::Board> {
         sounds: &sounds,
         now,
     };
-    Arc::new(board::board(&context.state.read(), &by, alarms))
+    board::board(&context.state.read(), &by, alarms)
+}
+
+async fn channels(
+    context: &NodeContext,
+    scope: &AccessScope,
+) -> Result<Vec<api::BoardChannel>, Refused> {
+    let now = context.now();
+    let sources = {
+        let state = context.state.read();
+        board_sources(&state, now, |name| {
+            scope.sees_figures(&state, Of::Channel, name)
+        })
+    };
+    if sources.is_empty() {
+        return Ok(Vec::new());
+    }
+    reading(context, move |rows| {
+        sources
+            .iter()
+            .map(|source| source.read(rows, now))
+            .collect()
+    })
+    .await
 }
 
 async fn make(
@@ -76,7 +102,11 @@ async fn make(
             .recent
             .load_missing(&context.state, &context.cluster, context.now())
             .await;
-        Ok::<_, Refused>(look(context, scope))
+        let channels = channels(context, scope).await?;
+        Ok::<_, Refused>(Arc::new(api::Board {
+            channels,
+            ..look(context, scope)
+        }))
     };
     let looked = context.boards.looks.get(scope.clone(), index, looking);
     let mut board = (*looked.await?).clone();

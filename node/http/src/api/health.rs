@@ -112,7 +112,7 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
     let restarts: Vec<_> = tasks
         .map(|(name, status)| (name, status.restarts))
         .collect();
-    let body = text(&Readings {
+    let mut body = text(&Readings {
         figures: &figures,
         trunks: &trunks,
         alarms: &alarms,
@@ -149,13 +149,9 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
         // The allocator is built with statistics, so this does not fail.
         memory: memory::read().unwrap_or_default(),
     });
-    (
-        [(
-            header::CONTENT_TYPE,
-            "text/plain; version=0.0.4; charset=utf-8",
-        )],
-        body,
-    )
+    crate::metrics::channels::append(&mut body, &context.state.read(), now);
+    let kind = "text/plain; version=0.0.4; charset=utf-8";
+    ([(header::CONTENT_TYPE, kind)], body)
 }
 
 /// Tasks of the runtime on which requests are answered.

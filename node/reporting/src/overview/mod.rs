@@ -5,6 +5,7 @@
 
 mod breakdowns;
 mod cdr_totals;
+mod channels;
 mod tables;
 mod timeline;
 
@@ -133,6 +134,7 @@ impl<'c> Report<'c> {
         let mut sections = Vec::from(self.timeline()?);
         sections.extend(self.queue_section()?);
         sections.extend(self.agent_section()?);
+        sections.extend(self.channel_section()?);
         sections.extend(self.ivr_section()?);
         let mut warnings = Vec::new();
         match self.cdr_totals() {

@@ -215,6 +215,7 @@ impl Due {
             ReportOf::Queue => Some(Of::Queue),
             ReportOf::Agent => Some(Of::Agent),
             ReportOf::Team => Some(Of::Team),
+            ReportOf::Channel => Some(Of::Channel),
             ReportOf::Client => Some(Of::Client),
             ReportOf::Tenant => Some(Of::Tenant),
             // Statements have files of their own.

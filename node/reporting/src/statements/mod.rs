@@ -6,6 +6,7 @@
 //! behind them. A statement that is sent is kept first: another node that goes on after a death sends the same,
 //! and differences that come later can be told.
 
+mod channels;
 mod page;
 mod sheet;
 mod shown;
@@ -50,6 +51,13 @@ fn reckon(rows: &dyn RowsRead, excerpt: Excerpt) -> Statement {
     };
     let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
     let mut sums = Reckoning::default();
+    strowger_statistics::channels::bill(
+        rows,
+        &excerpt.tenant,
+        (excerpt.from, excerpt.to),
+        &excerpt.terms,
+        &mut sums,
+    );
     loop {
         for (_, row) in search.portion(rows, limits::PAGE_MAX) {
             if let Some(terms) = Terms::at(&excerpt.terms, row.ended_at) {

@@ -14,7 +14,18 @@ use super::words::{LABELS, label, said};
 const NAME: &str = "page.html";
 
 /// The parts of a statement that have figures, in their order.
-pub(super) const PARTS: [&str; 5] = ["volume", "service", "work", "quality", "outcomes"];
+pub(super) const PARTS: [&str; 10] = [
+    "volume",
+    "service",
+    "work",
+    "quality",
+    "outcomes",
+    "chat",
+    "sms",
+    "connector",
+    "email",
+    "fax",
+];
 
 /// The page as HTML.
 ///

@@ -103,7 +103,10 @@ pub(super) fn statement(made: &Made, reader: Reader) -> api::Statement {
     let contacts = sums.count(Figure::Contacts);
     let total = |is_cost| {
         let total = sums.total(is_cost);
-        let each = total.checked_div(contacts);
+        // With conversations, the charges are not those of calls alone.
+        let each = total
+            .checked_div(contacts)
+            .filter(|_| is_cost || sums.channels.is_empty());
         (Some(rounded(total)), each.map(rounded))
     };
     shown.prices = charges(false);
@@ -160,7 +163,9 @@ fn figures_of(
             calls: figure.and_then(|figure| calls(figure, None)),
         }
     });
-    shown.collect()
+    shown
+        .chain(super::channels::figures(sums, language))
+        .collect()
 }
 
 /// Outcomes, the most frequent first, and last the contacts without one.
@@ -222,6 +227,7 @@ fn charge_of(
         calls: match &charge.per {
             PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
             PricedUnit::TrunkMinute | PricedUnit::InboundMinute => calls(Figure::Calls, None),
+            PricedUnit::Conversation(_) | PricedUnit::SmsPart => None,
             _ => calls(Figure::Contacts, outcome),
         },
     }

@@ -3,10 +3,13 @@
 use StatementFigure as Figure;
 use Value::{Calls, Ms, Share};
 use strowger_api::MEANINGS;
+use strowger_core::conversation::Medium;
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::{Agreed, PricedUnit};
 use strowger_core::statistics::statement::{Statement, StatementFigure};
 use strowger_core::statistics::tally::Formula;
+
+use crate::format::channel;
 
 /// The number of a line.
 #[derive(Clone, Copy)]
@@ -171,6 +174,11 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         PricedUnit::Call => ["handled calls", "有效通话（次）"],
         PricedUnit::Minute => ["billable minutes", "通话（分钟）"],
         PricedUnit::Outcome(name) => return name.clone(),
+        PricedUnit::Conversation(medium) => {
+            return channel(*medium, language).to_owned()
+                + &said([" conversations", "会话（次）"], language);
+        }
+        PricedUnit::SmsPart => ["SMS parts sent", "发送短信（条）"],
         PricedUnit::Month => ["monthly fee", "月费"],
         PricedUnit::AgentMinute => [
             "agent minutes, including wrap-up",
@@ -231,6 +239,9 @@ pub(super) const LABELS: &[(&str, [&str; 2])] = &[
 
 /// The label of this name.
 pub(super) fn label(name: &str, language: Language) -> String {
+    if let Some(medium) = Medium::named(name) {
+        return channel(medium, language).to_owned();
+    }
     let known = LABELS.iter().find(|(own, _)| *own == name);
     known.map_or_else(|| name.to_owned(), |(_, words)| said(*words, language))
 }

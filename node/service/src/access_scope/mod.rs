@@ -214,6 +214,14 @@ impl AccessScope {
         match of {
             Of::Queue => self.sees(state, Thing::Queue(name)),
             Of::Agent => self.sees(state, Thing::Agent(name)),
+            Of::Channel => self.sees(
+                state,
+                Thing::Queue(strowger_statistics::channels::owner(name)),
+            ),
+            Of::AgentChannel => self.sees(
+                state,
+                Thing::Agent(strowger_statistics::channels::owner(name)),
+            ),
             Of::Client if self.is_clients() => {
                 matches!(self, Self::Client(part) if part.name.as_str() == name)
             }

@@ -76,6 +76,8 @@ impl Month {
 /// The calls of a statement, or those that one of its figures counts.
 #[derive(Clone, Debug)]
 pub struct Excerpt {
+    /// The tenant.
+    pub tenant: TenantId,
     /// The client.
     pub client: ClientName,
     /// The calls ended then or later.
@@ -92,6 +94,7 @@ impl Excerpt {
     /// force in that month.
     pub fn read(rows: &dyn RowsRead, month: &Month, figure: Option<StatementFigure>) -> Self {
         Self {
+            tenant: month.tenant.clone(),
             client: month.client.clone(),
             from: month.from,
             to: month.to,

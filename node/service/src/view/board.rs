@@ -94,6 +94,7 @@ pub fn board(state: &State, by: &Watching<'_>, alarms: Vec<api::Alarm>) -> api::
         total: total(state, by, &seen, &queues, &agents),
         agents: agents.seen,
         queue: None,
+        channels: Vec::new(),
         callers: Vec::new(),
         trend: api::BoardTrend::default(),
         notices: notices.map(|(_, one)| one).collect(),

@@ -34,7 +34,7 @@ function danger(queue, longest) {
   const goal = goalWished || queue.sl_goal_permille;
   // Those for whom a phone rings have somebody.
   const left = queue.waiting - (queue.ringing ?? 0);
-  if (left > 0 && !queue.free && longest > queue.sl_target_ms) return 2;
+  if (left > 0 && !queue.free && longest > (queue.sl_target_ms ?? Infinity)) return 2;
   if (level === null || level >= goal) return 0;
   return level < goal - 200 ? 2 : 1;
 }
@@ -55,16 +55,31 @@ function ring(names) {
   }
 }
 
+function target({ sl_goal_permille: goal, sl_target_ms: ms }) {
+  const level = percent(goalWished || goal);
+  if (ms === null) return level;
+  return ms < 300_000 ? say('wall_target', { level, seconds: ms / 1000 }) : say('wall_target_long', { level, time: clock(ms) });
+}
+
+/** Digital channels, as further queues. */
+function channelRows({ channels = [] }) {
+  const titles = {
+    chat: say('wall_chat'), email: say('wall_email'), sms: say('wall_sms'), connector: say('wall_connector'), fax: say('wall_fax'),
+  };
+  const shown = channels.filter(({ queue }) => wanted?.includes(queue) ?? true);
+  return shown.map((one) => ({ ...one, name: `${one.queue} · ${titles[one.channel]}` }));
+}
+
 function row(queue, now) {
   const longest = queue.waiting_since_at ? now - Date.parse(queue.waiting_since_at) : 0;
   const state = danger(queue, longest);
   const cells = [
     queue.waiting,
     queue.waiting ? clock(longest) : '–',
-    queue.free,
+    queue.free ?? '–',
     percent(queue.half_hour?.sl_permille ?? null),
     percent(queue.today?.sl_permille ?? null),
-    say('wall_target', { level: percent(goalWished || queue.sl_goal_permille), seconds: queue.sl_target_ms / 1000 }),
+    target(queue),
     queue.today?.offered ?? '–',
     queue.today?.abandoned ?? '–',
   ];
@@ -98,7 +113,8 @@ function draw(board) {
   const shown = queues.filter(({ name }) => wanted?.includes(name) ?? true);
   const now = Date.parse(at);
   ahead = now - Date.now();
-  const rows = shown.map((queue) => row(queue, now)).sort((a, b) => b.state - a.state || b.waiting - a.waiting);
+  const rows = [...shown, ...channelRows(board)].map((queue) => row(queue, now));
+  rows.sort((a, b) => b.state - a.state || b.waiting - a.waiting);
   byId('totals').replaceChildren(...totals(shown, board));
   byId('queues').replaceChildren(...rows.map(({ line }) => line));
   ring(rows.filter(({ state }) => state === 2).map(({ name }) => name));

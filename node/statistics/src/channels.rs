@@ -1,0 +1,258 @@
+//! Statistics of digital channels. They are never added to those of calls, whose thresholds differ by orders of magnitude.
+
+use std::collections::BTreeSet;
+
+use strowger_api::{BoardChannel, BoardService, Figures};
+use strowger_core::conversation::{ConversationRow, Medium};
+use strowger_core::ids::{QueueName, TenantId};
+use strowger_core::limits::SL_PERCENT;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{AccountSpec, Site};
+use strowger_core::state::State;
+use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::statement::{Reckoning, Terms};
+use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, permille, quarter_of};
+use strowger_core::time::TimeMs;
+
+use super::{By, Group, Of, Rule, Source, bounds, scan, source, zone_of};
+
+/// The queue or agent in a name such as `chat:sales`.
+pub fn owner(name: &str) -> &str {
+    name.split_once(':').map_or("", |(_, owner)| owner)
+}
+
+/// Every channel that has counters or an account.
+pub(super) fn groups(state: &State, of: Of) -> Vec<Group> {
+    let is_channel = |key: &&(TenantId, Subject)| {
+        matches!(key.1, Subject::ChannelQueue(..) | Subject::ChannelAgent(..))
+    };
+    let mut subjects: BTreeSet<(TenantId, Subject)> =
+        state.figures.keys().filter(is_channel).cloned().collect();
+    for row in state.sites.values() {
+        for (id, spec) in &row.site.accounts {
+            subjects.insert((
+                row.site.tenant.clone(),
+                Subject::ChannelQueue(id.medium(), spec.queue.clone()),
+            ));
+        }
+    }
+    let groups = subjects.into_iter().filter_map(|(tenant, subject)| {
+        let (medium, owner, queue) = match (&subject, of) {
+            (Subject::ChannelQueue(medium, queue), Of::Channel) => {
+                (*medium, queue.as_str(), Some(queue))
+            }
+            (Subject::ChannelAgent(medium, agent), Of::AgentChannel) => {
+                (*medium, agent.as_str(), None)
+            }
+            _ => return None,
+        };
+        Some(Group {
+            name: format!("{}:{owner}", medium.as_str()),
+            rule: rule(state.site(&tenant)?, medium, queue),
+            tenant,
+            parts: vec![(subject, false)],
+        })
+    });
+    groups.collect()
+}
+
+/// The queue's formula with its accounts' threshold. A queue without an account gets transfers from all of them.
+fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> Rule {
+    let accounts = || {
+        site.accounts
+            .iter()
+            .filter(|(id, _)| id.medium() == medium)
+            .map(|(_, spec)| spec)
+    };
+    let has_own = accounts().any(|spec| Some(&spec.queue) == queue);
+    let mut targets = accounts()
+        .filter(|spec| !has_own || Some(&spec.queue) == queue)
+        .map(|spec| spec.sl_ms);
+    let first = targets
+        .next()
+        .unwrap_or_else(|| AccountSpec::new(medium).sl_ms);
+    Rule {
+        target_ms: targets.all(|target| target == first).then_some(first),
+        ..queue.map_or_else(
+            || Rule::shared(Some(site)),
+            |queue| Rule::of(Some(site), queue),
+        )
+    }
+}
+
+/// When each waiting conversation entered the queue, and whether it can still be accepted in time.
+pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, bool)> {
+    let [(Subject::ChannelQueue(medium, queue), _)] = group.parts.as_slice() else {
+        return Vec::new();
+    };
+    let count = state.conversations_waiting(&(group.tenant.clone(), queue.clone()), *medium);
+    let entry = |row: &ConversationRow| {
+        let visit = row
+            .visit()
+            .filter(|_| row.queue == *queue && row.medium() == *medium)?;
+        let spec = state.site(&group.tenant)?.accounts.get(&row.account);
+        let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
+        Some((visit.entered_at, now.since(visit.entered_at) <= target_ms))
+    };
+    state
+        .conversations
+        .values()
+        .filter_map(entry)
+        .take(count)
+        .collect()
+}
+
+/// Adds the fields that only channels have.
+pub(super) fn complete(figures: &mut Figures, group: &Group, tally: &Tally) {
+    let (medium, queue) = match group.parts.as_slice() {
+        [(Subject::ChannelQueue(medium, queue), _)] => (*medium, Some(queue.to_string())),
+        [(Subject::ChannelAgent(medium, _), _)] => (*medium, None),
+        _ => return,
+    };
+    figures.queue = queue;
+    figures.channel = Some(medium.as_str().to_owned());
+    figures.handled = Some(tally.handled);
+    figures.aht_ms = tally.talk_ms.checked_div(tally.handled);
+    figures.first_response_ms = tally.first_response_ms.checked_div(tally.first_responses);
+    figures.messages_in = Some(tally.messages_in);
+    figures.messages_out = Some(tally.messages_out);
+    figures.sms_parts = (medium == Medium::Sms).then_some(tally.message_parts);
+    // Repeat contacts are tracked only for calls.
+    figures.resolved_permille = None;
+}
+
+/// A dashboard row whose intervals are still to be read, outside the state's lock.
+pub struct BoardSource {
+    source: Source,
+    goal_permille: u64,
+}
+
+/// The channels of the configured queues that `is_visible` selects.
+pub fn board_sources(
+    state: &State,
+    now: TimeMs,
+    is_visible: impl Fn(&str) -> bool,
+) -> Vec<BoardSource> {
+    let groups = groups(state, Of::Channel)
+        .into_iter()
+        .filter(|group| is_visible(&group.name));
+    let sources = groups.filter_map(|group| {
+        let spec = state
+            .site(&group.tenant)?
+            .queues
+            .get(&QueueName::from(owner(&group.name)))?;
+        let zone = zone_of(state, &group.tenant);
+        Some(BoardSource {
+            source: source(state, Of::Channel, group, zone, now),
+            goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10,
+        })
+    });
+    sources.collect()
+}
+
+impl BoardSource {
+    /// Reads today's intervals.
+    pub fn read(&self, rows: &dyn RowsRead, now: TimeMs) -> BoardChannel {
+        let Source {
+            group,
+            zone,
+            waiting,
+            in_time,
+            ..
+        } = &self.source;
+        let service = |from: TimeMs| {
+            let mut sum = Tally::default();
+            for (subject, _) in &group.parts {
+                each(
+                    rows,
+                    (Table::Interval, &group.tenant, subject),
+                    (from, now.plus(1)),
+                    |_, tally: Tally| sum.add(&tally),
+                );
+            }
+            let undecided: u64 = in_time
+                .iter()
+                .map(|entered| u64::from(*entered >= from))
+                .sum();
+            BoardService {
+                offered: sum.entered,
+                answered: sum.answered,
+                abandoned: sum.abandoned,
+                abandoned_permille: permille(sum.abandoned, sum.entered),
+                sl_permille: sum
+                    .service_level(group.rule.formula, sum.entered.saturating_sub(undecided)),
+                asa_ms: sum.mean_wait_ms(),
+                aht_ms: sum.talk_ms.checked_div(sum.handled),
+            }
+        };
+        let (channel, queue) = group.name.split_once(':').unwrap_or_default();
+        BoardChannel {
+            queue: queue.to_owned(),
+            channel: channel.to_owned(),
+            waiting: u64::try_from(waiting.len()).unwrap_or(u64::MAX),
+            waiting_since_at: waiting.iter().copied().min().map(TimeMs::rfc3339),
+            today: service(bounds(now, By::Day, zone).0),
+            half_hour: service(quarter_of(now).before(2 * QUARTER_MS)),
+            sl_target_ms: group.rule.target_ms,
+            sl_goal_permille: self.goal_permille,
+        }
+    }
+}
+
+/// Adds a month of a client's conversations to its statement, each interval by the terms at its end.
+pub fn bill(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    month: (TimeMs, TimeMs),
+    terms: &[Terms],
+    sums: &mut Reckoning,
+) {
+    let queues: BTreeSet<&QueueName> = terms
+        .iter()
+        .flat_map(|terms| &terms.client.queues)
+        .collect();
+    for queue in queues {
+        let in_force = |quarter: TimeMs| {
+            let mut begun = terms
+                .iter()
+                .filter(|terms| terms.from < quarter.plus(QUARTER_MS));
+            begun
+                .next_back()
+                .filter(|terms| terms.client.queues.contains(queue))
+        };
+        for medium in Medium::ALL {
+            let subject = Subject::ChannelQueue(medium, queue.clone());
+            each(
+                rows,
+                (Table::Interval, tenant, &subject),
+                month,
+                |quarter, tally: Tally| {
+                    if let Some(terms) = in_force(quarter) {
+                        sums.add_channel(medium, &tally, terms);
+                    }
+                },
+            );
+            each(
+                rows,
+                (Table::IntervalOutcome, tenant, &subject),
+                month,
+                |quarter, tally: OutcomeTally| {
+                    if let Some(terms) = in_force(quarter) {
+                        sums.add_channel_outcomes(&tally.calls, terms);
+                    }
+                },
+            );
+        }
+    }
+}
+
+/// Reads a range that the calendar bounds, so the query limit does not apply.
+fn each<T: serde::de::DeserializeOwned>(
+    rows: &dyn RowsRead,
+    of: (Table, &TenantId, &Subject),
+    range: (TimeMs, TimeMs),
+    take: impl FnMut(TimeMs, T),
+) {
+    let mut unlimited = usize::MAX;
+    let _ = scan(rows, of, range, &mut unlimited, take);
+}
