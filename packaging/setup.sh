@@ -13,6 +13,8 @@
 #   packaging/setup.sh axe           axe-core, an accessibility checker; prints the path of its script
 #   packaging/setup.sh oidc          npm's oidc-provider; prints the path of its module
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
+#   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
+#   packaging/setup.sh kannel        Kannel, an SMS gateway
 #   packaging/setup.sh turn          coturn, a TURN server
 #   packaging/setup.sh imap          Dovecot, an IMAP server
 #   packaging/setup.sh irc           ngIRCd, an IRC server
@@ -489,6 +491,16 @@ axe)
     [ -f "$prefix/package-lock.json" ] \
         || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts axe-core@4.14.1 >&2
     echo "$prefix/node_modules/axe-core/axe.min.js"
+    ;;
+smpp)
+    prefix=$cache/tools/smpp-0.5.1
+    command -v npm >/dev/null || need_packages "an SMSC" npm
+    [ -f "$prefix/package-lock.json" ] \
+        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts smpp@0.5.1 >&2
+    echo "$prefix/node_modules/smpp/lib/smpp.js"
+    ;;
+kannel)
+    [ -x /usr/sbin/bearerbox ] || need_idle "an SMS gateway" kannel kannel
     ;;
 turn)
     command -v turnserver >/dev/null || need_idle "TURN" coturn coturn

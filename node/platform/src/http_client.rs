@@ -85,27 +85,49 @@ impl Client {
         json: Option<&str>,
         timeout: Duration,
     ) -> Result<Response, String> {
+        let body = json.map(|json| ("application/json", json));
+        self.send_as(url, headers, body, timeout)
+            .map_err(|error| error.reason)
+    }
+
+    /// Like [`Self::send`], with the media type and text of any body.
+    ///
+    /// # Errors
+    /// The reason, and whether a retry could repeat the request.
+    pub fn send_as(
+        &self,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: Option<(&str, &str)>,
+        timeout: Duration,
+    ) -> Result<Response, SendError> {
+        let maybe_sent = std::cell::Cell::new(false);
         let send = |authorization: Option<(&str, &str)>| {
             let mut request = Request::builder().uri(url);
             for (name, value) in headers.iter().copied().chain(authorization) {
                 request = request.header(name, value);
             }
-            let response = match json {
-                Some(json) => self.run(
+            let response = match body {
+                Some((media_type, text)) => self.run(
                     request
                         .method("POST")
-                        .header("Content-Type", "application/json")
-                        .body(json),
+                        .header("Content-Type", media_type)
+                        .body(text),
                     timeout,
                 ),
                 None => self.run(request.body(()), timeout),
             };
+            maybe_sent.set(response.as_ref().is_err_and(may_have_arrived));
             response.map_err(|why| words(&why))
         };
-        match &self.credential {
+        let response = match &self.credential {
             Some(credential) => credential.authorize(url, send),
             None => send(None),
-        }
+        };
+        response.map_err(|reason| SendError {
+            reason,
+            maybe_sent: maybe_sent.get(),
+        })
     }
 
     fn run(
@@ -120,6 +142,30 @@ impl Client {
             .timeout_connect(Some(limits::HTTP_CONNECT))
             .timeout_per_read(Some(limits::HTTP_READ));
         self.agent.run(request.build())
+    }
+}
+
+/// A request without a response.
+#[derive(Debug)]
+pub struct SendError {
+    /// The reason, without URL or secrets.
+    pub reason: String,
+    /// The server may have processed the request.
+    pub maybe_sent: bool,
+}
+
+fn may_have_arrived(error: &ureq::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, TimedOut, UnexpectedEof};
+    match error {
+        ureq::Error::Io(error) => matches!(
+            error.kind(),
+            BrokenPipe | ConnectionAborted | ConnectionReset | TimedOut | UnexpectedEof
+        ),
+        ureq::Error::Timeout(stage) => {
+            !matches!(stage, ureq::Timeout::Resolve | ureq::Timeout::Connect)
+        }
+        ureq::Error::Protocol(_) | ureq::Error::LargeResponseHeader(..) => true,
+        _ => false,
     }
 }
 
@@ -157,7 +203,12 @@ impl Middleware for ProxyRouting {
         let request = self.defaults.configure_request(request).proxy(Some(proxy));
         next.handle(request.build()).map_err(|why| match why {
             ureq::Error::Io(_) | ureq::Error::HostNotFound | ureq::Error::ConnectionFailed => {
-                io::Error::other(format!("{} (via the proxy)", words(&why))).into()
+                let kind = if may_have_arrived(&why) {
+                    io::ErrorKind::ConnectionAborted
+                } else {
+                    io::ErrorKind::Other
+                };
+                io::Error::new(kind, format!("{} (via the proxy)", words(&why))).into()
             }
             other => other,
         })

@@ -10,9 +10,9 @@ use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{
     AgentSpec, DiallingMode, ExtensionSpec, FromAs, KeysAs, Listening, NumberSpec, OutcomeRule,
-    PauseSpec, Provisioning, Public, QueueSpec, RecordRule, RelaxStep, ReportBy, ReportEvery,
-    ReportFormat, ReportOf, RingOrder, RouteSpec, RungFirst, Secure, Shows, Site, Strategy,
-    TakeoverMode, TrunkAuth, TrunkSpec,
+    PauseSpec, Provisioning, Public, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy,
+    ReportEvery, ReportFormat, ReportOf, RingOrder, RouteSpec, RungFirst, Secure, Shows, Site,
+    SmsAlphabet, SmsProtocol, Strategy, TakeoverMode, TrunkAuth, TrunkSpec,
 };
 use strowger_core::statistics::tally::Formula;
 use strowger_platform::fault::{Fault, code};
@@ -148,6 +148,7 @@ words!(
     KeysAs,
     Listening,
     OutcomeRule,
+    ReceiptIds,
     RecordRule,
     ReportBy,
     ReportEvery,
@@ -157,6 +158,8 @@ words!(
     RungFirst,
     Secure,
     Shows,
+    SmsAlphabet,
+    SmsProtocol,
     Strategy,
     TakeoverMode,
     TrunkAuth,

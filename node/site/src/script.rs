@@ -9,7 +9,7 @@ mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::call::data::FROM_CARRIER;
-use strowger_core::ids::{FlowName, HoursName, LookUpName, MenuName};
+use strowger_core::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
 use strowger_core::ivr::flow::lookup::{CALLER, names_in};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
@@ -140,6 +140,8 @@ pub(super) struct Draft {
     speak_ms: u64,
     attribute: Option<Attribute>,
     priority: u32,
+    sms: Option<AccountId>,
+    text: Option<String>,
 }
 
 impl Default for Draft {
@@ -169,6 +171,8 @@ impl Default for Draft {
             speak_ms: record::SPEAK_MS,
             attribute: None,
             priority: 0,
+            sms: None,
+            text: None,
         }
     }
 }
@@ -330,6 +334,24 @@ pub(super) const STEP: &[DraftKey] = &[
         |step| &mut step.priority,
     ),
     DraftKey::text(
+        "sms",
+        "\"main\"",
+        "`[[sms]]` account that sends `text` to the caller",
+        |reading, step, text| {
+            step.sms = Some(reading.sms_named(&text)?);
+            Ok(())
+        },
+    ),
+    DraftKey::text(
+        "text",
+        "\"Your order is {order}.\"",
+        "text for `sms`, with variables",
+        |_, step, text| {
+            step.text = Some(super::sms::flow_text(text)?);
+            Ok(())
+        },
+    ),
+    DraftKey::text(
         "look_up",
         "\"orders\"",
         "runs this `[[look_up]]` and stores the results as variables. Secure input is valid if \
@@ -433,6 +455,7 @@ const KINDS: &[Kind] = &[
     kind("customer", &[], &[]),
     kind("skill", &[], &[]),
     kind("priority", &[], &[]),
+    kind("sms", &["text"], &[]),
     kind("look_up", &["key", "otherwise"], &["timeout_ms", "unknown"]),
     kind("go", &[], &[]),
 ];
@@ -457,7 +480,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
     let kind = kinds.find(|kind| part.written(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
-                    `priority`, `look_up` or `go`";
+                    `priority`, `sms`, `look_up` or `go`";
         let what = "a flow step has no action";
         return fault(what.to_owned(), next.to_owned(), part.place());
     };
@@ -490,7 +513,9 @@ fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fault> {
     let priority = part
         .written("priority")
         .map(|_| Attribute::Priority(draft.priority.into()));
-    if let Some(attribute) = draft.attribute.or(priority) {
+    let sms = draft.sms.zip(draft.text);
+    let sms = sms.map(|(account, text)| Attribute::Sms(account, text));
+    if let Some(attribute) = draft.attribute.or(priority).or(sms) {
         return Ok(FlowStep::Assign(attribute));
     }
     let go = draft.go.unwrap_or_default();

@@ -416,6 +416,12 @@ impl ScriptRun {
                         .extend(lookup::filled(id, &self.values).map(Attribute::Customer));
                     None
                 }
+                FlowStep::Assign(Attribute::Sms(account, text)) => {
+                    let text = lookup::expanded(text, &self.values);
+                    self.assigned
+                        .extend(text.map(|text| Attribute::Sms(account.clone(), text)));
+                    None
+                }
                 FlowStep::Assign(attribute) => {
                     self.assigned.push(attribute.clone());
                     None

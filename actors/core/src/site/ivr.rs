@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{SecretCheck, Site, Target};
 use crate::acd::skill::SkillRule;
-use crate::ids::{BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName};
+use crate::ids::{
+    AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName,
+};
 use crate::ivr::speech::Key;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
@@ -200,7 +202,7 @@ pub enum FlowStep {
     Assign(Attribute),
 }
 
-/// A routing attribute of a call.
+/// What an instant step does to the call: mostly, it sets a routing attribute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attribute {
     /// The customer's id. In a site, it may contain variables.
@@ -209,12 +211,15 @@ pub enum Attribute {
     Skill(SkillRule),
     /// Added to the weight of the customer's tier.
     Priority(i64),
+    /// A text for the caller. In a site, it may contain variables.
+    Sms(AccountId, String),
 }
 
 impl fmt::Display for Attribute {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Customer(id) => write!(out, "customer {id}"),
+            Self::Sms(account, text) => write!(out, "sms {} \"{text}\"", account.name()),
             Self::Skill(rule) => write!(out, "skill {rule}"),
             Self::Priority(priority) => write!(out, "priority {priority}"),
         }

@@ -66,6 +66,7 @@ mod sip_trace;
 mod site_check;
 mod site_edits;
 mod sites;
+mod sms;
 mod spending;
 mod statements;
 mod tasks;
@@ -435,6 +436,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/wall", get(pages::wall))
         .route("/page/{*name}", get(pages::part))
         .merge(chat::routes())
+        .merge(sms::public_routes())
         .merge(login::public_routes())
         .merge(closed)
         .fallback(error::no_such_path)

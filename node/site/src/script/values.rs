@@ -44,7 +44,9 @@ pub(super) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str>
 pub(super) fn values_used(step: &FlowStep) -> Vec<&str> {
     match step {
         FlowStep::When { name, .. } => vec![name.as_str()],
-        FlowStep::Assign(Attribute::Customer(id)) => names_in(id).flatten().collect(),
+        FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => {
+            names_in(text).flatten().collect()
+        }
         FlowStep::LookUp(step) => names_in(&step.key).flatten().collect(),
         FlowStep::Ask(ask) => match &ask.digits {
             AskedDigits::Checked(check) => {

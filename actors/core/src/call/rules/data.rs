@@ -1,10 +1,11 @@
 //! Attaches what a flow collected to its call, and passes it on in a transfer.
 
 use crate::call::CallRow;
-use crate::call::data::is_private;
+use crate::call::data::{failed_verification, is_private};
+use crate::conversation::{Content, Outbound, Party};
 use crate::crm::customer::read_customer;
 use crate::crm::merge::present_id;
-use crate::ids::{CallId, CustomerId};
+use crate::ids::{AccountId, CallId, CustomerId};
 use crate::ivr::flow::ScriptRun;
 use crate::ivr::flow::lookup::CALLER;
 use crate::ports::Rows;
@@ -26,6 +27,11 @@ impl State {
         if !self.has_level(2) {
             return;
         }
+        for attribute in &assigned {
+            if let Attribute::Sms(account, text) = attribute {
+                self.text_caller(id, account, text);
+            }
+        }
         let Some(call) = self.calls.get_mut(&id).filter(|call| !call.is_in_survey()) else {
             return;
         };
@@ -38,6 +44,7 @@ impl State {
                 Attribute::Customer(customer) => {
                     self.batch.identified.push((id, CustomerId::from(customer)))
                 }
+                Attribute::Sms(..) => {}
                 Attribute::Skill(rule) => call.data.skill = rule,
                 Attribute::Priority(priority) => {
                     call.priority += priority - call.data.priority;
@@ -45,6 +52,32 @@ impl State {
                 }
             }
         }
+    }
+
+    /// Sends a flow's SMS, once per call even if the caller repeats the flow. An untrusted caller ID gets none: it may be
+    /// somebody else's.
+    fn text_caller(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| !failed_verification(&call.data.variables))?;
+        let party = self.served(call);
+        let number = party.e164.filter(|_| party.is_proven() && !party.hidden)?;
+        let outbound = Outbound {
+            account: account.clone(),
+            to: Party {
+                address: number.to_string(),
+                ..Party::default()
+            },
+            content: Content::text(text),
+            dedup: Some(format!("{id} {}", blake3::hash(text.as_bytes()))),
+            ..Outbound::default()
+        };
+        self.batch
+            .conversations
+            .outbound
+            .push((call.tenant.clone(), outbound));
+        Some(())
     }
 
     /// Attaches the customers that flows named in this command. It runs before assignment, so

@@ -37,6 +37,11 @@ pub fn names_in(text: &str) -> impl Iterator<Item = Option<&str>> {
 
 /// The text with these values in it; `None` if one of them is not set, or the text would be too long.
 pub(super) fn filled(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
+    expanded(text, values).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
+}
+
+/// The same without a length limit.
+pub(super) fn expanded(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
     let mut pieces = text.split('{');
     let mut full = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
@@ -44,7 +49,7 @@ pub(super) fn filled(text: &str, values: &BTreeMap<String, String>) -> Option<St
         full.push_str(values.get(name).filter(|value| !value.is_empty())?);
         full.push_str(rest);
     }
-    Some(full).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
+    Some(full)
 }
 
 impl ScriptRun {

@@ -1,0 +1,71 @@
+//! The parts of concatenated inbound SMS. They are replicated, because the SMSC forgets each once it is acknowledged.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{AccountId, TenantId};
+use crate::number::E164;
+use crate::time::TimeMs;
+
+/// What the parts of one text have in common.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmsEnvelope {
+    /// The receiving account.
+    pub account: AccountId,
+    /// The sender.
+    pub from: String,
+    /// The concatenation reference, which handsets reuse.
+    pub reference: u16,
+    /// The number of parts.
+    pub total: u8,
+}
+
+/// Undecoded user data: a character may span two parts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmsPart {
+    /// The SMPP `data_coding`.
+    pub coding: u8,
+    /// The bytes after the header.
+    #[serde(with = "crate::encoding::bytes")]
+    pub data: Vec<u8>,
+}
+
+/// The progress of a reassembly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reassembly {
+    /// So far, every part repeats one of a finished text.
+    Duplicate,
+    /// Still to be added to a conversation.
+    Pending,
+    /// Added, and kept only to recognise redelivered parts.
+    Finished,
+}
+
+/// A concatenated text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmsPartsRow {
+    /// Unique, and ascending.
+    pub id: u64,
+    /// Its tenant.
+    pub tenant: TenantId,
+    /// Its identity.
+    pub envelope: SmsEnvelope,
+    /// By number, from 1.
+    pub parts: BTreeMap<u8, SmsPart>,
+    /// When it last changed.
+    pub at: TimeMs,
+    /// Its progress.
+    pub state: Reassembly,
+}
+
+/// A change that an SMS connector proposes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SmsChange {
+    /// Stores the part with this number.
+    Part(SmsEnvelope, u8, SmsPart),
+    /// This text is in its conversation.
+    Finished(u64),
+    /// This number sent an opt-out keyword to this account.
+    Stop(AccountId, E164),
+}

@@ -1,0 +1,138 @@
+//! The carrier settings of an `[[sms]]` account.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::report::words;
+
+words! {
+    /// How the carrier is reached.
+    SmsProtocol {
+        /// An SMPP 3.4 transceiver bind.
+        #[default]
+        Smpp = "smpp",
+        /// Twilio's Messages API.
+        Twilio = "twilio",
+        /// Kannel's `sendsms` interface.
+        Kannel = "kannel",
+        /// An HTTP request template.
+        Http = "http",
+    }
+}
+
+words! {
+    /// What an SMSC means by `data_coding` 0.
+    SmsAlphabet {
+        /// Unpacked GSM-7.
+        #[default]
+        Gsm = "gsm",
+        /// ISO 8859-1.
+        Latin1 = "latin1",
+    }
+}
+
+words! {
+    /// How the text of a receipt writes the id of `submit_sm_resp`.
+    ReceiptIds {
+        /// Unchanged, apart from case and zero padding.
+        #[default]
+        Same = "same",
+        /// A hexadecimal id in decimal.
+        Decimal = "decimal",
+        /// A decimal id in hexadecimal.
+        Hex = "hex",
+    }
+}
+
+/// The carrier settings of an SMS account. The URL and password are the account's endpoint and secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmsSpec {
+    /// The protocol.
+    pub protocol: SmsProtocol,
+    /// The sender: a number, short code or name.
+    pub from: String,
+    /// The system id, account SID or user name.
+    pub user: String,
+    /// The SMPP `system_type`.
+    pub system_type: String,
+    /// The SMSC's default alphabet.
+    pub alphabet: SmsAlphabet,
+    /// The form of ids in SMPP receipts.
+    pub receipt_ids: ReceiptIds,
+    /// The rate limit, in parts.
+    pub per_second: u32,
+    /// The allowed E.164 prefixes of recipients; empty = all.
+    pub destinations: Vec<String>,
+    /// Opt-out keywords.
+    pub stop_words: Vec<String>,
+    /// The base URL of the gateway's callbacks; `None` = the site's public name.
+    pub callback_url: Option<String>,
+    /// The template of a JSON body, a form, or a query that starts with `?`.
+    pub request: String,
+    /// The gateway's names for callback and response fields.
+    pub fields: BTreeMap<String, String>,
+    /// CA certificates in PEM, instead of the system's.
+    pub authorities: Option<String>,
+    /// The gateway may have a private address, and use plain HTTP.
+    pub inside: bool,
+}
+
+impl Default for SmsSpec {
+    fn default() -> Self {
+        let stop_words = "STOP STOPALL UNSUBSCRIBE CANCEL END QUIT OPTOUT REVOKE TD 退订";
+        Self {
+            protocol: SmsProtocol::default(),
+            from: String::new(),
+            user: String::new(),
+            system_type: String::new(),
+            alphabet: SmsAlphabet::default(),
+            receipt_ids: ReceiptIds::default(),
+            per_second: 10,
+            destinations: Vec::new(),
+            stop_words: stop_words.split(' ').map(str::to_owned).collect(),
+            callback_url: None,
+            request: String::new(),
+            fields: BTreeMap::new(),
+            authorities: None,
+            inside: false,
+        }
+    }
+}
+
+impl SmsSpec {
+    /// The placeholders of `request`.
+    pub const PLACEHOLDERS: [&'static str; 8] = [
+        "to",
+        "digits",
+        "from",
+        "text",
+        "id",
+        "user",
+        "password",
+        "receipt_url",
+    ];
+
+    /// True if the whole text is an opt-out keyword, ignoring case, spaces and punctuation.
+    pub fn is_stop(&self, text: &str) -> bool {
+        let letters = |text: &str| {
+            text.replace(|letter: char| !letter.is_alphanumeric(), "")
+                .to_uppercase()
+        };
+        let text = letters(text);
+        !text.is_empty() && self.stop_words.iter().any(|word| letters(word) == text)
+    }
+
+    /// Expands the placeholders that `value` knows, in one pass. Other braces stay, as JSON needs them.
+    pub fn expand(template: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
+        let mut pieces = template.split('{');
+        let mut text = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let expanded = piece
+                .split_once('}')
+                .and_then(|(name, rest)| Some(value(name)? + rest));
+            text.push_str(&expanded.unwrap_or_else(|| format!("{{{piece}")));
+        }
+        text
+    }
+}

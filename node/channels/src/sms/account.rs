@@ -1,0 +1,135 @@
+//! What SMPP and gateways share: storing inbound texts, opt-outs and receipts.
+
+use std::time::Duration;
+
+use strowger_core::conversation::sms::SmsChange;
+use strowger_core::conversation::{Content, Inbound, Party, Routing};
+use strowger_core::ids::AccountId;
+use strowger_core::number::E164;
+use strowger_core::site::{AccountSpec, Site};
+use strowger_core::state::command::{Command, Reply};
+use strowger_dialplan::{numbering, phone};
+use strowger_service::commit::commit;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, conversations};
+
+use super::limits;
+use crate::connector::Session;
+
+/// An SMS account, on any node.
+#[derive(Clone, Copy)]
+pub struct Account<'a> {
+    pub context: &'a NodeContext,
+    pub site: &'a Site,
+    pub id: &'a AccountId,
+    pub spec: &'a AccountSpec,
+}
+
+impl<'a> Account<'a> {
+    pub fn of(session: &'a Session) -> Self {
+        Self {
+            context: &session.context,
+            site: &session.site,
+            id: &session.id,
+            spec: &session.spec,
+        }
+    }
+
+    /// A sender in E.164 form, unless it is a short code or a name. Carriers often omit the `+`.
+    pub fn address(self, sender: &str) -> String {
+        let sender = sender.trim();
+        let readings = [
+            numbering::e164(&self.site.numbering, sender),
+            E164::from_digits(sender),
+        ];
+        match readings
+            .into_iter()
+            .flatten()
+            .find(|number| sender.len() > 7 && phone::is_possible(*number))
+        {
+            Some(number) => number.to_string(),
+            None if sender.is_empty() => "anonymous".to_owned(),
+            None => sender.chars().take(limits::ID_CHARACTERS).collect(),
+        }
+    }
+
+    /// Stores a text. An opt-out comes first, so that a failure in between cannot lose it.
+    pub async fn receive(self, from: &str, text: String, id: Option<&str>) -> Result<(), Refused> {
+        let mut inbound = self.inbound(from, id);
+        let number = from.strip_prefix('+').and_then(E164::from_digits);
+        if let Some(number) = number.filter(|_| self.spec.sms.is_stop(&text)) {
+            self.commit(SmsChange::Stop(self.id.clone(), number))
+                .await?;
+            inbound.routing = Routing::Store;
+        }
+        inbound.content = Content::text(text);
+        conversations::receive(self.context, inbound)
+            .await
+            .map(drop)
+    }
+
+    /// Stores unreadable data as an attachment.
+    pub async fn set_aside(
+        self,
+        from: &str,
+        data: &[u8],
+        id: Option<&str>,
+        reason: &str,
+    ) -> Result<(), Refused> {
+        let mut inbound = self.inbound(from, id);
+        inbound.routing = Routing::SetAside(reason.to_owned());
+        if !data.is_empty() {
+            let file = conversations::upload(
+                self.context,
+                None,
+                "sms.bin",
+                "application/octet-stream",
+                data,
+            )
+            .await?;
+            inbound.content.attachments.push(file);
+        }
+        conversations::receive(self.context, inbound)
+            .await
+            .map(drop)
+    }
+
+    fn inbound(self, from: &str, id: Option<&str>) -> Inbound {
+        Inbound {
+            account: self.id.clone(),
+            from: Party {
+                address: from.to_owned(),
+                ..Party::default()
+            },
+            dedup: id
+                .filter(|id| (1..=limits::ID_CHARACTERS).contains(&id.len()))
+                .map(str::to_owned),
+            ..Inbound::default()
+        }
+    }
+
+    /// Returns once this node has applied the change.
+    pub async fn commit(self, change: SmsChange) -> Result<(), Refused> {
+        let command = Command::Sms {
+            tenant: self.site.tenant.clone(),
+            change: Box::new(change),
+        };
+        if let Reply::Conversation(reply) = commit(self.context, &command, limits::TIMEOUT).await? {
+            self.context
+                .until(|state| state.meta.index >= reply.index)
+                .await;
+        }
+        Ok(())
+    }
+
+    /// Records a receipt; false if no message has this id.
+    pub async fn receipt(self, id: &str, failure: Option<String>) -> Result<bool, Refused> {
+        Ok(id.len() <= limits::ID_CHARACTERS
+            && conversations::receipt(self.context, self.id, id, failure).await?)
+    }
+
+    /// The time that each part takes under the rate limit.
+    pub fn part_interval(self) -> Duration {
+        Duration::from_secs(1) / self.spec.sms.per_second.max(1)
+    }
+}

@@ -1,0 +1,28 @@
+//! Two-way SMS over SMPP 3.4 and HTTP gateways.
+//!
+//! An inbound text, part or receipt is acknowledged only after its commit. An outbound text is sent at most once: if the
+//! carrier's response is lost, it is marked unknown.
+
+mod account;
+mod alphabet;
+pub mod callback;
+mod gateway;
+mod limits;
+mod link;
+mod pdu;
+mod reassembly;
+mod receipt;
+mod smpp;
+
+use strowger_core::site::SmsProtocol;
+
+use crate::connector::Session;
+
+/// Runs the connector of an SMS account.
+pub(crate) async fn run(session: &Session) {
+    if session.spec.sms.protocol == SmsProtocol::Smpp {
+        session.supervise(smpp::Smpp).await;
+    } else {
+        session.supervise(gateway::Gateway).await;
+    }
+}

@@ -1,0 +1,337 @@
+//! `[[sms]]`: an SMS account, over SMPP or an HTTP gateway.
+
+use axum::http::Uri;
+use strowger_core::conversation::Medium;
+use strowger_core::ids::AccountId;
+use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::limits::SMS_CHARACTERS;
+use strowger_core::site::{AccountSpec, SmsProtocol, SmsSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::account::AccountKey;
+use super::credential::single_line;
+use super::keys::one_of;
+use super::look_up::{authority_words, certificates};
+use super::read::{Part, Reading, referred, wrong};
+use super::webhook::{check_url, refusal};
+use super::words;
+
+const FIELDS: [&str; 6] = ["from", "text", "id", "status", "error", "sent_id"];
+
+pub(super) const SMS: &[AccountKey] = &[
+    AccountKey::word(
+        "protocol",
+        "\"smpp\"",
+        "how the [carrier](../operators/sms.md) is reached",
+        |spec| &mut spec.sms.protocol,
+    ),
+    AccountKey::apart(
+        "url",
+        "\"smpps://smsc.example:3550\"",
+        "`smpp://` or `smpps://` (TLS) address, or the gateway's URL; optional for `twilio`",
+    )
+    .shown(|spec| spec.endpoint.clone()),
+    AccountKey::text(
+        "user",
+        "\"pbx\"",
+        "SMPP system ID, Twilio account SID, or gateway user",
+        |_, spec, text| {
+            spec.sms.user = single_line(text)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| spec.sms.user.clone()),
+    AccountKey::apart(
+        "password_file",
+        "\"shop.secret\"",
+        "file containing only the password or auth token; stored encrypted",
+    )
+    .needed(),
+    AccountKey::text(
+        "from",
+        "\"+493055540\"",
+        "sender: an E.164 number, a short code, or a name of up to 11 characters",
+        |_, spec, text| {
+            spec.sms.from = sender(text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.sms.from.clone()),
+    AccountKey::number(
+        "per_second",
+        "10",
+        1..=1_000,
+        "rate limit for outbound parts",
+        |spec| &mut spec.sms.per_second,
+    ),
+    AccountKey::texts(
+        "destinations",
+        "[\"+49\"]",
+        "prefixes that recipients must have; all by default",
+        |_, spec, texts| {
+            spec.sms.destinations = texts.into_iter().map(prefix).collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.sms.destinations)),
+    AccountKey::texts(
+        "stop_words",
+        "[\"STOP\"]",
+        "texts that add their sender to the DNC list",
+        |_, spec, texts| {
+            spec.sms.stop_words = texts
+                .into_iter()
+                .map(single_line)
+                .collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.sms.stop_words)),
+    AccountKey::text(
+        "ca_file",
+        "\"company-ca.pem\"",
+        "CA certificates (PEM) that replace the default trust store",
+        |reading, spec, path| {
+            spec.sms.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| authority_words(spec.sms.authorities.as_ref())),
+    AccountKey::text(
+        "system_type",
+        "\"CP\"",
+        "SMPP: `system_type` of the bind",
+        |_, spec, text| {
+            spec.sms.system_type = single_line(text)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| spec.sms.system_type.clone()),
+    AccountKey::word(
+        "alphabet",
+        "\"gsm\"",
+        "SMPP: the SMSC's default alphabet",
+        |spec| &mut spec.sms.alphabet,
+    ),
+    AccountKey::word(
+        "receipt_ids",
+        "\"same\"",
+        "SMPP: `decimal` if receipts quote hexadecimal message IDs in decimal, `hex` for the reverse",
+        |spec| &mut spec.sms.receipt_ids,
+    ),
+    AccountKey::text(
+        "callback_url",
+        "\"https://pbx.example\"",
+        "gateways: base URL at which they reach the cluster; defaults to the `[web]` name",
+        |_, spec, text| {
+            check_url(&text)?;
+            spec.sms.callback_url = Some(text.value.trim_end_matches('/').to_owned());
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.sms.callback_url.as_ref())),
+    AccountKey::flag(
+        "inside",
+        "false",
+        "gateways: whether `url` may use a private address, and `http:`",
+        |spec| &mut spec.sms.inside,
+    ),
+    AccountKey::text(
+        "request",
+        "\"to={to}&text={text}\"",
+        "`http`: template of a JSON body, a form, or a query starting with `?`",
+        |_, spec, text| {
+            spec.sms.request = template(text)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| spec.sms.request.clone()),
+    AccountKey::own(
+        "fields",
+        "{from = \"msisdn\"}",
+        "`http`: the gateway's names for `from`, `text`, `id`, `status`, `error` and `sent_id`",
+        |_, spec, part| {
+            for (name, text) in part.named_texts("fields")? {
+                one_of(&name, "a gateway field", &FIELDS, |field| field)?;
+                spec.sms.fields.insert(name.value, single_line(text)?);
+            }
+            Ok(())
+        },
+    )
+    .shown(|spec| {
+        words::list(
+            spec.sms
+                .fields
+                .iter()
+                .map(|(name, own)| format!("{name}={own}")),
+        )
+    }),
+];
+
+fn is_digits(text: &str) -> bool {
+    (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn sender(text: At<String>) -> Result<String, Fault> {
+    let value = text.value.as_str();
+    let is_name = (1..=11).contains(&value.len())
+        && value
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b" .-&".contains(&byte));
+    if is_name || is_digits(value.strip_prefix('+').unwrap_or(value)) {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "a valid SMS sender",
+        "use a number such as +493055540, or up to 11 ASCII letters and digits",
+    ))
+}
+
+fn prefix(text: At<String>) -> Result<String, Fault> {
+    if text.value.strip_prefix('+').is_some_and(is_digits) {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "an E.164 prefix",
+        "use a value such as \"+49\"",
+    ))
+}
+
+fn template(text: At<String>) -> Result<String, Fault> {
+    let (value, mut has_unknown) = (text.value.trim(), false);
+    let sample = SmsSpec::expand(value, |name| {
+        let is_name = !name.is_empty()
+            && name
+                .chars()
+                .all(|letter| letter.is_alphanumeric() || letter == '_');
+        has_unknown |= is_name && !SmsSpec::PLACEHOLDERS.contains(&name);
+        // Only digits are safe outside a JSON string.
+        is_name.then(|| if name == "digits" { "1" } else { "x" }.to_owned())
+    });
+    let is_json = value.starts_with(['{', '[']);
+    let next = if has_unknown {
+        format!(
+            "use only the placeholders {}",
+            SmsSpec::PLACEHOLDERS.join(", ")
+        )
+    } else if !(value.contains("{text}") && (value.contains("{to}") || value.contains("{digits}")))
+    {
+        "include {text}, and {to} or {digits}".to_owned()
+    } else if is_json && serde_json::from_str::<serde_json::Value>(&sample).is_err() {
+        "use valid JSON, with placeholders inside strings".to_owned()
+    } else if !is_json && !sample.bytes().all(|byte| byte.is_ascii_graphic()) {
+        "percent-encode spaces and non-ASCII characters".to_owned()
+    } else {
+        return Ok(value.to_owned());
+    };
+    Err(wrong(&text, "a valid request template", &next))
+}
+
+/// Rejects keys of other protocols, and requires those of this one.
+fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), Fault> {
+    let (is_smpp, is_http) = (protocol == SmsProtocol::Smpp, protocol == SmsProtocol::Http);
+    for (keys, applies) in [
+        ("system_type alphabet receipt_ids", is_smpp),
+        ("callback_url inside", !is_smpp),
+        ("request fields", is_http),
+    ] {
+        let written = keys
+            .split(' ')
+            .find_map(|key| Some((key, part.written(key)?)));
+        if let Some((key, place)) = written.filter(|_| !applies) {
+            let what = format!(
+                "`{key}` does not apply to protocol \"{}\"",
+                protocol.as_str()
+            );
+            return Err(
+                Fault::new(code::SITE_VALUE, what, "remove it, or change `protocol`").at(place),
+            );
+        }
+    }
+    part.required(if is_http { "request" } else { "user" })
+        .map(drop)
+}
+
+fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Fault> {
+    let sms = &spec.sms;
+    if sms.protocol == SmsProtocol::Twilio && part.written("url").is_none() {
+        return Ok(format!(
+            "https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json",
+            sms.user
+        ));
+    }
+    let url = part.required("url")?;
+    if sms.protocol == SmsProtocol::Smpp {
+        let uri: Uri = url.value.parse().unwrap_or_default();
+        let is_smpp = matches!(uri.scheme_str(), Some("smpp" | "smpps"));
+        if !is_smpp || uri.port_u16().is_none() || url.value.contains('@') {
+            return Err(wrong(
+                &url,
+                "an SMPP address",
+                "use smpp://HOST:PORT or smpps://HOST:PORT, or set `protocol`",
+            ));
+        }
+        if sms.authorities.is_some() && uri.scheme_str() == Some("smpp") {
+            return Err(wrong(
+                &url,
+                "encrypted",
+                "use smpps://, or remove `ca_file`",
+            ));
+        }
+    } else {
+        check_url(&url)?;
+        if let Some((what, _)) = refusal(&url.value, sms.inside) {
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                what,
+                "use a public https URL, or add inside = true",
+            )
+            .at(url.place));
+        }
+    }
+    Ok(url.value)
+}
+
+/// The `text` of a flow's `sms` step.
+pub(super) fn flow_text(text: At<String>) -> Result<String, Fault> {
+    let fits = (1..=SMS_CHARACTERS).contains(&text.value.trim().chars().count());
+    if fits && names_in(&text.value).all(|name| name.is_some()) {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "a valid SMS text",
+        &format!("use 1 to {SMS_CHARACTERS} characters, with variables such as {{order}}"),
+    ))
+}
+
+impl Reading<'_> {
+    /// Reads `[[sms]]`.
+    pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let (id, mut spec) = self.account(Medium::Sms, SMS, &mut part)?;
+        check_keys(spec.sms.protocol, &mut part)?;
+        spec.endpoint = endpoint(&spec, &mut part)?;
+        if spec.sms.protocol != SmsProtocol::Smpp && self.read.site.web.is_none() {
+            part.required("callback_url")?;
+        }
+        self.account_secret(&id, &mut spec, &part.required("password_file")?)?;
+        self.read.site.accounts.insert(id, spec);
+        Ok(())
+    }
+
+    /// The SMS account with this name.
+    pub(super) fn sms_named(&self, name: &At<String>) -> Result<AccountId, Fault> {
+        let known = self
+            .read
+            .site
+            .accounts
+            .keys()
+            .filter(|id| id.medium() == Medium::Sms);
+        referred("sms", &name.value, &name.place, known.map(AccountId::name))?;
+        Ok(AccountId::new(Medium::Sms, &name.value))
+    }
+}
