@@ -513,7 +513,7 @@ fn spawn_demo(dir: &Path, site: Option<&Path>, mut command: Command) -> (Child, 
 }
 
 /// Starts a daemon that dies with the test program, in any case (`setpriv`).
-pub(crate) fn spawn(command: Command) -> (Child, Receiver<String>) {
+pub fn spawn(command: Command) -> (Child, Receiver<String>) {
     let mut wrapped = Command::new("setpriv");
     wrapped
         .args(["--pdeathsig", "TERM"])

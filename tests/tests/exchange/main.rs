@@ -99,6 +99,7 @@ mod secure_trunks;
 mod setup;
 mod site_edits;
 mod size;
+mod sms;
 mod sound_hosts;
 mod splits;
 mod steps;

@@ -52,13 +52,7 @@ impl Connector for Gateway {
                         }) => SendResult::Unknown(reason),
                         Err(SendError { reason, .. }) => session.retry(&message, reason),
                     };
-                session.settle(message.id, result.clone()).await;
-                match result {
-                    SendResult::Retry { error, .. } | SendResult::Unknown(error) => {
-                        return Err(error);
-                    }
-                    SendResult::Sent(_) | SendResult::Failed(_) => session.succeeded(),
-                }
+                session.conclude(message.id, result).await?;
                 sleep_until(started + account.part_interval() * u32::from(parts)).await;
             }
         }

@@ -1,22 +1,29 @@
 //! The SMPP connector: one transceiver bind that sends, receives and collects receipts.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rustls_pki_types::ServerName;
 use strowger_core::conversation::sms::{SmsChange, SmsEnvelope, SmsPart};
 use strowger_core::conversation::{Message, SendResult};
 use strowger_core::limits::SMS_PART_BYTES;
 use strowger_core::time::TimeMs;
+use strowger_platform::http_client::{authorities, tls_config};
 use strowger_service::error::Refused;
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Interval, MissedTickBehavior, sleep, timeout};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 
 use super::account::Account;
 use super::link::{Link, Unacknowledged};
 use super::pdu::{self, Delivery, Pdu, Segment};
 use super::receipt::{Receipt, normalise};
 use super::{alphabet, limits, reassembly};
-use crate::connector::{Connector, Session};
+use crate::connector::{Connector, Session, within};
 
 pub struct Smpp;
 
@@ -26,7 +33,7 @@ impl Connector for Smpp {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let sms = &session.spec.sms;
         let bind = pdu::bind(&sms.user, &session.secret()?, &sms.system_type);
-        let (reader, writer) = tokio::io::split(CONNECT);
+        let (reader, writer) = tokio::io::split(within(limits::TIMEOUT, connect(session)).await?);
         let bound = Bind {
             session,
             account: Account::of(session),
@@ -69,6 +76,31 @@ impl Connector for Smpp {
             failed = working => failed,
         }
     }
+}
+
+async fn connect(session: &Session) -> Result<Either<TcpStream, TlsStream<TcpStream>>, String> {
+    let (scheme, rest) = session.spec.endpoint.split_once("://").unwrap_or_default();
+    let address = rest.split(['/', '?']).next().unwrap_or_default();
+    let failed = |error: std::io::Error| format!("cannot connect to {address}: {error}");
+    let socket = TcpStream::connect(address).await.map_err(failed)?;
+    socket.set_nodelay(true).map_err(failed)?;
+    if scheme == "smpp" {
+        return Ok(Either::Left(socket));
+    }
+    let host = address
+        .rsplit_once(':')
+        .unwrap_or_default()
+        .0
+        .trim_matches(['[', ']']);
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
+    let config = tls_config(&authorities(
+        session.spec.sms.authorities.as_deref().unwrap_or_default(),
+    )?)?;
+    TlsConnector::from(Arc::new(config))
+        .connect(name, socket)
+        .await
+        .map(Either::Right)
+        .map_err(failed)
 }
 
 struct Bind<'a> {
@@ -121,9 +153,7 @@ impl Bind<'_> {
         for (data, number) in encoded.parts.iter().zip(1..=total) {
             pace.tick().await;
             if number == 1 && self.link.is_closed() {
-                return self
-                    .session
-                    .retry(message, "not bound to the SMSC".to_owned());
+                return self.session.retry(message, "not bound to the SMSC");
             }
             let body = pdu::submit(
                 &sms.from,

@@ -47,7 +47,8 @@ pub(crate) struct Tokens {
 }
 
 /// The value of an `Authorization` header (RFC 7617).
-pub(super) fn basic(user: &str, password: &str) -> String {
+/// The `Authorization` header of Basic authentication.
+pub fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }
 

@@ -1,0 +1,167 @@
+//! HTTP gateways: Kannel, the Twilio preset, and a JSON template.
+
+use std::net::TcpStream;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use strowger_tests::cluster::{Cluster, spawn};
+use strowger_tests::poll::eventually;
+use strowger_tests::ports::free_port;
+
+use super::{Process, SOON, Smsc, expect, install, send, start, texts};
+
+const ORIGIN: &str = "http://127.0.0.2:8080";
+/// The SHA-256 of the password.
+const TOKEN: &str = "3de9273e88d1153033fccc7574cc168a51022a55738bff6727ae581e8c19380f";
+const AWKWARD: &str = "a&b=c \"+\" %d {to}\n中文";
+const TEMPLATE: &str = r#"request = '{"to": ["{digits}"], "text": "{text}", "notify": "{receipt_url}"}'
+fields = {from = "sms.msisdn", text = "sms.body", sent_id = "messages.0.id"}"#;
+
+#[test]
+fn gateways_send_receive_and_report_delivery() {
+    install("kannel");
+    let port = free_port();
+    let (cluster, smsc) = start(|smsc| {
+        let (common, mock) = (
+            format!("user = 'pbx'\ninside = true\ncallback_url = '{ORIGIN}'"),
+            smsc.control.base(),
+        );
+        vec![
+            (
+                "kannel",
+                format!(
+                    "{common}\nprotocol = 'kannel'\nurl = 'http://127.0.0.1:{port}/cgi-bin/sendsms'"
+                ),
+            ),
+            (
+                "main",
+                format!("{common}\nprotocol = 'twilio'\nurl = '{mock}/twilio'"),
+            ),
+            (
+                "json",
+                format!("{common}\nprotocol = 'http'\nurl = '{mock}/json'\n{TEMPLATE}"),
+            ),
+        ]
+    });
+    assert_eq!(cluster.api(2).base(), ORIGIN);
+    kannel(&cluster, &smsc, port);
+    twilio(&cluster, &smsc);
+    template(&cluster, &smsc);
+}
+
+fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
+    let (number, long) = ("+8613800138000", AWKWARD.repeat(5));
+    // Kannel is still down, so the text has to be retried.
+    send(cluster, "kannel", number, &long);
+    let (path, inner) = (cluster.site_folder().join("kannel.conf"), free_port());
+    let config = include_str!("../../../fixtures/kannel.conf")
+        .replace("@ADMIN@", &free_port().to_string())
+        .replace("@BOX@", &inner.to_string())
+        .replace("@SEND@", &port.to_string())
+        .replace("@SMSC@", &smsc.port)
+        .replace("@ORIGIN@", ORIGIN)
+        .replace("@TOKEN@", TOKEN);
+    std::fs::write(&path, config).expect("writable");
+    let _boxes =
+        [("/usr/sbin/bearerbox", inner), ("/usr/sbin/smsbox", port)].map(|(program, port)| {
+            let mut command = Command::new(program);
+            command.args(["-v", "4"]).arg(&path);
+            let (child, output) = spawn(command);
+            let process = Process(child);
+            eventually(SOON, program, || {
+                TcpStream::connect(("127.0.0.1", port)).ok()
+            });
+            (process, output)
+        });
+    expect(cluster, number, "status", &["delivered"]);
+    eventually(SOON, "both parts arrive", || {
+        (texts(&smsc.submitted("to", number)).concat() == long).then_some(())
+    });
+    for (number, text, coding) in [
+        ("+8613800138001", "5€  @ ü+", 0),
+        ("+8613800138002", "你好 😀", 8),
+    ] {
+        smsc.deliver(
+            "kannel",
+            number,
+            json!({ "text": text, "data_coding": coding }),
+        );
+        expect(cluster, number, "text", &[text]);
+    }
+}
+
+fn twilio(cluster: &Cluster, smsc: &Smsc) {
+    let number = "+14155550100";
+    let post = |request: Value| {
+        smsc.control
+            .post("/signed", &request)
+            .expect("a response")
+            .json
+    };
+    let url = format!("{ORIGIN}/sms/main/inbound");
+    for (key, id, status) in [
+        ("guess", "SMa", 403),
+        ("secret12", "SMb", 200),
+        ("secret12", "SMb", 200),
+    ] {
+        assert_eq!(
+            post(
+                json!({ "url": url, "key": key, "form": { "From": number, "Body": AWKWARD, "MessageSid": id } })
+            ),
+            status
+        );
+    }
+    expect(cluster, number, "text", &[AWKWARD]);
+    send(cluster, "main", number, AWKWARD);
+    let request = eventually(SOON, "the request arrives", || {
+        smsc.submitted("user", "twilio").pop()
+    });
+    assert_eq!(
+        ["To", "Body", "authorization"].map(|field| request[field].clone()),
+        [number, AWKWARD, "Basic cGJ4OnNlY3JldDEy"]
+    );
+    for status in ["delivered", "sent"] {
+        assert_eq!(
+            post(
+                json!({ "url": request["StatusCallback"], "form": { "MessageSid": request["sid"], "MessageStatus": status } })
+            ),
+            200
+        );
+    }
+    expect(cluster, number, "status", &["received", "delivered"]);
+}
+
+fn template(cluster: &Cluster, smsc: &Smsc) {
+    let (number, api) = ("+4915112345670", cluster.api(3).with_token("none"));
+    let text = json!({ "id": 1, "sms": { "msisdn": 4_915_112_345_670_u64, "body": AWKWARD } });
+    for (token, body, status) in [
+        ("", &text, 403),
+        (TOKEN, &json!({}), 400),
+        (TOKEN, &text, 200),
+    ] {
+        assert_eq!(
+            api.post(&format!("/sms/json/inbound?token={token}"), body)
+                .expect("a response")
+                .status,
+            status
+        );
+    }
+    send(cluster, "json", number, AWKWARD);
+    let request = eventually(SOON, "the request arrives", || {
+        smsc.submitted("user", "json").pop()
+    });
+    assert_eq!(
+        (&request["to"], &request["text"]),
+        (&json!(["4915112345670"]), &json!(AWKWARD))
+    );
+    let path = request["notify"]
+        .as_str()
+        .and_then(|url| url.strip_prefix(ORIGIN))
+        .expect("a receipt URL");
+    api.post(path, &json!({ "id": request["sid"], "status": "EXPIRED" }))
+        .expect("a response");
+    assert_eq!(
+        expect(cluster, number, "status", &["received", "failed"])[1]["error"],
+        "expired"
+    );
+}
