@@ -31,6 +31,7 @@ mod report;
 mod ring_group;
 mod secure_dtmf;
 mod segmentation;
+mod sms;
 mod trunk;
 mod voicemail;
 mod webhook;
@@ -73,6 +74,7 @@ pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec
 pub use self::ring_group::{RingGroupSpec, RingOrder, endless_groups};
 pub use self::secure_dtmf::{SecretCheck, SecretLookUp, SecretSpec};
 pub use self::segmentation::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
+pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::trunk::{
     Account, CallerId, Choice, DialAs, FromAs, KeysAs, RouteSpec, TrunkAuth, TrunkSpec, uri_at,
 };

@@ -374,6 +374,7 @@ fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failure> {
         to: outbound.to.unwrap_or_default(),
         subject: outbound.subject.unwrap_or_default(),
         text: outbound.text,
+        attachments: Vec::new(),
         customer: outbound.customer,
         case: outbound.case,
     };

@@ -88,6 +88,8 @@ tables! {
     Conversation = 18, "conversation";
     /// Cursors and counts of channel accounts, by tenant and account.
     Account = 19, "account";
+    /// The parts of concatenated inbound SMS.
+    SmsParts = 23, "sms_parts";
     /// How extensions use the trunks, by tenant and extension.
     Usage = 31, "usage";
     /// Spending on calls outside, by tenant and who pays.

@@ -9,6 +9,7 @@ mod inbound;
 pub mod limits;
 pub mod messenger;
 mod outbox;
+pub mod sms;
 
 use std::sync::Arc;
 
@@ -67,6 +68,7 @@ async fn run_account(session: &Session) {
     match session.id.medium() {
         Medium::Email => email::run(session).await,
         Medium::Connector => session.supervise(messenger::Webhook).await,
-        Medium::Chat | Medium::Fax | Medium::Sms => {}
+        Medium::Sms => sms::run(session).await,
+        Medium::Chat | Medium::Fax => {}
     }
 }

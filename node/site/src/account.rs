@@ -120,7 +120,7 @@ pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
     match medium {
         Medium::Chat => super::chat::CHAT,
 
-        Medium::Sms => &[],
+        Medium::Sms => super::sms::SMS,
 
         Medium::Connector => super::connector::CONNECTOR,
         Medium::Email => super::email::EMAIL,

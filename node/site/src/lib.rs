@@ -65,6 +65,7 @@ mod secret;
 mod secure;
 pub mod sheet;
 mod slips;
+mod sms;
 pub mod sound;
 pub mod sources;
 mod standing;

@@ -323,6 +323,7 @@ pub(super) fn site(
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
+    let sms = parts("sms")?;
     let (emails, connectors) = (parts("email")?, parts("connector")?);
     let (credentials, turn) = (parts("credential")?, parts("turn")?);
     let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
@@ -401,6 +402,7 @@ pub(super) fn site(
     reading.each("look_up", look_ups, Reading::look_up);
     reading.each("copy", copies, Reading::copy);
     reading.each("crm", crms, Reading::crm);
+    reading.each("sms", sms, Reading::sms);
     reading.each("menu", menus, Reading::menu);
     reading.each("flow", flows, Reading::flow);
     // A range takes what the other sections leave.

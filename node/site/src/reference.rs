@@ -365,6 +365,22 @@ fn connectors(into: &mut Reference) {
         &[super::account::ACCOUNT, super::email::EMAIL],
         &AccountSpec::new(Medium::Email),
     );
+    let (common, sms) = (super::account::ACCOUNT, AccountSpec::new(Medium::Sms));
+    let (smpp, gateways) =
+        super::sms::SMS.split_at(super::sms::SMS.len() - super::sms::GATEWAY_KEYS);
+    section(
+        into,
+        "[[sms]]",
+        "SMS accounts. See [SMS](../operators/sms.md).",
+        &[common, smpp],
+        &sms,
+    );
+    into.push_str("\nHTTP gateways take these instead of the SMPP keys:\n");
+    table(into, &[gateways], &sms);
+    // The example has one protocol; typed edits need the keys of all.
+    into.sections.pop();
+    into.sections
+        .push(Section::new("[[sms]]", &[common, super::sms::SMS], &sms));
     section(
         into,
         "[[connector]]",

@@ -335,7 +335,7 @@ pub(super) const STEP: &[DraftKey] = &[
     ),
     DraftKey::text(
         "sms",
-        "\"main\"",
+        "\"support\"",
         "`[[sms]]` account that sends `text` to the caller",
         |reading, step, text| {
             step.sms = Some(reading.sms_named(&text)?);

@@ -17,6 +17,8 @@ use super::read::{Part, Reading, referred, wrong};
 use super::webhook::{check_url, refusal};
 use super::words;
 
+/// So many keys at the end of [`SMS`] apply only to HTTP gateways.
+pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 6] = ["from", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[

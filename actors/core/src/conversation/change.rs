@@ -153,6 +153,8 @@ pub enum ConversationChange {
         /// The operation.
         action: ConversationAction,
     },
+    /// Reassembles an inbound SMS, or records an opt-out.
+    Sms(super::sms::SmsChange),
     /// Sets an account's cursor.
     Cursor(AccountId, String),
     /// Claims the messages that are due.
@@ -247,7 +249,7 @@ impl ConversationChange {
                     limits::ATTACHMENT_BYTES,
                 ),
             ]),
-            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) => Ok(()),
+            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) | Self::Sms(_) => Ok(()),
         }
     }
 }

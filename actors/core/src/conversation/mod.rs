@@ -11,6 +11,7 @@ mod message;
 pub mod read;
 mod row;
 pub(crate) mod rules;
+pub mod sms;
 
 pub use self::change::{
     ConversationAction, ConversationChange, ConversationReply, Inbound, Outbound, Routing,

@@ -94,6 +94,7 @@ pub fn holds(table: Table) -> Holds {
         Table::OptOut => Holds::Wishes,
         Table::Call
         | Table::Conversation
+        | Table::SmsParts
         | Table::Agent
         | Table::Timer
         | Table::Reply

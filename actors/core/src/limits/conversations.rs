@@ -36,3 +36,15 @@ pub const REOFFER_MS: u64 = 30_000;
 pub const SURVEY_ANSWER_MS: u64 = 7 * super::DAY_MS;
 /// An agent's capacity for one channel.
 pub const CAPACITY_MAX: u16 = 100;
+/// Characters of an outbound SMS, as at Twilio. Every part is billed.
+pub const SMS_CHARACTERS: usize = 1_600;
+/// The longest `short_message`. A longer part is stored as a text of its own.
+pub const SMS_PART_BYTES: usize = 255;
+/// Concatenated inbound texts in memory. Finished ones are evicted first; then new ones stay at the SMSC.
+pub const SMS_REASSEMBLIES: usize = 2_000;
+/// The wait for the next part. After it, the text is stored with a gap.
+pub const SMS_REASSEMBLY_MS: u64 = 300_000;
+/// How long the redelivery of a part is recognised.
+pub const SMS_REDELIVERY_MS: u64 = 1_800_000;
+/// The latest messages that are searched for a text from a number on the DNC list.
+pub const SMS_CONSENT_MESSAGES: usize = 50;

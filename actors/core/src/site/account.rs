@@ -20,6 +20,9 @@ pub struct AccountSpec {
     /// The settings of an e-mail account.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: super::EmailSpec,
+    /// The settings of an SMS account.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sms: super::SmsSpec,
     /// The settings of a messenger account.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub connector: super::ConnectorSpec,
@@ -59,6 +62,7 @@ impl AccountSpec {
             endpoint: String::new(),
             has_secret: false,
             email: super::EmailSpec::default(),
+            sms: super::SmsSpec::default(),
             connector: super::ConnectorSpec::default(),
             hours: None,
             interruptible: medium != Medium::Chat,

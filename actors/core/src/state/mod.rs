@@ -31,6 +31,7 @@ use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::MetaRow;
 use crate::cluster::orphaned_leg::OrphanedLegRow;
 use crate::conversation::index::ConversationIndex;
+use crate::conversation::sms::SmsPartsRow;
 use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
@@ -109,6 +110,8 @@ pub struct State {
     pub conversations: RowTable<ConversationRow>,
     /// Channel accounts that have been used.
     pub accounts: RowTable<AccountRow>,
+    /// The parts of concatenated inbound SMS.
+    pub sms_parts: RowTable<SmsPartsRow>,
     /// Live figures of queues and agents.
     pub figures: RowTable<FigureRow>,
     /// Counts of this entry by quarters of an hour.
@@ -209,7 +212,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 37] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 38] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -220,6 +223,7 @@ impl State {
             calls,
             conversations,
             accounts,
+            sms_parts,
             figures,
             intervals,
             trunks,
@@ -281,6 +285,7 @@ impl State {
             calls,
             conversations,
             accounts,
+            sms_parts,
             figures,
             intervals,
             trunks,

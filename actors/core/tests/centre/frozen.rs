@@ -15,6 +15,7 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::address::{AddressRow, NodeRow};
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_core::conversation::sms::SmsPartsRow;
 use strowger_core::conversation::{
     AccountRow, AttachmentRow, Content as Body, ConversationRow, Message, MessageId,
 };
@@ -74,6 +75,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Registration => rows!(RegistrationRow),
         Table::Call => rows!(CallRow),
         Table::Conversation => rows!(ConversationRow),
+        Table::SmsParts => rows!(SmsPartsRow),
         Table::Account => rows!(AccountRow),
         Table::ConversationMessage => rows!(Message),
         Table::ConversationDraft => rows!(Body),

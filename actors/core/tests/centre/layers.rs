@@ -98,6 +98,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "conversation/rules/outbox",
             "conversation/rules/retention",
             "conversation/rules/save",
+            "conversation/rules/sms",
             "crm/rules/case_calls",
             "crm/rules/case_dates",
             "crm/rules/cases",

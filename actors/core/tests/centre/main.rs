@@ -89,6 +89,7 @@ mod say;
 mod secret;
 mod secure;
 mod segments;
+mod sms;
 mod spoken;
 mod standing;
 mod statements;

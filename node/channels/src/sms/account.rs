@@ -3,18 +3,17 @@
 use std::time::Duration;
 
 use strowger_core::conversation::sms::SmsChange;
-use strowger_core::conversation::{Content, Inbound, Party, Routing};
+use strowger_core::conversation::{Content, ConversationChange, Inbound, Party, Routing};
 use strowger_core::ids::AccountId;
 use strowger_core::number::E164;
 use strowger_core::site::{AccountSpec, Site};
-use strowger_core::state::command::{Command, Reply};
 use strowger_dialplan::{numbering, phone};
-use strowger_service::commit::commit;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, conversations};
 
 use super::limits;
 use crate::connector::Session;
+use crate::inbound::{File, store};
 
 /// An SMS account, on any node.
 #[derive(Clone, Copy)]
@@ -78,20 +77,8 @@ impl<'a> Account<'a> {
     ) -> Result<(), Refused> {
         let mut inbound = self.inbound(from, id);
         inbound.routing = Routing::SetAside(reason.to_owned());
-        if !data.is_empty() {
-            let file = conversations::upload(
-                self.context,
-                None,
-                "sms.bin",
-                "application/octet-stream",
-                data,
-            )
-            .await?;
-            inbound.content.attachments.push(file);
-        }
-        conversations::receive(self.context, inbound)
-            .await
-            .map(drop)
+        let file = File::new("sms.bin", "application/octet-stream", data.to_vec());
+        store(self.context, inbound, vec![file]).await.map(drop)
     }
 
     fn inbound(self, from: &str, id: Option<&str>) -> Inbound {
@@ -110,16 +97,9 @@ impl<'a> Account<'a> {
 
     /// Returns once this node has applied the change.
     pub async fn commit(self, change: SmsChange) -> Result<(), Refused> {
-        let command = Command::Sms {
-            tenant: self.site.tenant.clone(),
-            change: Box::new(change),
-        };
-        if let Reply::Conversation(reply) = commit(self.context, &command, limits::TIMEOUT).await? {
-            self.context
-                .until(|state| state.meta.index >= reply.index)
-                .await;
-        }
-        Ok(())
+        conversations::propose(self.context, ConversationChange::Sms(change))
+            .await
+            .map(drop)
     }
 
     /// Records a receipt; false if no message has this id.

@@ -246,7 +246,8 @@ fn require_room(context: &NodeContext) -> Result<(), Refused> {
     )))
 }
 
-async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, Refused> {
+/// Commits a change that has no function of its own.
+pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, Refused> {
     change.check().map_err(too_large)?;
     if !context.state.read().has_level(2) {
         return Err(Refused(Fault::new(

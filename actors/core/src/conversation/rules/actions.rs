@@ -34,6 +34,7 @@ impl State {
             Change::Act { id, agent, action } => {
                 reply = self.act_on_conversation(rows, (tenant, id), agent, action)?
             }
+            Change::Sms(change) => self.change_sms(rows, tenant, change)?,
             Change::Cursor(account, cursor) => {
                 self.account_row(&tenant, &account).cursor = Some(cursor)
             }

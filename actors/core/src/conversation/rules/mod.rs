@@ -11,3 +11,4 @@ mod outbox;
 mod retention;
 mod routing;
 mod save;
+mod sms;

@@ -39,6 +39,9 @@ impl State {
         }
         if is_outbound {
             self.check_outbox(row)?;
+            if let Some(reason) = self.sms_refusal(rows, row, &sender, &content) {
+                return Err(Refusal::Conflict(reason));
+            }
         }
         self.bind_attachments(rows, row, &content)?;
         let status = match row.medium() {
@@ -200,10 +203,13 @@ impl State {
             let Ok((row, message)) = self.load_message(rows, account, id) else {
                 continue;
             };
+            let refusal = self.sms_refusal(rows, &row, &message.sender, &message.content);
             self.update_message(rows, &row, message, |message| {
                 if message.status == Status::Sending && !resend {
                     (message.status, message.due) = (Status::Unknown, None);
                     message.error = Some("the connector was interrupted while sending".to_owned());
+                } else if refusal.is_some() {
+                    (message.status, message.due, message.error) = (Status::Failed, None, refusal);
                 } else {
                     (message.status, message.due) = (Status::Sending, Some(now.plus(lease_ms)));
                     message.attempts += 1;

@@ -410,6 +410,7 @@ impl State {
         self.forget_places(tenant, person);
         self.forget_at_work(tenant, person);
         self.forget_rounds(tenant, person);
+        self.erase_sms_parts(tenant, person);
         self.erase_from_dead_letters(tenant, person);
         u64::try_from(messages.len()).unwrap_or(u64::MAX)
     }

@@ -71,6 +71,8 @@ pub enum Deadline {
     ConversationRetention,
     /// The indexing of customers by e-mail address continues.
     EmailIndex(TenantId),
+    /// The parts of a concatenated SMS may expire.
+    SmsParts(u64),
 }
 
 impl State {
@@ -104,6 +106,7 @@ impl State {
             | Deadline::ConversationRouting
             | Deadline::ConversationRetention
             | Deadline::EmailIndex(_)
+            | Deadline::SmsParts(_)
             | Deadline::Leftover(_)
             | Deadline::Place(..)
             | Deadline::Callback(_)

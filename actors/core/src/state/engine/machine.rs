@@ -578,6 +578,7 @@ impl State {
                 }
                 Deadline::Loans => self.expire_loans(),
                 Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
+                Deadline::SmsParts(id) => self.expire_sms_parts(id),
                 Deadline::ConversationRouting => self.stir_lanes(),
                 Deadline::ConversationRetention => self.batch.conversations.prune = true,
                 Deadline::EmailIndex(tenant) => self.batch.conversations.backfill.extend([tenant]),

@@ -11,6 +11,7 @@ use crate::acd::saved_position::{PlaceKey, PlaceRow};
 use crate::call::CallRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::conversation::sms::SmsPartsRow;
 use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
@@ -66,6 +67,7 @@ rows! {
     AgentRow: Agent, Of<AgentId>, |row| (row.tenant.clone(), row.id.clone());
     CallRow: Call, CallId, |row| row.id;
     ConversationRow: Conversation, InteractionId, |row| row.id;
+    SmsPartsRow: SmsParts, u64, |row| row.id;
     AccountRow: Account, Of<AccountId>, |row| (row.tenant.clone(), row.id.clone());
     FigureRow: Figure, Of<Subject>, |row| (row.tenant.clone(), row.subject.clone());
     TrunkRow: Trunk, Of<TrunkName>, |row| (row.tenant.clone(), row.name.clone());

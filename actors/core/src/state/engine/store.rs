@@ -22,6 +22,7 @@ use crate::clients::storage::{ClientStorageRow, storage_key};
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::conversation::sms::SmsPartsRow;
 use crate::conversation::{self, AccountRow, AttachmentRow, ConversationRow};
 use crate::crm::case_sum::CaseSumRow;
 use crate::crm::rules::case_dates::CasesNoted;
@@ -151,6 +152,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Registration => reads::<RegistrationRow>(value),
         Table::Call => reads::<CallRow>(value),
         Table::Conversation | Table::ClosedConversation => reads::<ConversationRow>(value),
+        Table::SmsParts => reads::<SmsPartsRow>(value),
         Table::Account => reads::<AccountRow>(value),
         Table::ConversationMessage => reads::<conversation::Message>(value),
         Table::ConversationDraft => reads::<conversation::Content>(value),

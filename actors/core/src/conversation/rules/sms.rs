@@ -1,0 +1,209 @@
+//! The rules of SMS: opt-outs, what may be sent to whom, and the parts of concatenated inbound texts.
+
+use std::collections::BTreeMap;
+
+use crate::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart, SmsPartsRow};
+use crate::conversation::{Content, ConversationRow, Medium, MessageId, Sender, read};
+use crate::crm::Person;
+use crate::ids::TenantId;
+use crate::limits;
+use crate::outbound::task::{OptOut, keys};
+use crate::ports::{Rows, Table};
+use crate::site::SmsSpec;
+use crate::state::command::Refusal;
+use crate::state::engine::deadline::Deadline;
+use crate::state::{State, decode_row};
+use crate::time::TimeMs;
+
+impl State {
+    pub(crate) fn change_sms(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: TenantId,
+        change: SmsChange,
+    ) -> Result<(), Refusal> {
+        match change {
+            SmsChange::Part(envelope, number, part) => {
+                self.store_sms_part(tenant, envelope, number, part)?
+            }
+            SmsChange::Finished(id) => {
+                if let Some(row) = self.sms_parts.get_mut(&id) {
+                    (row.state, row.at) = (Reassembly::Finished, self.meta.now);
+                }
+            }
+            SmsChange::Stop(account, number) => {
+                let list = self.site(&tenant).and_then(|site| {
+                    site.dnc_list(site.client_of_queue(&site.accounts.get(&account)?.queue))
+                        .cloned()
+                });
+                self.add_to_dnc(
+                    rows,
+                    (&tenant, list.as_ref()),
+                    number,
+                    (format!("opted out by SMS to {}", account.name()), None),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Why an outbound SMS is not allowed. It is asked when the text is queued, and again when it is sent.
+    pub(crate) fn sms_refusal(
+        &self,
+        rows: &dyn Rows,
+        row: &ConversationRow,
+        sender: &Sender,
+        content: &Content,
+    ) -> Option<String> {
+        let site = self
+            .site(&row.tenant)
+            .filter(|_| row.medium() == Medium::Sms)?;
+        let (spec, to) = (site.accounts.get(&row.account)?, row.party.address.as_str());
+        let (length, prefixes) = (content.text.chars().count(), &spec.sms.destinations);
+        if length > limits::SMS_CHARACTERS {
+            return Some(format!(
+                "the SMS has {length} characters; the limit is {}",
+                limits::SMS_CHARACTERS
+            ));
+        }
+        if !to
+            .trim_start_matches('+')
+            .bytes()
+            .all(|byte| byte.is_ascii_digit())
+        {
+            return Some("an alphanumeric sender cannot receive SMS".to_owned());
+        }
+        if !prefixes.is_empty()
+            && !prefixes
+                .iter()
+                .any(|prefix| to.starts_with(prefix.as_str()))
+        {
+            return Some(format!(
+                "the recipient is outside the `destinations` of {}",
+                row.account
+            ));
+        }
+        let number = read::phone_number(to)?;
+        let lists = [None, site.client_of_queue(&spec.queue)]
+            .map(|list| keys::dnc_entry(&row.tenant, list, number));
+        let listed_at = lists
+            .iter()
+            .filter_map(|key| Some(decode_row::<OptOut>(&rows.get(Table::OptOut, key)?)?.at))
+            .max()?;
+        let is_invited = matches!(sender, Sender::Agent(_))
+            && invited_at(rows, row, &spec.sms) > Some(listed_at);
+        (!is_invited).then(|| "the recipient is on the do-not-call list".to_owned())
+    }
+
+    fn store_sms_part(
+        &mut self,
+        tenant: TenantId,
+        envelope: SmsEnvelope,
+        number: u8,
+        part: SmsPart,
+    ) -> Result<(), Refusal> {
+        let related = self
+            .sms_parts
+            .values()
+            .filter(|row| row.envelope == envelope && row.tenant == tenant);
+        let (finished, open): (Vec<&SmsPartsRow>, Vec<&SmsPartsRow>) =
+            related.partition(|row| row.state == Reassembly::Finished);
+        let is_repeat = finished
+            .iter()
+            .any(|row| row.parts.get(&number) == Some(&part));
+        // Other content under the same number is the next text with this reference.
+        let fitting = open
+            .into_iter()
+            .rfind(|row| row.parts.get(&number).is_none_or(|known| *known == part));
+        let mut row = match fitting.cloned() {
+            Some(row) => row,
+            None => self.begin_reassembly(tenant, envelope)?,
+        };
+        if !is_repeat {
+            row.state = Reassembly::Pending;
+        }
+        row.at = self.meta.now;
+        row.parts.insert(number, part);
+        if row.state == Reassembly::Duplicate && row.parts.len() == usize::from(row.envelope.total)
+        {
+            row.state = Reassembly::Finished;
+        }
+        self.sms_parts.insert(row);
+        Ok(())
+    }
+
+    fn begin_reassembly(
+        &mut self,
+        tenant: TenantId,
+        envelope: SmsEnvelope,
+    ) -> Result<SmsPartsRow, Refusal> {
+        if self.sms_parts.len() >= limits::SMS_REASSEMBLIES {
+            let oldest = self
+                .sms_parts
+                .values()
+                .find(|row| row.state != Reassembly::Pending)
+                .map(|row| row.id);
+            let full = || {
+                Refusal::Conflict(format!(
+                    "{} long texts are incomplete",
+                    limits::SMS_REASSEMBLIES
+                ))
+            };
+            self.sms_parts.remove(&oldest.ok_or_else(full)?);
+        }
+        let (id, at) = (self.mint(), self.meta.now);
+        self.at(at.plus(limits::SMS_REDELIVERY_MS), Deadline::SmsParts(id));
+        Ok(SmsPartsRow {
+            id,
+            tenant,
+            envelope,
+            parts: BTreeMap::new(),
+            at,
+            state: Reassembly::Duplicate,
+        })
+    }
+
+    /// A pending text waits for its connector for as long as the account exists.
+    pub(crate) fn expire_sms_parts(&mut self, id: u64) {
+        let Some(row) = self.sms_parts.get(&id) else {
+            return;
+        };
+        let is_needed = row.state == Reassembly::Pending
+            && self
+                .account_spec(&row.tenant, &row.envelope.account)
+                .is_some();
+        let since = if is_needed { self.meta.now } else { row.at };
+        let due = since.plus(limits::SMS_REDELIVERY_MS);
+        if due > self.meta.now {
+            self.at(due, Deadline::SmsParts(id));
+        } else {
+            self.sms_parts.remove(&id);
+        }
+    }
+
+    pub(crate) fn erase_sms_parts(&mut self, tenant: &TenantId, person: &Person) {
+        let theirs = self
+            .sms_parts
+            .values()
+            .filter(|row| row.tenant == *tenant && person.has(&row.envelope.from));
+        for id in theirs.map(|row| row.id).collect::<Vec<_>>() {
+            self.sms_parts.remove(&id);
+        }
+    }
+}
+
+/// When the customer last wrote in this conversation, unless that was an opt-out.
+fn invited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<TimeMs> {
+    let latest = (1..=row.messages).rev().take(limits::SMS_CONSENT_MESSAGES);
+    let mut latest = latest.filter_map(|seq| {
+        read::message(
+            rows,
+            MessageId {
+                conversation: row.id,
+                seq,
+            },
+        )
+    });
+    let last = latest.find(|message| message.sender == Sender::Customer)?;
+    (!sms.is_stop(&last.content.text)).then_some(last.at)
+}

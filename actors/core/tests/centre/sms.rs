@@ -1,0 +1,138 @@
+//! SMS: redelivered parts, opt-outs and limits.
+
+use strowger_core::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart};
+use strowger_core::conversation::{
+    Content, ConversationChange, Medium, Outbound, Party, Status, read,
+};
+use strowger_core::limits::SMS_REDELIVERY_MS;
+use strowger_core::site::AccountSpec;
+use strowger_core::state::command::{Command, Reply};
+
+use crate::harness::{World, refusal, site, tenant};
+
+const ACCOUNT: &str = "sms:main";
+const NUMBER: &str = "+4915112345670";
+
+fn world() -> World {
+    let (mut site, mut spec) = (site(), AccountSpec::new(Medium::Sms));
+    spec.queue = "support".into();
+    spec.sms.destinations = vec!["+49".to_owned()];
+    site.accounts.insert(ACCOUNT.into(), spec);
+    World::with_site(site)
+}
+
+fn change(world: &mut World, change: ConversationChange) -> Reply {
+    world.propose(Command::Conversation {
+        tenant: tenant(),
+        change: Box::new(change),
+    })
+}
+
+/// Stores parts, and returns the texts that are pending then.
+fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
+    for &(number, text) in parts {
+        let envelope = SmsEnvelope {
+            account: ACCOUNT.into(),
+            from: NUMBER.into(),
+            reference: 1,
+            total: 2,
+        };
+        change(
+            world,
+            ConversationChange::Sms(SmsChange::Part(
+                envelope,
+                number,
+                SmsPart {
+                    coding: 0,
+                    data: text.into(),
+                },
+            )),
+        );
+    }
+    world.state(|state| {
+        let pending = state
+            .sms_parts
+            .values()
+            .filter(|row| row.state == Reassembly::Pending);
+        pending
+            .map(|row| {
+                row.parts
+                    .values()
+                    .flat_map(|part| part.data.clone())
+                    .collect()
+            })
+            .collect()
+    })
+}
+
+fn send(world: &mut World, to: &str, length: usize) -> Reply {
+    let (to, content) = (
+        Party {
+            address: to.into(),
+            ..Party::default()
+        },
+        Content::text("中".repeat(length)),
+    );
+    change(
+        world,
+        ConversationChange::Start(Outbound {
+            account: ACCOUNT.into(),
+            to,
+            content,
+            ..Outbound::default()
+        }),
+    )
+}
+
+#[test]
+fn a_redelivery_is_dropped_but_a_reused_reference_is_not() {
+    let mut world = world();
+    assert_eq!(store(&mut world, &[(2, "b"), (2, "b"), (1, "a")]), [b"ab"]);
+    let id = world.state(|state| *state.sms_parts.keys().next().expect("stored"));
+    change(&mut world, ConversationChange::Sms(SmsChange::Finished(id)));
+    assert!(store(&mut world, &[(1, "a"), (2, "b")]).is_empty());
+    assert_eq!(store(&mut world, &[(1, "a"), (2, "c")]), [b"ac"]);
+    world.advance(2 * SMS_REDELIVERY_MS);
+    assert_eq!(store(&mut world, &[]), [b"ac"]);
+    assert_eq!(world.state(|state| state.sms_parts.len()), 1);
+}
+
+#[test]
+fn an_opt_out_also_stops_what_is_in_the_outbox() {
+    let mut world = world();
+    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else {
+        panic!("it is within the limit")
+    };
+    change(
+        &mut world,
+        ConversationChange::Sms(SmsChange::Stop(
+            ACCOUNT.into(),
+            NUMBER.parse().expect("a number"),
+        )),
+    );
+    change(
+        &mut world,
+        ConversationChange::Claim {
+            account: ACCOUNT.into(),
+            max: 1,
+            lease_ms: 1_000,
+            resend: false,
+        },
+    );
+    assert_eq!(
+        read::message(&world.copy.rows, queued.message).map(|message| message.status),
+        Some(Status::Failed)
+    );
+    for (to, length, reason) in [
+        (NUMBER, 1, "do-not-call"),
+        ("+4915112345671", 1_601, "limit is 1600"),
+        ("+8613800138000", 1, "destinations"),
+    ] {
+        assert!(
+            refusal(&send(&mut world, to, length))
+                .to_string()
+                .contains(reason),
+            "{reason}"
+        );
+    }
+}
