@@ -98,6 +98,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::ConversationRouting
         | Deadline::ConversationRetention
         | Deadline::EmailIndex(_)
+        | Deadline::SmsParts(_)
         | Deadline::Merge(..) => false,
     })
 }
