@@ -83,7 +83,7 @@ Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: ${libraries#shlibs:Depends=}, passwd
 Recommends: nftables, systemd, systemd-timesyncd | time-daemon
-Suggests: espeak-ng, bash-completion, python3, python3-psycopg, python3-pymysql
+Suggests: espeak-ng, libspandsp2 | libspandsp2t64, ghostscript, bash-completion, python3, python3-psycopg, python3-pymysql
 Section: comm
 Priority: optional
 Description: fault-tolerant PBX and contact-centre switch

@@ -38,6 +38,7 @@ build_packages=(g++ make cmake libclang-dev ccache)
 package_packages=(dpkg-dev)
 test_packages=(
     sip-tester baresip-core curl espeak-ng iproute2 nftables procps python3 "${package_packages[@]}"
+    libspandsp-dev ghostscript libtiff-tools poppler-utils
     oathtool tinyproxy-bin certbot pebble openssl python3-aiosmtpd python3-oauthlib
 )
 bench_packages=(tshark)

@@ -265,6 +265,7 @@ impl CallState {
                     // The leg counts as hearing this until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
+                    | Audio::Fax
                     | Audio::Say(..)
                     | Audio::Replay(..)
                     | Audio::MenuPrompt(_, 0)

@@ -239,11 +239,19 @@ impl Client {
         })
     }
 
+    /// Posts a file as the raw request body.
+    ///
+    /// # Errors
+    /// As for [`Client::post`].
+    pub fn upload(&self, path: &str, file: &[u8]) -> Result<Value, Failure> {
+        self.request(Verb::Post, path, Some(&RawFile(file)), Repeat::Doubtful)
+    }
+
     fn request<T: DeserializeOwned>(
         &self,
         verb: Verb,
         path: &str,
-        body: Option<&impl Serialize>,
+        body: Option<&impl Payload>,
         repeat: Repeat,
     ) -> Result<T, Failure> {
         let mut tried = Vec::new();
@@ -276,7 +284,7 @@ impl Client {
         endpoint: &Endpoint,
         verb: Verb,
         path: &str,
-        body: Option<&impl Serialize>,
+        body: Option<&impl Payload>,
     ) -> Result<(u16, String), Missed> {
         let url = endpoint.url(path);
         let bearer = self.access.token.as_ref().map(Token::header);
@@ -303,16 +311,14 @@ impl Client {
                 if let Some(bearer) = &bearer {
                     request = request.header("Authorization", bearer);
                 }
-                let text = serde_json::to_string(body).map_err(|error| Missed {
+                let (media_type, bytes) = body.encode().map_err(|error| Missed {
                     why: error.to_string(),
                     sent: false,
                 })?;
-                if text.len() > limits::UNASKED_BYTES_MAX {
+                if bytes.len() > limits::UNASKED_BYTES_MAX {
                     request = request.header("Expect", "100-continue");
                 }
-                request
-                    .header("Content-Type", "application/json")
-                    .send(text)
+                request.header("Content-Type", media_type).send(bytes)
             }
         };
         let mut answer = answer.map_err(|error| missed(&error))?;
@@ -327,6 +333,25 @@ impl Client {
                 sent: true,
             })?;
         Ok((status, text))
+    }
+}
+
+/// A request body with its media type.
+trait Payload {
+    fn encode(&self) -> serde_json::Result<(&'static str, Vec<u8>)>;
+}
+
+impl<T: Serialize> Payload for T {
+    fn encode(&self) -> serde_json::Result<(&'static str, Vec<u8>)> {
+        Ok(("application/json", serde_json::to_vec(self)?))
+    }
+}
+
+struct RawFile<'a>(&'a [u8]);
+
+impl Payload for RawFile<'_> {
+    fn encode(&self) -> serde_json::Result<(&'static str, Vec<u8>)> {
+        Ok(("application/octet-stream", self.0.to_vec()))
     }
 }
 

@@ -619,6 +619,10 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
         strowger_backup::archiver::run(context, data.clone())
     });
     let smtp = config.mail.clone();
+    context.spawn("fax-mail", move |context| {
+        strowger_notifications::fax::run(context, smtp.clone())
+    });
+    let smtp = config.mail.clone();
     context.spawn("voicemail-mail", move |context| {
         voicemail::run(context, smtp.clone())
     });

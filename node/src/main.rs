@@ -83,6 +83,9 @@ enum Verb {
     },
     /// Run a three-node demo cluster on this host
     Demo(DemoOptions),
+    /// The child process that a node starts for each fax
+    #[command(hide = true)]
+    FaxModem,
 }
 
 fn main() -> ExitCode {
@@ -105,6 +108,10 @@ fn main() -> ExitCode {
         Verb::Migrate(options) => migrate::migrate(&options),
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Demo(options) => demo::run(&options),
+        Verb::FaxModem => {
+            strowger_fax::child::run();
+            Ok(())
+        }
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -14,6 +14,7 @@ pub mod conversation;
 pub mod crm;
 pub mod desktop;
 pub mod emergency;
+pub mod fax;
 pub mod ids;
 pub mod ivr;
 pub mod limits;

@@ -5,6 +5,7 @@ mod clients;
 mod conversations;
 mod crm;
 mod erasure;
+mod fax;
 mod pbx;
 
 pub use self::campaigns::*;
@@ -12,6 +13,7 @@ pub use self::clients::*;
 pub use self::conversations::*;
 pub use self::crm::*;
 pub use self::erasure::*;
+pub use self::fax::*;
 pub use self::pbx::*;
 
 /// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.

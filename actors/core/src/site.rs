@@ -15,6 +15,7 @@ mod crm_sync;
 mod desktop;
 mod dialer;
 mod encryption;
+mod fax;
 mod feature_codes;
 mod ivr;
 mod kinds;
@@ -56,6 +57,7 @@ pub use self::desktop::{
 };
 pub use self::dialer::DialerSpec;
 pub use self::encryption::Secure;
+pub use self::fax::FaxSpec;
 pub use self::feature_codes::Codes;
 pub use self::ivr::{
     AskSpec, AskedDigits, Attribute, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward, Prompt,
@@ -678,6 +680,9 @@ pub struct Site {
     /// Paging groups by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pages: BTreeMap<String, PageSpec>,
+    /// Fax lines by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub faxes: BTreeMap<String, FaxSpec>,
     /// Maximum call duration, ms; 0 = unlimited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub max_call_ms: u64,
@@ -801,6 +806,7 @@ impl Default for Site {
             ring_groups: BTreeMap::new(),
             parking: BTreeMap::new(),
             pages: BTreeMap::new(),
+            faxes: BTreeMap::new(),
             max_call_ms: 0,
             public: None,
             web: None,

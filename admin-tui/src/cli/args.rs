@@ -251,6 +251,12 @@ pub enum Verb {
         #[command(subcommand)]
         verb: ActorVerb,
     },
+    /// Send, list and download faxes
+    Fax {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::fax::FaxVerb,
+    },
     /// Reject inbound calls by number, prefix or withheld caller ID
     Blocklist {
         /// The subcommand.

@@ -106,6 +106,18 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
     checks.extend(connectors::run(session, &overview.alarms)?);
+    // Older nodes lack this route.
+    if session
+        .client
+        .get::<Vec<Value>>("/v1/fax-lines")
+        .is_ok_and(|lines| !lines.is_empty())
+    {
+        checks.push(
+            fax_works(&overview.alarms)
+                .needs_quorum(&overview.alarms)
+                .needs_all(&nodes),
+        );
+    }
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
             std::thread::sleep(limits::HASH_PAUSE);
@@ -457,6 +469,26 @@ fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
     let single: Vec<String> = single.map(|alarm| alarm.what.clone()).collect();
     let fine = "all recordings replicated".to_owned();
     check(name, &single, fine).counts_as(Outcome::Warning)
+}
+
+/// Each node probes its modem, and raises an alarm if that fails.
+fn fax_works(alarms: &[Alarm]) -> Check {
+    let lacks_modem = alarms
+        .iter()
+        .any(|alarm| alarm.code == "SW0840" && alarm.severity != "warning");
+    let problems = ["SW0840", "SW0842", "SW0843"]
+        .map(|code| with_remedy(alarms, code))
+        .concat();
+    check(
+        "fax",
+        &problems,
+        "libspandsp and Ghostscript are installed".to_owned(),
+    )
+    .counts_as(if lacks_modem {
+        Outcome::Wrong
+    } else {
+        Outcome::Warning
+    })
 }
 
 /// Nodes take a backup every day, and an alarm says when that fails or when the newest is old.

@@ -10,7 +10,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("Getting started", "login logout console site"),
     (
         "PBX",
-        "call extension phone registration trunk route voicemail blocklist",
+        "call extension phone registration trunk route voicemail fax blocklist",
     ),
     ("IVR", "ivr hours lookup say"),
     (

@@ -24,6 +24,7 @@ mod explain;
 mod export;
 mod extension;
 mod faq;
+mod fax;
 mod figures;
 mod help;
 mod hours;
@@ -197,6 +198,7 @@ fn carry_out(
         Verb::Alarm { verb } => alarm::run(&session()?, &verb),
         Verb::Actor { verb } => actor::run(&session()?, verb),
         Verb::Blocklist { verb } => blocklist::run(&session()?, verb),
+        Verb::Fax { verb } => fax::run(&session()?, verb),
         Verb::Outage { verb } => outage::run(&session()?, verb),
         Verb::Certificate { verb } => certificate::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),

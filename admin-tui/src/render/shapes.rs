@@ -60,6 +60,10 @@ shapes! {
     /// A blocklist entry.
     BLOCKED_CALLER: ["CALLER" "caller", "CALLS" "calls", "ADDED" "added_at", "BY" "added_by", "REASON" "reason"],
         csv ["caller" "calls" "added_at" "added_by" "reason"];
+    /// A fax.
+    FAX: ["ID" "id", "TIME" "at", "LINE" "line", "DIRECTION" "direction", "NUMBER" "number", "STATE" "state",
+        "PAGES" "pages", "ATTEMPTS" "attempts", "ERROR" "error"],
+        csv ["id" "at" "line" "direction" "number" "state" "pages" "attempts" "error" "transport" "bit_rate" "call"];
     /// An active outage.
     OUTAGE: ["ID" "id", "ENDS" "ends_at", "QUEUES" "queues", "NUMBERS" "numbers", "CALLERS" "callers",
         "CALLS" "calls", "CALLBACKS" "callbacks", "NOTICE" "notice"],

@@ -104,6 +104,8 @@ tables! {
     Leftover = 24, "leftover";
     /// Phones that fail, by tenant and name.
     Failing = 25, "failing";
+    /// Received faxes that wait to be e-mailed.
+    FaxMail = 27, "fax_mail";
     /// Places kept for callers who left, by tenant, queue and number.
     Place = 28, "place";
     /// Callbacks, by the id of the call in which each was asked for.

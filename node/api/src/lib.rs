@@ -20,6 +20,7 @@ mod desk;
 mod desk_lists;
 mod dialer;
 mod explanations;
+mod faxes;
 mod figures;
 mod hours;
 mod imports;
@@ -89,6 +90,7 @@ pub use self::desk_lists::{
 };
 pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
+pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
 pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::imports::ImportCheck;

@@ -1,5 +1,6 @@
 //! Commands from the engine to a worker. Commands for one leg are carried out in order.
 
+use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
 use crossbeam_channel::Sender;
@@ -37,6 +38,7 @@ pub(crate) enum Command {
     KeepAudio(LegKey, Box<JitterBuffer>),
     Play(LegKey, Playback),
     Stop(LegKey),
+    Modem(LegKey, Arc<UnixDatagram>),
     Ringback(LegKey, Ringback),
     SendDigit(LegKey, Digit, u32),
     /// Says whether the far end may dial codes of the exchange during a talk.
@@ -75,6 +77,7 @@ impl Command {
             | Self::Mix(..)
             | Self::KeepAudio(..)
             | Self::Play(..)
+            | Self::Modem(..)
             | Self::SendDigit(..)
             | Self::Stats(..) => false,
         }

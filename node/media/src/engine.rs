@@ -10,6 +10,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::os::unix::net::UnixDatagram;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::JoinHandle;
@@ -411,6 +412,14 @@ impl Engine {
     /// `UnknownLeg`, `Stopped`.
     pub fn unbridge(&self, leg: LegKey) -> Result<(), MediaError> {
         self.surely(leg, Command::Unbridge(leg))
+    }
+
+    /// Connects an unbridged leg to a fax modem for the rest of its life. The link must be non-blocking.
+    ///
+    /// # Errors
+    /// `UnknownLeg`, `Stopped`.
+    pub fn attach_modem(&self, leg: LegKey, link: Arc<UnixDatagram>) -> Result<(), MediaError> {
+        self.surely(leg, Command::Modem(leg, link))
     }
 
     /// Plays a clip to a leg instead of its bridge or mix, or of what it was playing. The first

@@ -7,12 +7,14 @@ mod credit;
 mod fax;
 mod in_kernel;
 mod keys;
+mod modem;
 mod pause;
 mod report;
 mod ringback;
 mod secure;
 
 use std::net::SocketAddr;
+use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -88,6 +90,8 @@ pub(crate) struct Leg {
     media: Option<LegMedia>,
     /// Since when the far end has fax in the place of sound.
     fax_since: Option<Instant>,
+    /// The link to the fax modem, if the leg ends there.
+    pub(crate) modem: Option<Arc<UnixDatagram>>,
     pin: Pin,
     /// The way to the far end, if that is a browser.
     link: Option<Box<Link>>,
@@ -152,6 +156,7 @@ impl Leg {
             due: None,
             media: None,
             fax_since: None,
+            modem: None,
             pin: Pin::new(),
             link: None,
             clock: Clock::default(),
@@ -260,7 +265,7 @@ impl Leg {
 
     /// True while the leg sends frames at its own pace.
     pub(crate) fn has_frames(&self) -> bool {
-        self.active() || self.noise.is_some()
+        self.active() || self.noise.is_some() || self.modem.is_some()
     }
 
     /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
@@ -550,6 +555,9 @@ impl Leg {
         let Some(mut media) = self.media.filter(|_| !self.pin.is_unconfirmed()) else {
             return;
         };
+        if self.modem.is_some() {
+            return self.tick_modem(&media, due, batch, sink);
+        }
         // A far end that has fax gets no sound.
         media.send &= !media.fax;
         let target = self.target(now);

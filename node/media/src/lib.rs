@@ -1,5 +1,5 @@
 //! The RTP engine: relays, mixes, plays, transcodes G.711, G.722 and Opus, receives and sends DTMF. Fax
-//! passes through it as it is.
+//! passes through unchanged, to another leg or to the modem.
 //!
 //! Signalling sends commands to it ([`Engine`]) and receives events from it ([`EventReceiver`]).
 //! Between the two run dedicated worker threads, which own the sockets and the whole state of

@@ -460,6 +460,9 @@ impl Worker {
         } else if let Some(Some(leg)) = legs.get_mut(slot) {
             for (bytes, source, age) in datagrams {
                 let received = leg.receive(bytes, source, came(age), rules, clock, sink);
+                if let Some(received) = &received {
+                    leg.feed_modem(received);
+                }
                 if let Some(received) = received
                     && !received.is_stale(age)
                 {
@@ -516,6 +519,10 @@ impl Worker {
             Command::KeepAudio(key, jitter) => self.on(key, |leg, _| leg.keep_audio(jitter)),
             Command::Play(key, playback) => {
                 self.on(key, |leg, sink| leg.play(Player::new(playback), sink));
+                self.schedule_leg(key, now);
+            }
+            Command::Modem(key, link) => {
+                self.on(key, |leg, _| leg.modem = Some(link));
                 self.schedule_leg(key, now);
             }
             Command::Stop(key) => self.on(key, |leg, sink| leg.stop_playing(false, sink)),

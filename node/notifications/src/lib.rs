@@ -1,6 +1,7 @@
-//! Webhooks, voicemail-to-e-mail and alarm e-mail.
+//! Webhooks, voicemail-to-e-mail, fax-to-e-mail and alarm e-mail.
 
 pub mod alarms;
+pub mod fax;
 pub mod limits;
 pub mod voicemail;
 pub mod webhooks;

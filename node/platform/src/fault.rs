@@ -241,6 +241,14 @@ pub mod code {
     pub const LOOK_UP_DOWN: &str = "SW0660";
     /// Messages in mailboxes cannot be sent by e-mail.
     pub const MAIL_REFUSED: &str = "SW0661";
+    /// This node cannot run the fax modem or Ghostscript.
+    pub const FAX_UNAVAILABLE: &str = "SW0840";
+    /// A document cannot be converted to a fax.
+    pub const FAX_DOCUMENT: &str = "SW0841";
+    /// A received fax cannot be e-mailed.
+    pub const FAX_MAIL: &str = "SW0842";
+    /// An inbound fax was not stored.
+    pub const FAX_LOST: &str = "SW0843";
     /// Something is still to be done for a person who is to be erased.
     pub const ERASURE_OPEN: &str = "SW0710";
     /// A node still has data of somebody who was erased.

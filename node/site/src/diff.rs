@@ -84,6 +84,9 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "number", &before.numbers, &new.numbers, |spec| {
         fields(&[read::NUMBER], spec)
     });
+    map(all, "fax line", &before.faxes, &new.faxes, |spec| {
+        fields(&[super::fax::FAX], spec)
+    });
     map(all, "paging group", &before.pages, &new.pages, |spec| {
         fields(&[super::paging::PAGE], spec)
     });

@@ -36,7 +36,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "IVR menu or flow where the test starts",
         |reading, test, text| {
             test.begins = match reading.target(&text)? {
-                Target::Script(script) if script.mailbox().is_none() => Some(script),
+                Target::Script(script) if script.is_ivr() => Some(script),
                 _ => return Err(wrong(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
             };
             Ok(())
@@ -66,7 +66,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
                 return Ok(());
             }
             test.ends = match reading.target(&text)? {
-                Target::Script(script) if script.mailbox().is_none() => {
+                Target::Script(script) if script.is_ivr() => {
                     let next = "use the target at which the call leaves the IVR";
                     return Err(wrong(&text, "a destination outside the IVR", next));
                 }

@@ -25,6 +25,7 @@ pub mod diff;
 pub mod edit;
 mod email;
 pub mod emergency;
+mod fax;
 pub mod files;
 mod flow_test;
 mod foreign;

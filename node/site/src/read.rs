@@ -214,7 +214,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "target",
         "\"queue:main\"",
         "destination: `queue:NAME`, `extension:NUMBER`, `ring_group:NAME`, `menu:NAME`, \
-         `flow:NAME`, `mailbox:NAME`, or `outside:NUMBER` via an outbound route",
+         `flow:NAME`, `mailbox:NAME`, `fax:NAME`, or `outside:NUMBER` via an outbound route",
     )
     .needed()
     .shown(|number| number.target.to_string()),
@@ -287,6 +287,8 @@ pub(super) struct Reading<'a> {
     pub(super) scripts: Vec<At<Script>>,
     /// The same for mailboxes.
     pub(super) mailboxes: Vec<String>,
+    /// The same for fax lines.
+    pub(super) faxes: Vec<At<String>>,
     /// Numbers that extensions show outside.
     pub(super) shown: Vec<At<String>>,
     /// Screen pop URLs, whose placeholders may name variables of flows.
@@ -320,6 +322,7 @@ pub(super) fn site(
     let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
     let languages = parts("language")?;
     let chats = parts("chat")?;
+    let faxes = parts("fax")?;
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
@@ -360,6 +363,7 @@ pub(super) fn site(
         groups: ring_groups.iter().filter_map(name_of).collect(),
         scripts: script::all_named(&menus, &flows),
         mailboxes: mailboxes.iter().flat_map(mailbox::names_of).collect(),
+        faxes: faxes.iter().filter_map(name_of).collect(),
         shown: Vec::new(),
         pop_urls: Vec::new(),
         priced: Vec::new(),
@@ -399,6 +403,7 @@ pub(super) fn site(
     reading.each("queue", queues, Reading::queue);
     reading.each("mailbox", mailboxes, Reading::mailbox);
     reading.each("ring_group", ring_groups, Reading::ring_group);
+    reading.each("fax", faxes, Reading::fax);
     reading.each("look_up", look_ups, Reading::look_up);
     reading.each("copy", copies, Reading::copy);
     reading.each("crm", crms, Reading::crm);

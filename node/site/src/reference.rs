@@ -139,6 +139,13 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[fax]]",
+        "Fax lines. See [fax](../operators/fax.md).",
+        &[super::fax::FAX],
+        &strowger_core::site::FaxSpec::default(),
+    );
+    section(
+        into,
         "[[room]]",
         "Dial-in conference rooms. See [conferences](../operators/conferences.md#conference-rooms).",
         &[room::ROOM],

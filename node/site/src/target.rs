@@ -35,6 +35,7 @@ impl Reading<'_> {
             Some(("ring_group", name)) => self.group_named(name, place).map(Target::Group),
             Some(("menu", name)) => self.script_named(Script::Menu(MenuName::from(name)), place),
             Some(("flow", name)) => self.script_named(Script::Flow(FlowName::from(name)), place),
+            Some(("fax", name)) => self.script_named(Script::Fax(name.to_owned()), place),
             Some(("mailbox", name)) => {
                 self.script_named(Script::Mailbox(MailboxName::from(name)), place)
             }
@@ -60,7 +61,7 @@ impl Reading<'_> {
         let scripts = scripts.map(|script| Target::Script(script).to_string());
         let scripts = scripts.filter(|one| one.split_once(':').is_some_and(|(_, own)| own == name));
         let known: Vec<String> = known.chain(scripts).collect();
-        let all = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME or \
+        let all = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME, fax:NAME or \
                    outside:NUMBER";
         match known.as_slice() {
             [] => format!("use {all}"),
@@ -75,16 +76,24 @@ impl Reading<'_> {
             Script::Menu(name) => {
                 let known = known.filter_map(|one| match one {
                     Script::Menu(name) => Some(name.as_str()),
-                    Script::Flow(_) | Script::Mailbox(_) => None,
+                    Script::Flow(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
                 referred("menu", name.as_str(), place, known)?;
             }
             Script::Flow(name) => {
                 let known = known.filter_map(|one| match one {
                     Script::Flow(name) => Some(name.as_str()),
-                    Script::Menu(_) | Script::Mailbox(_) => None,
+                    Script::Menu(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
                 referred("flow", name.as_str(), place, known)?;
+            }
+            Script::Fax(name) => {
+                referred(
+                    "fax line",
+                    name,
+                    place,
+                    self.faxes.iter().map(|one| one.value.as_str()),
+                )?;
             }
             Script::Mailbox(name) => {
                 let known = self.mailboxes.iter().map(String::as_str);

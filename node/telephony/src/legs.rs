@@ -595,6 +595,7 @@ impl NodeLegs {
             }
             let mut session = Session::open(engine, leg, place, entry.far, codecs)?;
             session.suit(other);
+            session.allow_t38_only(&entry.offer);
             let answer = match &entry.offer.sdp {
                 Some(offer) => session.answer(engine, offer),
                 None => Ok(session.offer()),

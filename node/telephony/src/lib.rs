@@ -5,6 +5,7 @@
 mod actors;
 pub mod audio;
 pub mod failover;
+mod fax;
 pub mod legs;
 pub mod limits;
 pub mod network;

@@ -247,7 +247,7 @@ impl Legs for SimLegs {
                 | Audio::MenuPrompt(..)
                 | Audio::Text(..)
                 | Audio::Mailbox(..) => SOUND,
-                Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => 600,
+                Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) | Audio::Fax => 600,
                 Audio::Silence
                 | Audio::Bridge(_)
                 | Audio::Mix(_)

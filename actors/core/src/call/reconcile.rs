@@ -71,6 +71,8 @@ pub enum Audio {
     Tone(Confirmation),
     /// The report on a feature code, once.
     Report(Report),
+    /// The fax modem, until its T.30 session ends.
+    Fax,
     /// A tone in a conference room, once: the party has come ([`Confirmation::Done`]) or gone that the
     /// number counts.
     Notice(Confirmation, u32),
@@ -298,6 +300,7 @@ fn hears(seen: &LegObserved, audio: &Audio) -> bool {
         | Audio::Music(_)
         | Audio::Tone(_)
         | Audio::Report(_)
+        | Audio::Fax
         | Audio::Notice(..)
         | Audio::Mix(_) => seen.phase == Phase::Up,
         Audio::Ringing => seen.phase == Phase::Up || seen.told_early,

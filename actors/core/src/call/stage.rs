@@ -87,6 +87,8 @@ pub enum Stage {
     Arriving(Arriving),
     /// The members of a paging group hear the caller.
     Paging(Paging),
+    /// A fax is sent or received.
+    Fax(crate::fax::FaxCall),
     /// The caller hears an outage notice, or its callback offer.
     Outage(OutageNotice),
 }

@@ -18,7 +18,7 @@ pub enum Medium {
     Connector,
     /// E-mail.
     Email,
-    /// Received faxes.
+    /// Fax.
     Fax,
 }
 
@@ -56,9 +56,9 @@ impl Medium {
         }
     }
 
-    /// True if a connector sends its messages. A chat visitor reads them from the conversation.
+    /// True if a connector or the fax modem sends its messages. A chat visitor reads them from the conversation.
     pub fn has_outbox(self) -> bool {
-        matches!(self, Self::Sms | Self::Connector | Self::Email)
+        matches!(self, Self::Sms | Self::Connector | Self::Email | Self::Fax)
     }
 
     /// True if a party has one conversation at a time.

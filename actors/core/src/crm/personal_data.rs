@@ -83,6 +83,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Compliance
         | Table::Explanation
         | Table::Faq
+        | Table::FaxMail
         | Table::WebCallback
         | Table::Erased
         | Table::Alarm

@@ -332,7 +332,7 @@ impl ScriptRun {
                 flow.steps.get(self.step).map(Present::Step)
             }
             // Callers leave menus and flows for it.
-            Script::Mailbox(_) => None,
+            Script::Mailbox(_) | Script::Fax(_) => None,
         }
     }
 
@@ -367,7 +367,7 @@ impl ScriptRun {
     /// Goes where the site leads. Returns what comes next if that is no menu or flow.
     fn leaves(&mut self, way: &Onward, by: By) -> Option<Next> {
         let script = match way {
-            Onward::To(Target::Script(script)) if script.mailbox().is_none() => {
+            Onward::To(Target::Script(script)) if script.is_ivr() => {
                 let from = std::mem::replace(&mut self.script, script.clone());
                 if self.before.len() >= limits::SCRIPTS_BACK {
                     self.before.remove(0);

@@ -17,7 +17,7 @@ use crate::ivr::speech::Key;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
 
-/// A menu, a flow, or a mailbox.
+/// A menu, a flow, a mailbox or a fax line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Script {
     /// A menu: one prompt, and keys that lead on.
@@ -26,14 +26,21 @@ pub enum Script {
     Flow(FlowName),
     /// A mailbox, in which a caller leaves a message.
     Mailbox(MailboxName),
+    /// A fax line.
+    Fax(String),
 }
 
 impl Script {
+    /// True for a menu or flow.
+    pub fn is_ivr(&self) -> bool {
+        matches!(self, Self::Menu(_) | Self::Flow(_))
+    }
+
     /// The mailbox, if it is one.
     pub fn mailbox(&self) -> Option<&MailboxName> {
         match self {
             Self::Mailbox(name) => Some(name),
-            Self::Menu(_) | Self::Flow(_) => None,
+            Self::Menu(_) | Self::Flow(_) | Self::Fax(_) => None,
         }
     }
 }
@@ -44,6 +51,7 @@ impl fmt::Display for Script {
             Self::Menu(name) => write!(out, "menu:{name}"),
             Self::Flow(name) => write!(out, "flow:{name}"),
             Self::Mailbox(name) => write!(out, "mailbox:{name}"),
+            Self::Fax(name) => write!(out, "fax:{name}"),
         }
     }
 }
@@ -366,7 +374,7 @@ impl Site {
                 let steps = steps.flat_map(|flow| &flow.steps);
                 steps.flat_map(|step| step.ways()).collect()
             }
-            Script::Mailbox(_) => Vec::new(),
+            Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
     }
 
@@ -392,7 +400,7 @@ impl Site {
                 }
                 ways
             }
-            Script::Mailbox(_) => Vec::new(),
+            Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
     }
 

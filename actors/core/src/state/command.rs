@@ -363,6 +363,8 @@ pub enum Command {
     OutageStart(Box<OutageRow>),
     /// Ends the outage with this id.
     OutageEnd(String),
+    /// Records the result of a fax.
+    Fax(TenantId, crate::fax::FaxChange),
     /// Changes conversations.
     Conversation {
         /// The tenant.

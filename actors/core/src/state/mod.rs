@@ -36,6 +36,7 @@ use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
 pub use crate::encoding::{decode_row, encode_row};
+use crate::fax::FaxMailRow;
 use crate::ids::{
     AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TrunkName,
     mint,
@@ -150,6 +151,8 @@ pub struct State {
     pub blocklist: RowTable<BlockRow>,
     /// Active outage notices.
     pub outages: RowTable<OutageRow>,
+    /// Received faxes that wait to be e-mailed.
+    pub fax_mail: RowTable<FaxMailRow>,
     /// Phones that are told what an extension does.
     pub subscriptions: RowTable<SubscriptionRow>,
     /// Messages in mailboxes.
@@ -243,6 +246,7 @@ impl State {
             forwarding,
             blocklist,
             outages,
+            fax_mail,
             subscriptions,
             messages,
             campaigns,
@@ -305,6 +309,7 @@ impl State {
             forwarding,
             blocklist,
             outages,
+            fax_mail,
             subscriptions,
             messages,
             campaigns,

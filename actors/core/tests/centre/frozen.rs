@@ -130,6 +130,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Faq => rows!(FaqRow),
         Table::Blocklist => rows!(BlockRow),
         Table::Outage => rows!(OutageRow),
+        Table::FaxMail => rows!(strowger_core::fax::FaxMailRow),
         Table::Interval => rows!(Tally),
         Table::IntervalOutcome => rows!(OutcomeTally),
         Table::Explanation => rows!(Explanation),

@@ -90,6 +90,7 @@ impl Legs for Told {
             Audio::Mailbox(..) => "mailbox",
             Audio::Music(_) => "music",
             Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => "tone",
+            Audio::Fax => "fax",
             Audio::Ringing => "ringing",
         };
         self.say(format!("hear {} {what}", leg.n()));

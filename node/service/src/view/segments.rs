@@ -49,6 +49,7 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
         | Audio::Music(_)
         | Audio::Tone(_)
         | Audio::Report(_)
+        | Audio::Fax
         | Audio::Notice(..)
         | Audio::Ringing => false,
     }
@@ -106,6 +107,7 @@ fn hears(audio: Audio) -> Vec<String> {
         Audio::Music(_) => "music",
         Audio::Ringing => "ringing",
         Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => "tone",
+        Audio::Fax => "fax",
         Audio::Prompt(_)
         | Audio::Say(..)
         | Audio::Advert(_)

@@ -116,6 +116,7 @@ impl LegSound {
             | Audio::Music(_)
             | Audio::Tone(_)
             | Audio::Report(_)
+            | Audio::Fax
             | Audio::Ringing => None,
         };
         if self.partner() != other {

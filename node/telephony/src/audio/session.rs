@@ -6,6 +6,7 @@
 //!
 //! Fax (ITU-T T.38) may take the place of sound, on terms that the two far ends agree on.
 
+pub(crate) mod modem;
 #[cfg(test)]
 mod tests;
 mod webrtc;
@@ -37,7 +38,7 @@ impl Offer {
     /// Reads an offer. Refuses one that we could never answer.
     ///
     /// # Errors
-    /// [`NegotiateError`] if it is malformed, or has no audio or no codec that we support.
+    /// [`NegotiateError`] if it is malformed, or has neither T.38 nor a codec that we support.
     pub fn read(text: Option<&str>) -> Result<Self, NegotiateError> {
         let Some(text) = text else {
             return Ok(Self {
@@ -46,6 +47,16 @@ impl Offer {
             });
         };
         let parsed = sdp::parse(text)?;
+        if parsed.fax().is_some()
+            && parsed
+                .audio()
+                .is_none_or(|audio| shared_codecs(audio).is_empty())
+        {
+            return Ok(Self {
+                sdp: Some(text.to_owned()),
+                codecs: Codec::G711.to_vec(),
+            });
+        }
         let audio = parsed.audio().ok_or(sdp::Refused::NoAudio)?;
         let codecs = shared_codecs(audio);
         if codecs.is_empty() {
@@ -101,6 +112,7 @@ pub struct Session {
     theirs_before: Option<String>,
     /// The keys of the sound, if the far end is a browser that has agreed on them.
     browser_keys: Option<SrtpKeys>,
+    modem: Option<modem::ModemLink>,
 }
 
 /// The last SDP of both sides of a session that is to be resumed.
@@ -159,6 +171,7 @@ impl Session {
             theirs: None,
             theirs_before: None,
             browser_keys: None,
+            modem: None,
         })
     }
 
@@ -215,6 +228,7 @@ impl Session {
             theirs: None,
             theirs_before: None,
             browser_keys: None,
+            modem: None,
         };
         let agreed = heard.theirs.map(|theirs| {
             session.theirs = Some(theirs.to_owned());
@@ -598,5 +612,6 @@ impl Session {
         // this, and then the call is ending too.
         let _ = engine.configure_with(key_of(self.leg), media, answered.srtp);
         self.agreed = Some(answered);
+        self.update_modem();
     }
 }

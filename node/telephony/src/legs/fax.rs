@@ -11,6 +11,8 @@
 //! The descriptions in the checkpoints of both legs say what was agreed, so a fax goes on when its node
 //! dies. If it died between the two commits, the leg that has T.38 alone is given sound again.
 
+mod terminal;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -40,6 +42,7 @@ pub(super) struct Common {
     offered: Option<Offered>,
     /// How often in a row the far end could not be given sound.
     tries: u32,
+    terminal: Option<terminal::Terminal>,
 }
 
 /// The reason for an offer of ours.
@@ -47,6 +50,8 @@ pub(super) struct Common {
 pub(super) enum Offered {
     /// The far end of this leg asks for T.38.
     FaxFor(LegId),
+    /// Our own modem prefers T.38.
+    Terminal,
     /// The far end is to have sound that fits the other one.
     Sound,
     /// A caller is offered the wideband codec of the party that has answered.
@@ -92,6 +97,10 @@ pub(super) fn asked(shared: &Shared, leg: LegId, offer: &str) -> bool {
     let taken = shared.legs.with(leg, |entry| {
         // A far end that offers something else has taken its question back.
         entry.common.asks = None;
+        if fax.is_some() && entry.common.offered == Some(Offered::Terminal) {
+            // After glare, the far end has repeated its offer first. Both want the same.
+            entry.withdraw();
+        }
         let waits = entry.common.offered.is_some();
         let is_first = entry.has_fax() == Some(false);
         if fax.is_some() && (waits || is_first) {
@@ -117,6 +126,9 @@ pub(super) fn asked(shared: &Shared, leg: LegId, offer: &str) -> bool {
 /// # Errors
 /// The status that refuses it.
 fn ask_other(shared: &Shared, leg: LegId, fax: Fax) -> Result<(), u16> {
+    if let Some(terminal) = terminal::of(shared, leg) {
+        return terminal.accept(shared, leg, &fax);
+    }
     let other = shared.legs.talks_alone_with(leg).ok_or(488_u16)?;
     let may_have_it = |entry: &mut Entry| entry.session.as_ref().is_some_and(Session::may_have_fax);
     if [leg, other].map(|one| shared.legs.with(one, may_have_it)) != [Some(true); 2] {
@@ -196,7 +208,8 @@ pub(super) fn answered(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool {
             give_sound(shared, leg, Some(asks));
         }
         Offered::Upgrade => follow(shared, leg),
-        Offered::Sound if is_agreed => {}
+        Offered::Sound | Offered::Terminal if is_agreed => {}
+        Offered::Terminal => terminal::offer_g711(shared, leg),
         Offered::Sound => settle_later(shared, leg),
     }
     true
@@ -209,6 +222,7 @@ pub(super) fn refused(shared: &Arc<Shared>, leg: LegId, status: u16) {
             let status = if status == 491 { 491 } else { 488 };
             deny(shared, asks, status);
         }
+        Some(Offered::Terminal) => terminal::fall_back(shared, leg),
         Some(Offered::Upgrade) => follow(shared, leg),
         Some(Offered::Sound) => settle_later(shared, leg),
         None => {}
@@ -219,6 +233,14 @@ pub(super) fn refused(shared: &Arc<Shared>, leg: LegId, status: u16) {
 fn grant(shared: &Arc<Shared>, leg: LegId, other: LegId) {
     let terms = |entry: &mut Entry| entry.session.as_ref()?.fax().cloned();
     let terms = shared.legs.with(other, terms).flatten();
+    if !grant_on(shared, leg, terms) {
+        deny(shared, leg, 488);
+        settle(shared, other);
+    }
+}
+
+/// Proposes the T.38 session that the far end has offered. False if its offer no longer stands.
+fn grant_on(shared: &Shared, leg: LegId, terms: Option<Fax>) -> bool {
     let changed = shared.legs.with(leg, |entry| {
         // The far end may have taken its question back meanwhile.
         let is_asked = entry.sip.as_ref().is_some_and(Leg::is_asked);
@@ -233,13 +255,10 @@ fn grant(shared: &Arc<Shared>, leg: LegId, other: LegId) {
             checkpoint: entry.checkpoint(&shared.vault),
         })
     });
-    match changed.flatten() {
-        Some(changed) => report(shared, leg, changed),
-        None => {
-            deny(shared, leg, 488);
-            settle(shared, other);
-        }
-    }
+    changed
+        .flatten()
+        .map(|changed| report(shared, leg, changed))
+        .is_some()
 }
 
 /// The far end of a leg has another session from now on, and that of the party it talks with has to fit.
@@ -274,6 +293,9 @@ pub(super) fn follow(shared: &Arc<Shared>, leg: LegId) {
 
 /// A leg hears something else from now on: T.38 ends unless that is another leg with T.38.
 pub(super) fn hears(shared: &Arc<Shared>, leg: LegId, audio: &Audio) {
+    if *audio == Audio::Fax {
+        return terminal::start(shared, leg);
+    }
     let other = match audio {
         Audio::Bridge(other) => Some(*other),
         _ => None,
@@ -297,7 +319,7 @@ pub(super) fn hears(shared: &Arc<Shared>, leg: LegId, audio: &Audio) {
 
 /// Gives a far end sound again if it has T.38, and the party that it hears has not.
 fn settle(shared: &Arc<Shared>, leg: LegId) {
-    if has_fax(shared, leg) != Some(true) {
+    if has_fax(shared, leg) != Some(true) || terminal::of(shared, leg).is_some() {
         return;
     }
     let other = partner(shared, leg);

@@ -108,7 +108,9 @@ impl NodeLegs {
         self.begins_to_hear(leg, audio);
         // The engine refuses changes to a leg that has just ended.
         let changed = match audio {
-            Audio::Silence => engine.stop_playing(key).and_then(|()| engine.unbridge(key)),
+            Audio::Silence | Audio::Fax => {
+                engine.stop_playing(key).and_then(|()| engine.unbridge(key))
+            }
             Audio::Bridge(other) => engine
                 .stop_playing(key)
                 .and_then(|()| engine.hold_codes(key, dtmf::may_dial(&self.shared, leg)))
@@ -208,7 +210,7 @@ impl NodeLegs {
             Audio::Mailbox(MailSound::Spoken(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
-            Audio::Silence | Audio::Bridge(_) | Audio::Mix(_) => None,
+            Audio::Silence | Audio::Fax | Audio::Bridge(_) | Audio::Mix(_) => None,
         };
         let Some(length) = begun else {
             warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");

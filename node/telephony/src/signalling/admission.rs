@@ -153,6 +153,12 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             shared.strangers.refuse(Refused::TooLong);
             invite.turn_away(&response);
         }
+        Sender::Known(from)
+            if offer.t38_only().is_some()
+                && (names_leg || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
+        {
+            refuse_offer(shared, invite, &sdp::Refused::NoAudio.into());
+        }
         Sender::Known(from) if !media_policy::is_offered(&site, &from, &offer) => {
             refuse_offer(shared, invite, &sdp::Refused::NoCommonCodec.into());
         }

@@ -89,6 +89,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::Subscription(..)
         | Deadline::Ban(..)
         | Deadline::Outage(_)
+        | Deadline::Fax
         | Deadline::DurationWarning(..)
         | Deadline::Duration(..)
         | Deadline::Case(..)

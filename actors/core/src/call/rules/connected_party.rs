@@ -266,6 +266,7 @@ impl State {
             .filter(|_| call.transfers.is_empty() && forwarder.is_none());
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
+        let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
         Shown {
             number: of_campaign.unwrap_or_else(|| match trunk {
                 Some((site, spec)) => site.shown_beyond(spec, own),

@@ -54,6 +54,7 @@ impl Step for Clearing {
 impl State {
     /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        self.note_fax_end(id, ending);
         let now = self.meta.now;
         self.give_transfer_up(id);
         self.stop_speaking(id);
@@ -216,6 +217,7 @@ impl State {
 
     /// Ends a call at once: queue left, agent freed, record written, row gone.
     pub(crate) fn close_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        self.note_fax_end(id, ending);
         let now = self.meta.now;
         self.depart(id, ending.0);
         self.stop_speaking(id);

@@ -524,6 +524,9 @@ impl State {
         if times > limits::SCRIPTS_AT_ONCE {
             return Some((Disposition::Failed, Cause::CONGESTION));
         }
+        if let Script::Fax(line) = script {
+            return self.answer_fax(id, line);
+        }
         if let Some(mailbox) = script.mailbox() {
             return self.come_to_mailbox(id, mailbox);
         }

@@ -233,6 +233,7 @@ impl State {
         let blocks_calls = spec.is_some_and(|spec| !spec.interruptible);
         let queue = queue
             .or_else(|| Some(spec?.queue.clone()))
+            .or_else(|| self.site(tenant)?.faxes.get(account.name())?.queue.clone())
             .unwrap_or_else(|| QueueName::from(""));
         if !self
             .accounts

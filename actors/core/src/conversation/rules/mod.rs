@@ -7,7 +7,7 @@ mod email_index;
 mod intake;
 mod lanes;
 mod lifecycle;
-mod outbox;
+pub(crate) mod outbox;
 mod retention;
 mod routing;
 mod save;

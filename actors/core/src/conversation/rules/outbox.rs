@@ -47,8 +47,7 @@ impl State {
         let status = match row.medium() {
             _ if !is_outbound => Status::Received,
             Medium::Chat => Status::Sent,
-            Medium::Fax => Status::Sending,
-            Medium::Sms | Medium::Connector | Medium::Email => Status::Queued,
+            Medium::Fax | Medium::Sms | Medium::Connector | Medium::Email => Status::Queued,
         };
         let agent = row.agent.clone().filter(|_| row.is_active());
         self.count_conversation(row, agent.as_ref(), |tally| {
@@ -159,6 +158,9 @@ impl State {
                 .writer(rows)
                 .put(Table::ConversationIndex, &key, &message.id),
             false => self.writer(rows).delete(Table::ConversationIndex, &key),
+        }
+        if let Some(due) = message.due.filter(|_| add && row.medium() == Medium::Fax) {
+            self.at(due, crate::state::Deadline::Fax);
         }
         let (account, change) = (
             self.account_row(&row.tenant, &row.account),
@@ -329,7 +331,7 @@ impl State {
 }
 
 /// Starting at `from` skips the tombstones of sent messages.
-fn outbox_page(
+pub(crate) fn outbox_page(
     rows: &dyn Rows,
     (tenant, account): (&TenantId, &AccountId),
     from: TimeMs,

@@ -51,6 +51,7 @@ impl Command {
             | Self::WebCallback(_)
             | Self::OutageStart(_)
             | Self::OutageEnd(_)
+            | Self::Fax(..)
             | Self::LocalCallEnded(_)
             | Self::NodeUp { witness: true, .. } => 2,
             Self::SiteApply(apply) if apply.site.level_2_key().is_some() => 2,
@@ -167,6 +168,9 @@ impl Site {
             .any(|trunk| trunk.outbound_proxy.is_some())
         {
             return Some("`outbound_proxy` of a trunk");
+        }
+        if !self.faxes.is_empty() {
+            return Some("`[[fax]]`");
         }
         if let Some(key) = self.network_key() {
             return Some(key);

@@ -61,6 +61,8 @@ pub enum Deadline {
     Duration(CallId, LegId),
     /// The outage with this id expires.
     Outage(String),
+    /// An entry of a fax outbox is due.
+    Fax,
     /// An agent loan expires.
     Loans,
     /// A conversation needs a review.
@@ -113,6 +115,7 @@ impl State {
             | Deadline::Usage(..)
             | Deadline::Hours(..)
             | Deadline::Outage(_)
+            | Deadline::Fax
             | Deadline::Token(_)
             | Deadline::Subscription(..)
             | Deadline::Case(..)

@@ -381,6 +381,7 @@ impl State {
         self.follow_tasks(rows);
         self.look_at_cases(rows);
         self.merge_on(rows);
+        self.dispatch_faxes(rows);
         self.finish_conversations(rows);
         // After everything by which customers are sorted.
         self.sort_touched(rows);
@@ -535,6 +536,9 @@ impl State {
             Command::OutageStart(row) => self.start_outage(*row),
             Command::WebCallback(request) => self.web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),
+            Command::Fax(tenant, change) => self
+                .change_fax(rows, tenant, change)
+                .unwrap_or_else(Reply::Refused),
             Command::Statement(row) => self.keep_statement(rows, &row),
             Command::RecordingArchived { recording, object } => {
                 self.archive_recording(rows, recording, object)
@@ -608,6 +612,7 @@ impl State {
                 Deadline::Minute(leg) => self.minute_due(leg),
                 Deadline::DurationWarning(call, leg) => self.duration_warning_due(call, leg),
                 Deadline::Duration(call, leg) => self.duration_due(call, leg),
+                Deadline::Fax => self.batch.fax_due = true,
                 Deadline::Outage(id) => {
                     self.end_outage(&id);
                 }

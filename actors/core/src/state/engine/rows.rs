@@ -15,6 +15,7 @@ use crate::conversation::sms::SmsPartsRow;
 use crate::conversation::{AccountRow, ConversationRow};
 use crate::crm::ErasureRow;
 use crate::crm::case_sum::CaseSumRow;
+use crate::fax::FaxMailRow;
 use crate::ids::{
     AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId,
     KindName, LegId, Mac, NodeId, TenantId, TokenId, TrunkName,
@@ -87,6 +88,7 @@ rows! {
     ForwardingRow: Forwarding, Of<Extension>, |row| (row.tenant.clone(), row.extension.clone());
     BlockRow: Blocklist, (String, String), |row| BlockRow::key_of(&row.tenant, &row.pattern);
     OutageRow: Outage, String, |row| row.id.clone();
+    FaxMailRow: FaxMail, u64, |row| row.id.0;
     SubscriptionRow: Subscription, SubscriptionKey, |row| SubscriptionRow::key(row);
     CampaignRow: Campaign, Of<CampaignName>, |row| (row.tenant.clone(), row.name.clone());
     MessageRow: Message, MessageKey, |row| MessageRow::key(row);

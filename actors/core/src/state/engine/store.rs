@@ -18,6 +18,7 @@ use crate::acd::outage::OutageRow;
 use crate::acd::saved_position::PlaceRow;
 use crate::call::CallRow;
 use crate::call::cdr::CdrRow;
+use crate::call::{Cause, Disposition};
 use crate::clients::storage::{ClientStorageRow, storage_key};
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
@@ -33,6 +34,7 @@ use crate::crm::{ErasureRow, Person};
 use crate::desktop::faq::FaqRow;
 use crate::desktop::notes::Written;
 pub use crate::encoding::{decode_row, encode_row};
+use crate::fax::{FaxAttempt, FaxMailRow};
 use crate::ids::{
     AgentId, CallId, CustomerId, Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName,
     WebhookName,
@@ -92,6 +94,10 @@ pub(crate) struct Batch {
     pub(crate) written: blake3::Hasher,
     pub(crate) explanations: Vec<Explanation>,
     pub(crate) conversations: conversation::index::Pending,
+    /// An outbound fax may be due.
+    pub(crate) fax_due: bool,
+    /// Outbound fax calls that have ended, with the reason if they were not answered.
+    pub(crate) fax_ends: Vec<(FaxAttempt, Option<(Disposition, Cause)>)>,
     pub(crate) events: Vec<EventRow>,
     /// The call that was last sent to a menu or flow, and how often in a row.
     pub(crate) guided: (CallId, u32),
@@ -178,6 +184,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Phone => reads::<PhoneRow>(value),
         Table::Blocklist => reads::<BlockRow>(value),
         Table::Outage => reads::<OutageRow>(value),
+        Table::FaxMail => reads::<FaxMailRow>(value),
         Table::Forwarding => reads::<ForwardingRow>(value),
         Table::Subscription => reads::<SubscriptionRow>(value),
         Table::Message => reads::<MessageRow>(value),

@@ -77,6 +77,7 @@ impl State {
                 let left = self.messages_in(&key).filter(|row| row.call == cdr.call);
                 left.last().map(|row| row.id)
             }
+            Script::Fax(_) => None,
             Script::Menu(_) | Script::Flow(_) => {
                 let spoken = visit.keys.iter();
                 let mut spoken = spoken.filter_map(|key| key.parse::<RecordingId>().ok());

@@ -263,7 +263,7 @@ fn recipient(
     }
 }
 
-fn author(bearer: &Bearer) -> String {
+pub(super) fn author(bearer: &Bearer) -> String {
     acting_agent(bearer).map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
 }
 

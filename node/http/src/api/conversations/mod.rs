@@ -1,6 +1,7 @@
 //! Conversations for agents and supervisors: one conversation, its operations, and `why`.
 
 pub mod attachments;
+pub mod faxes;
 pub mod lists;
 pub mod messages;
 
@@ -51,6 +52,9 @@ pub(super) fn routes() -> Router<Arc<NodeContext>> {
         )
         .route("/v1/attachments", post(attachments::upload))
         .route("/v1/message-problems", get(lists::problems))
+        .route("/v1/fax-lines", get(faxes::lines))
+        .route("/v1/faxes", get(faxes::list).post(faxes::send))
+        .route("/v1/faxes/{id}", get(faxes::show))
         .route("/v1/agents/{id}/inbox", get(lists::inbox))
         // JSON may escape a byte as six.
         .layer(DefaultBodyLimit::max(8 * BODY_BYTES))

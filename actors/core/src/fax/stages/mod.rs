@@ -1,0 +1,3 @@
+//! The call stage of a fax.
+
+mod transmission;

@@ -1,0 +1,47 @@
+//! Fax lines and faxes.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The largest file that can be posted as a fax.
+pub const FAX_FILE_BYTES_MAX: usize = 10 << 20;
+
+/// A line from which the token may send.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FaxLine {
+    /// Its name.
+    pub name: String,
+    /// Its caller ID.
+    pub number: Option<String>,
+}
+
+/// A sent or received fax.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Fax {
+    /// The ID of its interaction.
+    pub id: String,
+    /// When it was received or submitted.
+    pub at: String,
+    /// The fax line.
+    pub line: String,
+    /// `in` or `out`.
+    pub direction: String,
+    /// The other party; empty if withheld or unverified.
+    pub number: String,
+    /// `received`, `partial`, `queued`, `sending`, `sent`, `failed` or `unknown`.
+    pub state: String,
+    /// Pages in the document.
+    pub pages: u32,
+    /// Outbound calls so far.
+    pub attempts: u32,
+    /// Why it is partial, or why the last attempt failed.
+    pub error: Option<String>,
+    /// `t38` or `g711`.
+    pub transport: Option<String>,
+    /// The modem speed, in bit/s.
+    pub bit_rate: Option<u32>,
+    /// The last call.
+    pub call: Option<String>,
+    /// The API path of the PDF.
+    pub pdf: String,
+}

@@ -1,0 +1,149 @@
+//! T.38 negotiation for a leg that ends at our own fax modem.
+//!
+//! The modem starts on audio, so nothing is lost if the far end rejects T.38. It follows the session in force.
+
+use std::os::unix::net::UnixDatagram;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_actors::ports::LegEvent;
+use strowger_core::call::Codec;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::ids::LegId;
+use strowger_sip::sdp::Fax;
+
+use super::{Entry, Offered, grant_on, offer, report};
+use crate::Shared;
+use crate::audio::playback::key_of;
+use crate::audio::session::Session;
+use crate::audio::session::modem::t38_parameters;
+use crate::fax::Transfer;
+
+/// A re-INVITE is not possible before the ACK, or during another one.
+const RETRY: Duration = Duration::from_millis(500);
+const TRIES: u32 = 6;
+/// The receiver usually offers T.38, so a sender leaves it this long.
+const SENDER_DELAY: Duration = Duration::from_millis(1_500);
+
+/// The leg ends at the modem.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Terminal {
+    allows_t38: bool,
+}
+
+pub(super) fn of(shared: &Shared, leg: LegId) -> Option<Terminal> {
+    shared
+        .legs
+        .with(leg, |entry| entry.common.terminal)
+        .flatten()
+}
+
+/// Runs the fax of a leg, once. Its end is reported like that of a prompt.
+pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
+    if of(shared, leg).is_some() {
+        return;
+    }
+    let Some(transfer) = shared
+        .legs
+        .call_of(leg)
+        .and_then(|call| Transfer::of(shared, call))
+    else {
+        return report(shared, leg, LegEvent::Played(Audio::Fax));
+    };
+    let terminal = Terminal {
+        allows_t38: transfer.allows_t38(),
+    };
+    shared
+        .legs
+        .with(leg, |entry| entry.common.terminal = Some(terminal));
+    tokio::spawn(negotiate(
+        Arc::clone(shared),
+        leg,
+        terminal,
+        transfer.sends(),
+    ));
+    let shared = Arc::clone(shared);
+    tokio::task::spawn_blocking(move || {
+        transfer.run(&shared, |link| attach(&shared, leg, link));
+        report(&shared, leg, LegEvent::Played(Audio::Fax));
+    });
+}
+
+/// False if the leg has ended meanwhile.
+fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
+    let follow = |entry: &mut Entry| {
+        entry
+            .session
+            .as_mut()
+            .map(|session| session.attach_modem(Arc::clone(link)))
+    };
+    shared.legs.with(leg, follow).flatten().is_some()
+        && shared
+            .engine
+            .attach_modem(key_of(leg), Arc::clone(link))
+            .is_ok()
+}
+
+async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: Terminal, sends: bool) {
+    if sends {
+        tokio::time::sleep(SENDER_DELAY).await;
+    }
+    for _ in 0..TRIES {
+        tokio::time::sleep(RETRY).await;
+        if super::has_fax(&shared, leg) == Some(true) {
+            return;
+        }
+        if !terminal.may_switch(&shared, leg) {
+            return fall_back(&shared, leg);
+        }
+        if offer(&shared, leg, Offered::Terminal, |session| {
+            session.propose_fax(t38_parameters(None))
+        }) {
+            return;
+        }
+    }
+}
+
+impl Terminal {
+    fn may_switch(self, shared: &Shared, leg: LegId) -> bool {
+        let is_possible =
+            |entry: &mut Entry| entry.session.as_ref().is_some_and(Session::may_have_fax);
+        self.allows_t38 && shared.legs.with(leg, is_possible) == Some(true)
+    }
+
+    /// Accepts the far end's T.38 offer, or returns the status that rejects it.
+    pub(super) fn accept(self, shared: &Shared, leg: LegId, offered: &Fax) -> Result<(), u16> {
+        if !self.may_switch(shared, leg) {
+            return Err(488);
+        }
+        if shared
+            .legs
+            .with(leg, |entry| entry.may_change(Instant::now()))
+            != Some(true)
+        {
+            return Err(500);
+        }
+        grant_on(shared, leg, Some(t38_parameters(Some(offered))))
+            .then_some(())
+            .ok_or(488)
+    }
+}
+
+/// Without T.38, a transferred wideband call has to change to G.711.
+pub(super) fn fall_back(shared: &Shared, leg: LegId) {
+    let is_wide = |entry: &mut Entry| {
+        entry
+            .session
+            .as_ref()
+            .is_some_and(|session| session.fax().is_none() && session.codec().is_wide())
+    };
+    if shared.legs.with(leg, is_wide) == Some(true) {
+        offer_g711(shared, leg);
+    }
+}
+
+pub(super) fn offer_g711(shared: &Shared, leg: LegId) {
+    offer(shared, leg, Offered::Sound, |session| {
+        session.propose_sound(session.fitting(&Codec::G711))
+    });
+}
