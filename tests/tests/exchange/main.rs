@@ -46,6 +46,7 @@ mod early_media;
 mod email;
 mod encrypted;
 mod fax;
+mod fax_server;
 mod first_day;
 mod flows;
 mod golden_interface;

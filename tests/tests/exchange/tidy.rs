@@ -11,7 +11,7 @@ use strowger_tests::programs::repository;
 const TIERS: &[&[&str]] = &[
     &["types", "port", "supervisor"],
     &["api", "lease"],
-    &["table", "document"],
+    &["table", "document", "fax"],
     &["core", "cluster", "sip", "media", "strowger"],
     &["actors", "dialplan"],
     &["platform"],

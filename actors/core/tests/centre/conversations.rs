@@ -1,5 +1,6 @@
 //! Conversations: shared fixtures, and random histories with a restart before every step.
 
+mod fax;
 mod messages;
 mod routing;
 

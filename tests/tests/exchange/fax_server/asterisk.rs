@@ -1,0 +1,105 @@
+//! Interoperability with Asterisk's `SendFAX` and `ReceiveFAX`. Its SIP and UDPTL are independent of ours; its T.30 is not.
+
+use std::fs;
+
+use strowger_tests::asterisk::Asterisk;
+use strowger_tests::poll::eventually;
+use strowger_tests::unpacked::Unpacked;
+
+use super::{TIMEOUT, pages, received, send, start};
+
+const PJSIP: &str = "[udp]
+type = transport
+protocol = udp
+bind = 127.0.0.51:5060
+
+[strowger]
+type = endpoint
+context = fax
+allow = !all,alaw
+from_user = +49305550100
+media_address = 127.0.0.51
+bind_rtp_to_media_address = yes
+t38_bind_udptl_to_media_address = yes
+t38_udptl = yes
+t38_udptl_ec = redundancy
+
+[strowger]
+type = identify
+endpoint = strowger
+match = 127.0.0.0/29
+";
+
+/// The last digit of an extension switches ECM.
+const DIAL_PLAN: &str = "[fax]
+exten => _0X.,1,Answer()
+ same => n,Set(FAXOPT(ecm)=${EXTEN:-1})
+ same => n,ReceiveFAX(DIRECTORY/${EXTEN}.tiff,f)
+exten => _9X,1,Set(FAXOPT(ecm)=${EXTEN:-1})
+ same => n,SendFAX(DIRECTORY/fax.tiff,f)
+";
+
+#[test]
+#[ignore = "downloads Asterisk; takes a minute"]
+fn pages_are_pixel_identical_both_ways() {
+    let package = Unpacked::new("asterisk").expect("Asterisk");
+    let (cluster, _) = start("libspandsp.so.2");
+    let bitmaps = pages::bitmaps(2, 1_000);
+    fs::write(cluster.dir().join("fax.tiff"), pages::tiff(&bitmaps)).expect("written");
+    let dial_plan = DIAL_PLAN.replace("DIRECTORY", &cluster.dir().display().to_string());
+    let asterisk = Asterisk::start(
+        package,
+        &[
+            ("pjsip.conf", PJSIP.to_owned()),
+            ("extensions.conf", dial_plan),
+        ],
+    );
+    for module in [
+        "res_fax",
+        "res_fax_spandsp",
+        "res_pjsip_t38",
+        "res_clioriginate",
+    ] {
+        asterisk.command(&format!("module load {module}.so"));
+    }
+    let mut sent = Vec::new();
+    for (line, number, transport) in [("office", 4900, "t38"), ("audio", 4901, "g711")] {
+        for ecm in 0..2 {
+            asterisk.command(&format!(
+                "channel originate PJSIP/strowger/sip:{number}@{} extension 9{ecm}@fax",
+                cluster.service(0)
+            ));
+            let to = format!("03055{number}{ecm}");
+            sent.push((
+                send(&cluster, &format!("51{to}"), &["--line", line]).1,
+                to,
+                transport,
+            ));
+        }
+    }
+    assert_eq!(
+        received(&cluster, 4, &bitmaps),
+        ["g711", "g711", "t38", "t38"]
+    );
+    eventually(TIMEOUT, "all calls end", || {
+        cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
+    });
+    let faxes = cluster.any_api().list("/v1/faxes").expect("a list");
+    for (fax, to, transport) in sent {
+        let fax = faxes
+            .iter()
+            .find(|one| one["id"] == fax["id"])
+            .expect("listed");
+        assert_eq!(
+            super::outcome(fax),
+            serde_json::json!(["sent", 1, transport]),
+            "{fax}"
+        );
+        let tiff = fs::read(cluster.dir().join(format!("{to}.tiff"))).expect("received");
+        let pdf = pages::filter(
+            "tiffcp -c g4 -f msb2lsb -r -1 in g4; tiff2pdf -o out g4",
+            &tiff,
+        );
+        assert!(pages::of_pdf(&pdf) == bitmaps, "{fax}");
+    }
+}
