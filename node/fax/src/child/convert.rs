@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use super::library::Library;
 use super::page::Page;
 use super::pdf;
-use super::tiff::Tiff;
+use super::tiff::{Tiff, has_read_corrupt_data};
 use crate::job::{FaxError, INPUT, PDF, TIFF};
 use crate::limits::{CONVERSION_CPU_S, DOCUMENT_BYTES_MAX, PAGE_PIXELS_MAX, PAGES_MAX};
 
@@ -35,7 +35,9 @@ pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
                 bits: tiff.bilevel()?,
             })
         });
-        native.or_else(|| Some(Page::scaled(geometry, &tiff.grey()?)))
+        native
+            .or_else(|| Some(Page::scaled(geometry, &tiff.grey()?)))
+            .filter(|_| !has_read_corrupt_data())
     })?;
     if pages > PAGES_MAX {
         return Err(invalid(format!(

@@ -11,6 +11,7 @@ pub(super) type Handle = *mut c_void;
 type PacketHandler = unsafe extern "C" fn(Handle, Handle, *const u8, c_int, c_int) -> c_int;
 type FrameHandler = unsafe extern "C" fn(Handle, Handle, c_int, *const u8, c_int);
 type EndHandler = unsafe extern "C" fn(Handle, Handle, c_int);
+type LogHandler = unsafe extern "C" fn(*const c_char, *const c_char, Handle);
 
 /// `t30_stats_t`.
 #[derive(Default)]
@@ -78,6 +79,8 @@ functions! {
     t30_terminate(Handle);
     TIFFOpen(*const c_char, *const c_char) -> Handle;
     TIFFClose(Handle);
+    TIFFSetErrorHandler(LogHandler) -> Handle;
+    TIFFSetWarningHandler(LogHandler) -> Handle;
     TIFFGetField(Handle, u32, ...) -> c_int;
     TIFFSetField(Handle, u32, ...) -> c_int;
     TIFFIsTiled(Handle) -> c_int;

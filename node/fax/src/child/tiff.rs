@@ -2,9 +2,10 @@
 
 #![allow(unsafe_code)]
 
-use std::ffi::{CStr, CString};
+use std::ffi::{CStr, CString, c_char};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::library::{Handle, Library};
+use super::library::{Handle, Library, text};
 use super::page::{Geometry, Page};
 use crate::limits;
 
@@ -21,6 +22,22 @@ const X_RESOLUTION: u32 = 282;
 const Y_RESOLUTION: u32 = 283;
 const RESOLUTION_UNIT: u32 = 296;
 
+/// libtiff's CCITT decoders only log corrupt data, and carry on.
+static IS_CORRUPT: AtomicBool = AtomicBool::new(false);
+
+unsafe extern "C" fn on_log(module: *const c_char, _format: *const c_char, _arguments: Handle) {
+    // SAFETY: libtiff passes a C string or null.
+    IS_CORRUPT.fetch_or(
+        unsafe { text(module) }.starts_with("Fax"),
+        Ordering::Relaxed,
+    );
+}
+
+/// True if this process has decoded corrupt image data.
+pub(super) fn has_read_corrupt_data() -> bool {
+    IS_CORRUPT.load(Ordering::Relaxed)
+}
+
 /// An open file at one of its pages. `handle` is valid until it is dropped, which all `unsafe` blocks rely on.
 pub(super) struct Tiff<'l> {
     library: &'l Library,
@@ -30,8 +47,12 @@ pub(super) struct Tiff<'l> {
 impl<'l> Tiff<'l> {
     pub(super) fn open(library: &'l Library, path: &str, mode: &CStr) -> Option<Self> {
         let path = CString::new(path).ok()?;
-        // SAFETY: both are C strings.
-        let handle = unsafe { (library.TIFFOpen)(path.as_ptr(), mode.as_ptr()) };
+        // SAFETY: both are C strings, and the handler does not read its `va_list`.
+        let handle = unsafe {
+            (library.TIFFSetErrorHandler)(on_log);
+            (library.TIFFSetWarningHandler)(on_log);
+            (library.TIFFOpen)(path.as_ptr(), mode.as_ptr())
+        };
         (!handle.is_null()).then(|| Self { library, handle })
     }
 

@@ -140,12 +140,15 @@ fn invalid_documents_are_refused_with_the_reason() {
         &pdf,
     );
     let long = pages::filter("tiffcp $(yes in | head -51) out", &tiff);
+    let mut corrupt = tiff.clone();
+    corrupt[100..200].fill(0x55);
     for (file, reason) in [
         (&b""[..], "empty"),
         (b"%!PS\nshowpage", "neither"),
         (b"%PDF-1.4\n%%EOF", "damaged"),
         (&pdf[..pdf.len() / 2], "truncated"),
         (&tiff[..tiff.len() * 3 / 4], "page 2 is damaged"),
+        (&corrupt, "page 1 is damaged"),
         (&locked, "password"),
         (&long, "more than 100 pages"),
     ] {
