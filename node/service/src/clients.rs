@@ -27,7 +27,7 @@ pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     }
 }
 
-/// The clients whose FAQ a scope may read. An agent on a call gets only that call's client.
+/// The clients whose FAQ a scope may read. A busy agent gets only those of the call or conversations.
 pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTreeSet<ClientName> {
     let owner = |queue: &QueueName| site.client_of_queue(queue).cloned();
     match scope {
@@ -40,6 +40,12 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
             };
             match current_client(state, agent) {
                 Some(client) => [client].into(),
+                None if !agent.inbox.slots.is_empty() => agent
+                    .inbox
+                    .slots
+                    .keys()
+                    .filter_map(|id| owner(&state.conversations.get(id)?.queue))
+                    .collect(),
                 None => agent
                     .queues(site.agents.get(id))
                     .filter_map(owner)

@@ -40,7 +40,7 @@ impl Walk {
     async fn populate() -> Self {
         let files: [(&str, &[u8]); 2] = [
             ("faq.csv", b"question,answer\nzeta-question,zeta-answer\n"),
-            ("hook.secret", b"secret"),
+            ("hook.secret", b"0123456789abcdef0123456789abcdef"),
         ];
         let bench = Bench::for_two(include_str!("zeta.toml"), &files).await;
         let ended = bench.call_to("994499449").await;
@@ -100,6 +100,9 @@ impl Walk {
                 .expect("a recording")
                 .to_owned(),
         );
+        let message = json!({"account": "connector:zeta-bridge", "to": "zeta-visitor", "text": "zeta-message"});
+        let (_, sent, text) = bench.ask("POST", "/v1/interactions", Some(&message)).await;
+        ids.push(sent["conversation"].as_str().expect(&text).to_owned());
         let openapi = bench.get("/v1/openapi.json").await;
         Self {
             bench,
@@ -148,6 +151,7 @@ impl Walk {
             "hours": "zeta-hours", "outcome": "zeta-outcome", "script": "zeta-script", "question": "zeta-question",
         });
         let others = json!({
+            "account": "connector:zeta-bridge", "line": "zeta-fax",
             "q": "zeta", "search": "zeta", "number": NUMBER, "reason": "", "by_s": 1, "for_s": 60, "weight": 1, "ms": 1,
             "node": "none", "text": "x", "caller": "none", "trunk": "none", "on": true, "result": "taken", "mark": 1,
             "field": "region", "value": "", "lead": "none", "role": "reader", "kind": "complaint", "due": "2099-01-01",
@@ -184,6 +188,9 @@ impl Walk {
         body.as_object_mut()
             .expect("an object")
             .retain(|key, _| properties.is_some_and(|known| known.get(key).is_some()));
+        if path.ends_with("}/commands") {
+            body = json!({"type": "close"});
+        }
         let request = |path: String, name: &str| (path, body.clone(), name.to_owned());
         if path.contains("{section}") {
             return NAMED

@@ -79,7 +79,7 @@ pub struct Quotas {
     /// Concurrent inbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub channels_in: Option<u64>,
-    /// Stored audio, in MB.
+    /// Stored audio and attachments, in MB.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub storage_mb: Option<u64>,
     /// API requests per minute and node.

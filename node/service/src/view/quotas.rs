@@ -1,7 +1,7 @@
 //! Client quotas: their use, and their alarms.
 
 use strowger_api as api;
-use strowger_core::clients::storage::{MB, read_storage};
+use strowger_core::clients::storage::MB;
 use strowger_core::ids::ClientName;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::State;
@@ -31,7 +31,7 @@ pub fn usage(state: &State, rows: &dyn RowsRead, only: Option<&ClientName>) -> V
             if let Some(quota) = spec.quotas.storage_mb {
                 list.push(line(
                     "storage_mb",
-                    read_storage(rows, &site.tenant, name).bytes / MB,
+                    state.storage_bytes(rows, site, name) / MB,
                     quota,
                 ));
             }

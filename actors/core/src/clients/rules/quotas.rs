@@ -1,7 +1,9 @@
 //! The inbound channel and storage quotas of clients.
 
 use crate::call::{CallRow, Cause};
+use crate::clients::storage::read_storage;
 use crate::ids::ClientName;
+use crate::ports::RowsRead;
 use crate::site::Site;
 use crate::state::State;
 use crate::state::command::CallArrived;
@@ -28,6 +30,23 @@ impl State {
             .values()
             .map(|call| u64::from(is_inbound(call)))
             .sum()
+    }
+
+    /// The size of a client's audio, and of the attachments of its accounts.
+    pub fn storage_bytes(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        site: &Site,
+        client: &ClientName,
+    ) -> u64 {
+        let accounts = site
+            .accounts
+            .iter()
+            .filter(|(_, spec)| site.client_of_queue(&spec.queue) == Some(client));
+        let stored =
+            accounts.filter_map(|(id, _)| self.accounts.get(&(site.tenant.clone(), id.clone())));
+        read_storage(rows, &site.tenant, client).bytes
+            + stored.map(|row| row.attachment_bytes).sum::<u64>()
     }
 
     /// True if a new call would exceed the quota of the dialled number's client.

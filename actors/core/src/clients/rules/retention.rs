@@ -51,7 +51,7 @@ impl State {
                     ];
                     backlogs += usize::from(examined.contains(&Some(PAGE)));
                 }
-                let bytes = read_storage(rows, &site.tenant, name).bytes;
+                let bytes = self.storage_bytes(rows, site, name);
                 let percent = spec
                     .quotas
                     .storage_mb
