@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crossbeam_channel::Sender;
 use strowger_types::srtp::Rollover;
 
+use crate::amd::AmdPhase;
 use crate::clip::Clip;
 use crate::event::LegStats;
 use crate::jitter::JitterBuffer;
@@ -43,6 +44,7 @@ pub(crate) enum Command {
     SendDigit(LegKey, Digit, u32),
     /// Says whether the far end may dial codes of the exchange during a talk.
     HoldCodes(LegKey, bool),
+    Amd(LegKey, AmdPhase),
     Close(LegKey),
     Stats(LegKey, Sender<LegStats>),
 }
@@ -76,6 +78,7 @@ impl Command {
             | Self::Unbridge(_)
             | Self::Mix(..)
             | Self::KeepAudio(..)
+            | Self::Amd(..)
             | Self::Play(..)
             | Self::Modem(..)
             | Self::SendDigit(..)

@@ -524,6 +524,14 @@ impl Engine {
         self.surely(leg, Command::HoldCodes(leg, may_dial))
     }
 
+    /// Starts answering-machine detection on a leg. It ends with one [`Event::Amd`](crate::Event::Amd).
+    ///
+    /// # Errors
+    /// `UnknownLeg`, `Stopped`.
+    pub fn start_amd(&self, leg: LegKey, phase: crate::amd::AmdPhase) -> Result<(), MediaError> {
+        self.surely(leg, Command::Amd(leg, phase))
+    }
+
     /// Closes a leg. Its key may be opened again at once; its ports are free when `Closed`
     /// arrives.
     ///

@@ -47,6 +47,13 @@ pub enum Event {
         /// How long it was held, in milliseconds.
         duration_ms: u32,
     },
+    /// Answering-machine detection has a result.
+    Amd {
+        /// The leg.
+        leg: LegKey,
+        /// The result.
+        result: crate::amd::AmdResult,
+    },
     /// A `play` or `tone` is over. Sent exactly once for each, except when the leg is closed.
     PlayEnded {
         /// The leg.
@@ -112,6 +119,7 @@ impl Event {
             | Self::Secured { leg, .. }
             | Self::Digit { leg, .. }
             | Self::HeldDigit { leg, .. }
+            | Self::Amd { leg, .. }
             | Self::PlayEnded { leg, .. }
             | Self::NoAudio { leg, .. }
             | Self::AudioMissing { leg, .. }

@@ -2,6 +2,7 @@
 //!
 //! The leg decides; the worker moves bytes. Nothing here waits, or allocates memory for a packet.
 
+mod amd;
 mod browser;
 mod credit;
 mod fax;
@@ -117,6 +118,7 @@ pub(crate) struct Leg {
     codes: CodeGuard,
     /// Hears the keys of a far end that sends them as tones.
     ear: Option<Box<KeyEar>>,
+    amd: Option<Box<amd::Detection>>,
     digits: DigitSender,
     player: Option<Player>,
     ringing: Option<ringback::Ringing>,
@@ -173,6 +175,7 @@ impl Leg {
             event_start: None,
             codes: CodeGuard::default(),
             ear: None,
+            amd: None,
             digits: DigitSender::default(),
             player: None,
             ringing: None,
@@ -347,6 +350,7 @@ impl Leg {
         if event && self.take_event(&mut packet, timestamp, now, sink) {
             return None;
         }
+        self.run_amd(codec.map(|codec| (codec, packet.payload)), now, sink);
         let tone = codec.map(|codec| self.listen(codec, &packet, now, sink));
         if !media.receive {
             return None;
@@ -699,6 +703,7 @@ impl Leg {
         self.credit.rise(now);
         self.tick_link(now);
         self.expire_key(now, sink);
+        self.run_amd(None, now, sink);
         self.miss_audio(now, sink);
         self.tell_rollover(sink);
         if let Some(at) = self.received_at.filter(|_| !self.silent) {

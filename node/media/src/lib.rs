@@ -14,6 +14,7 @@
 //! | [`clip`], [`tone`] | sound that can be played |
 //! | `decode`, `resample`, [`wav`] | decoding and writing audio files |
 //! | [`ogg_opus`] | files with Opus, read and written |
+//! | [`amd`] | answering-machine detection |
 //! | `load` | CPU load and admission control |
 //! | `ports` | port pools per local address |
 //! | `worker`, `schedule` | the loop of a thread, and the 5 ms grid for our own frames |
@@ -34,6 +35,7 @@
 //! (symmetric RTP), RFC 3389 (comfort noise), RFC 3711 and RFC 7714 (SRTP), RFC 7587 (Opus), ITU-T G.711,
 //! G.722 and T.38 (fax); for browsers RFC 8445 (ICE) and RFC 5764 (DTLS-SRTP).
 
+pub mod amd;
 pub mod clip;
 mod clock;
 mod coder;

@@ -531,6 +531,7 @@ impl Worker {
                 self.on(key, |leg, sink| leg.send_digit(digit, ms, sink));
                 self.schedule_leg(key, now);
             }
+            Command::Amd(key, phase) => self.on(key, |leg, _| leg.start_amd(phase, now)),
             Command::HoldCodes(key, is_on) => self.on(key, |leg, _| leg.hold_codes(is_on)),
             Command::Close(key) => {
                 if let Some(slot) = self.slot(key) {

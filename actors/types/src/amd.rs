@@ -1,0 +1,36 @@
+//! The values of answering-machine detection (AMD) that the state machine and the media engine share.
+
+use serde::{Deserialize, Serialize};
+
+/// What the detector listens for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AmdPhase {
+    /// Whether a person or a machine has answered.
+    Classify,
+    /// The end of a machine's greeting.
+    AwaitBeep,
+}
+
+/// The result of one phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AmdResult {
+    /// A short greeting, then a pause.
+    Human,
+    /// A long greeting, or a tone.
+    Machine,
+    /// No speech. The callee is treated as a person.
+    Unknown,
+    /// The machine is recording.
+    GreetingEnded,
+}
+
+impl AmdResult {
+    /// The name in events and the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Human => "human",
+            Self::Machine | Self::GreetingEnded => "machine",
+            Self::Unknown => "unknown",
+        }
+    }
+}
