@@ -217,6 +217,7 @@ impl CallState {
                     self.answer_key(leg, key, myself);
                 }
             }
+            LegEvent::Amd(result) => self.outbox.push(Observation::Amd { leg, result }),
             LegEvent::SoundKept(kept) => self.outbox.push(kept.observed(leg)),
             LegEvent::Media(media) => self.outbox.push(Observation::LegMedia { leg, media }),
             LegEvent::Missing(missing) => self.outbox.push(missing.observed(leg)),
@@ -283,6 +284,7 @@ impl CallState {
                     | Audio::Bridge(_)
                     | Audio::Mix(_)
                     | Audio::Music(_)
+                    | Audio::Amd(_)
                     | Audio::Ringing => {}
                 }
             }

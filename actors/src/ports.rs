@@ -40,6 +40,8 @@ pub enum LegEvent {
         /// tried.
         other_than: Option<SocketAddr>,
     },
+    /// Answering-machine detection has a result.
+    Amd(strowger_core::amd::AmdResult),
     /// The leg is over: the far end ended it, it failed, or we ended it and that is complete.
     Ended {
         /// SIP Call-ID.

@@ -5,6 +5,7 @@
 mod account;
 mod callback;
 mod campaign;
+mod campaign_content;
 mod cases;
 mod chat;
 mod client;
@@ -46,6 +47,7 @@ use serde::{Deserialize, Serialize};
 pub use self::account::AccountSpec;
 pub use self::callback::{Callback, RungFirst};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
+pub use self::campaign_content::{ContentSpec, Creative, VariantSpec};
 pub use self::chat::ChatSpec;
 pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit, Quotas};
 pub use self::conference::{RoomSpec, own_room};

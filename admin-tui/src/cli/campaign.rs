@@ -41,6 +41,11 @@ pub enum CampaignVerb {
         #[arg(long)]
         daily: bool,
     },
+    /// Show conversions, the A/B test, survey answers, delivery and AMD results
+    Results {
+        /// Campaign name
+        name: String,
+    },
     /// Pause a campaign; active calls continue
     Pause {
         /// Campaign name
@@ -68,6 +73,10 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
             &format!("{}/compliance?daily={daily}", path(&name)),
             &shape::COMPLIANCE,
         ),
+        CampaignVerb::Results { name } => {
+            let campaign: strowger_api::Campaign = session.client.get(&path(&name))?;
+            super::campaign_results::print(session, &campaign)
+        }
         CampaignVerb::Pause { name } => turn(session, &name, "pause"),
         CampaignVerb::Resume { name } => turn(session, &name, "resume"),
     }
@@ -84,6 +93,12 @@ fn turn(session: &Session, name: &str, word: &str) -> Result<Exit, Failure> {
 }
 
 fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
+    if let Some(fields) = campaign
+        .as_object_mut()
+        .filter(|_| session.output != Output::Json)
+    {
+        fields.retain(|name, _| name != "results");
+    }
     // In a table, each nested field gets a line of its own.
     for (field, prefix) in [("round", "rule_"), ("dialer", "")] {
         if session.output == Output::Table

@@ -8,6 +8,7 @@ mod atomic_import;
 mod blocklist;
 mod call;
 mod campaign;
+mod campaign_results;
 mod case;
 mod case_import;
 mod cdr;

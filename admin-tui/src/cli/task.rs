@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{Action, OptOutWish, Task, TaskPage, TaskWish};
+use strowger_api::{Action, Campaign, OptOutWish, Task, TaskPage, TaskWish};
 
 use super::customer::with_query;
 use super::listing::{Paged, paged, tell_of_cut};
@@ -42,6 +42,14 @@ pub enum TaskVerb {
     },
     /// Add a task to a campaign's call list
     Add(AddArgs),
+    /// Report a conversion that happened outside the call
+    Convert {
+        /// Task ID
+        id: String,
+        /// Withdraw the report
+        #[arg(long)]
+        undo: bool,
+    },
     /// Cancel a task, keeping its history
     #[command(visible_alias = "cancel")]
     Drop {
@@ -52,7 +60,7 @@ pub enum TaskVerb {
         why: Option<String>,
     },
     /// Import a call list: plain phone numbers, or the columns `number` or `customer` and optionally `due`, `agent`
-    /// and `why`. Rejected rows are skipped and cause exit code 1
+    /// and `why`, and an agentless campaign's variables. Rejected rows are skipped and cause exit code 1
     Import {
         /// Campaign name
         campaign: String,
@@ -98,7 +106,7 @@ pub struct AddArgs {
     /// Campaign name
     pub campaign: String,
     /// Customer to call
-    #[arg(long, value_name = "ID", required_unless_present = "number")]
+    #[arg(long, value_name = "ID", required_unless_present_any = ["number", "set"])]
     pub customer: Option<String>,
     /// Number to call; defaults to the customer's primary number
     #[arg(long, value_name = "NUMBER")]
@@ -112,6 +120,14 @@ pub struct AddArgs {
     /// Reason for the call, shown to the agent
     #[arg(long, value_name = "TEXT")]
     pub why: Option<String>,
+    /// Variable of an agentless campaign, such as `appointment` or `email`; repeatable
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    pub set: Vec<(String, String)>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Verbs of numbers that nobody may dial for campaigns.
@@ -164,6 +180,9 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 let mut task = serde_json::to_value(task).unwrap_or(Value::Null);
                 if session.output == Output::Table {
                     task["calls"] = calls.into();
+                    if task["number"] == "" {
+                        task["number"] = task["data"]["email"].clone();
+                    }
                 }
                 tasks.push(task);
                 Ok(())
@@ -193,9 +212,15 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 due: asked.due,
                 agent: asked.agent,
                 why: asked.why,
+                data: asked.set.into_iter().collect(),
             };
             let task = session.client.post("/v1/tasks", &wish)?;
             session.one(&shape::TASK, &task)
+        }
+        TaskVerb::Convert { id, undo } => {
+            let path = format!("/v1/tasks/{}/conversion", segment(&id));
+            session.client.post(&path, &json!({ "converted": !undo }))?;
+            session.print("done\n")
         }
         TaskVerb::Drop { id, why } => {
             let path = format!("/v1/tasks/{}", segment(&id));
@@ -310,7 +335,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
         });
     let layout = Layout {
         name: "Calls".to_owned(),
-        columns: columns.collect(),
+        columns: columns.chain(response_columns(session, wanted)?).collect(),
     };
     let mut sheet = Sheet::of(file, None, &zone, layout)?;
     let is_proof = wanted.number.is_some() || wanted.customer.is_some();
@@ -347,12 +372,47 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
     session.one(&shape::EXPORTED, &done)
 }
 
+/// The columns that the selected campaign adds: variant, conversion, variables and survey answers.
+fn response_columns(session: &Session, wanted: &Selection) -> Result<Vec<Column>, Failure> {
+    let Some(name) = &wanted.campaign else {
+        return Ok(Vec::new());
+    };
+    let Campaign {
+        fields, results, ..
+    } = session
+        .client
+        .get(&format!("/v1/campaigns/{}", segment(name)))?;
+    let fixed = [
+        (!results.variants.is_empty()).then_some("Variant"),
+        results.conversion.map(|_| "Converted"),
+        (!results.questions.is_empty()).then_some("Survey"),
+    ];
+    let fixed = fixed
+        .into_iter()
+        .flatten()
+        .map(|heading| (heading.to_lowercase(), heading.to_owned()));
+    let own = fields
+        .into_iter()
+        .chain(results.questions)
+        .map(|name| (format!("data_{name}"), name));
+    Ok(fixed
+        .chain(own)
+        .map(|(field, heading)| Column {
+            heading,
+            width: 16,
+            field,
+            kind: Form::Text,
+        })
+        .collect())
+}
+
 /// The rows of a task.
 fn calls(task: &Task) -> Vec<Value> {
     let own = json!({
         "task": task.id, "campaign": task.campaign, "customer": task.customer, "state": task.state,
         "number": task.number, "consent": task.consent, "why": task.why, "made_at": task.made_at,
         "made_by": task.made_by,
+        "variant": task.response.variant, "at": task.response.sent_at, "disposition": task.response.delivery,
     });
     let attempts = task.attempts.iter().map(|attempt| {
         let mut row = own.clone();
@@ -362,8 +422,16 @@ fn calls(task: &Task) -> Vec<Value> {
         }
         row
     });
-    let rows: Vec<Value> = attempts.collect();
-    if rows.is_empty() { vec![own] } else { rows }
+    let mut rows: Vec<Value> = attempts.collect();
+    // Only the last row has the results, so that a spreadsheet counts each response once.
+    let mut last = rows.pop().unwrap_or(own);
+    last["converted"] = if task.response.converted { "yes" } else { "no" }.into();
+    last["survey"] = json!(task.response.survey);
+    for (name, value) in task.data.iter().chain(&task.response.answers) {
+        last[format!("data_{name}")] = value.as_str().into();
+    }
+    rows.push(last);
+    rows
 }
 
 #[cfg(test)]

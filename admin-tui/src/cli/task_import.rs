@@ -1,7 +1,7 @@
 //! `strowger task import`: a campaign's call list. A column is dialled only if it certainly holds phone numbers.
 
 use serde_json::json;
-use strowger_api::{CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksTaken};
+use strowger_api::{Campaign, CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksTaken};
 use strowger_table::{Error, Field, Form, Locale, Row, Schema, Table, cell, crm};
 
 use super::Session;
@@ -19,7 +19,10 @@ pub fn run(
     notation: &NotationArgs,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, notation)?;
-    let mut table = args.open(&schema(), &options)?;
+    let Campaign { fields, .. } = session
+        .client
+        .get(&format!("/v1/campaigns/{}", segment(campaign)))?;
+    let mut table = args.open(&schema(&fields), &options)?;
     find_numbers(&mut table).map_err(|error| args.failure(error))?;
     table::report(&table);
     let path = format!("/v1/campaigns/{}/import", segment(campaign));
@@ -29,7 +32,7 @@ pub fn run(
         let (mut tasks, mut failed) = (Vec::new(), Vec::new());
         for row in rows {
             with_spare += u64::from(table.values(row, "number").flat_map(cell::phones).count() > 1);
-            match task(&table, row, &options.locale) {
+            match task(&table, row, &options.locale, &fields) {
                 Ok(task) => tasks.push(task),
                 Err(reason) => failed.push(CustomerReject {
                     line: row.line,
@@ -76,7 +79,13 @@ pub fn run(
     rejects.finish()
 }
 
-fn schema() -> Schema {
+fn schema(variables: &[String]) -> Schema {
+    let variables = variables.iter().map(|name| match name.as_str() {
+        "name" => Field::new(name, "fullname customername 姓名"),
+        "email" => Field::new(name, "mail emailaddress emailadresse 邮箱 电子邮件"),
+        "appointment" => Field::new(name, "appointmenttime termin 预约时间").of_form(Form::Date),
+        _ => Field::new(name, ""),
+    });
     let fields = [
         crm::phone_field(),
         Field::new("customer", crm::CUSTOMER_ID),
@@ -87,11 +96,14 @@ fn schema() -> Schema {
         Field::new("do_not_call", crm::DO_NOT_CALL).repeated(),
         Field::new("status", ""),
     ];
-    Schema::new(fields.into_iter().chain(crm::prefix_fields()))
+    Schema::new(variables.chain(fields).chain(crm::prefix_fields()))
 }
 
 /// Without headings, takes the only column that has phone numbers.
 fn find_numbers(table: &mut Table) -> Result<(), Error> {
+    if table.has("email") {
+        return Ok(());
+    }
     if !table.has("number")
         && table
             .columns
@@ -117,7 +129,12 @@ fn find_numbers(table: &mut Table) -> Result<(), Error> {
     table.require(&["number", "customer", "id"])
 }
 
-fn task(table: &Table, row: &Row, locale: &Locale) -> Result<TaskLine, String> {
+fn task(
+    table: &Table,
+    row: &Row,
+    locale: &Locale,
+    variables: &[String],
+) -> Result<TaskLine, String> {
     if let Some(error) = &row.error {
         return Err(error.clone());
     }
@@ -133,7 +150,8 @@ fn task(table: &Table, row: &Row, locale: &Locale) -> Result<TaskLine, String> {
     Ok(TaskLine {
         line: row.line,
         // Beside a phone column, `id` may be a row number, and must never choose whom to call.
-        customer: owned("customer").or_else(|| owned("id").filter(|_| !table.has("number"))),
+        customer: owned("customer")
+            .or_else(|| owned("id").filter(|_| !table.has("number") && !table.has("email"))),
         id: owned("id"),
         number: number.map(|number| {
             crm::with_prefixes(&number, value("country_code"), value("area_code"), locale)
@@ -141,5 +159,9 @@ fn task(table: &Table, row: &Row, locale: &Locale) -> Result<TaskLine, String> {
         due: owned("due"),
         agent: owned("agent"),
         why: owned("why"),
+        data: variables
+            .iter()
+            .filter_map(|name| Some((name.clone(), table.value(row, name)?.to_owned())))
+            .collect(),
     })
 }

@@ -360,6 +360,15 @@ shapes! {
         csv ["name" "title" "state" "client" "queue" "pace" "when" "due" "dialling" "again" "left"
             "done" "never" "all" "reached" "calls_today" "calls_per_day" "round" "later"],
         sort_aliases ["LATER" "later", "CALLING" "dialling", "AGAIN" "again", "NEVER" "never", "ALL" "all"];
+    /// An arm of an A/B test.
+    CAMPAIGN_VARIANT: ["VARIANT" "variant", "REACHED" "reached", "CONVERTED" "converted",
+        "CONVERSION [95%]" "conversion", "DIFFERENCE" "difference", "VERDICT" "verdict"],
+        csv ["variant" "attempted" "reached" "converted" "conversion_percent" "conversion_low"
+            "conversion_high" "difference_percent" "difference_low" "difference_high" "verdict"];
+    /// The count of a survey answer.
+    CAMPAIGN_ANSWER: ["QUESTION" "question", "ANSWER" "answer", "COUNT" "count", "PERCENT" "percent",
+        "QUOTA" "quota"],
+        csv ["question" "answer" "count" "percent" "quota"];
     /// A trial of the rule of a campaign.
     CAMPAIGN_TRIAL: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
         csv ["customers" "found" "callable" "people"];

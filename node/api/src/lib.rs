@@ -10,6 +10,7 @@ mod actors;
 mod alarms;
 mod blocklist;
 mod board;
+mod campaign_results;
 mod cases;
 mod columns;
 mod conversations;
@@ -62,6 +63,9 @@ pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
     Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue, BoardService, BoardTrend,
     Unreached,
+};
+pub use self::campaign_results::{
+    AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
 pub use self::cases::{
     Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,

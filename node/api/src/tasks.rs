@@ -1,5 +1,7 @@
 //! Campaigns, their tasks, and the numbers that nobody may dial for them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -13,13 +15,13 @@ pub struct Campaign {
     /// Display name.
     pub title: String,
     /// `calling`, `paused`, `closed` (outside calling hours or at the daily limit), `later` (before the start date)
-    /// or `over` (after the end date).
+    /// or `over` (after the end date, or with its quota met).
     pub state: String,
     /// The client for which the calls are made.
     pub client: Option<String>,
     /// The queue whose agents call.
     pub queue: Option<String>,
-    /// `preview`, `progressive` or `predictive`.
+    /// `preview`, `progressive`, `predictive` or `agentless`.
     pub pace: String,
     /// The predictive dialer; `null` for other campaigns.
     #[serde(default)]
@@ -64,6 +66,18 @@ pub struct Campaign {
     pub calls_per_day: Option<u64>,
     /// The last run of the selection formula.
     pub round: Option<CampaignRound>,
+    /// The limit that holds its tasks back, such as media CPU or a spending limit.
+    #[serde(default)]
+    pub blocked_by: Option<String>,
+    /// Maximum concurrent calls of an IVR campaign.
+    #[serde(default)]
+    pub lines: Option<u64>,
+    /// The variables that a task's `data` may set.
+    #[serde(default)]
+    pub fields: Vec<String>,
+    /// Conversions, survey answers, delivery and AMD.
+    #[serde(default)]
+    pub results: super::CampaignResults,
 }
 
 /// A run of a campaign's selection formula over all customers.
@@ -147,6 +161,12 @@ pub struct Task {
     pub reached: bool,
     /// Call attempts, oldest first.
     pub attempts: Vec<TaskAttempt>,
+    /// Variables of an agentless campaign, such as `appointment` or `email`.
+    #[serde(default)]
+    pub data: BTreeMap<String, String>,
+    /// Its variant, answers and message.
+    #[serde(default)]
+    pub response: super::TaskResponse,
 }
 
 /// A page of tasks.
@@ -198,6 +218,9 @@ pub struct TaskWish {
     /// Reason for the call, shown to the agent.
     #[serde(default)]
     pub why: Option<String>,
+    /// Variables of an agentless campaign, such as `appointment` or `email`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub data: BTreeMap<String, String>,
 }
 
 /// A request to reschedule a task.
@@ -251,6 +274,9 @@ pub struct TaskLine {
     /// An ID that may be just a row number. It is used as `customer` only if that customer has `number`.
     #[serde(default)]
     pub id: Option<String>,
+    /// Variables of an agentless campaign, such as `appointment` or `email`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub data: BTreeMap<String, String>,
 }
 
 /// The result of a call list upload.
@@ -337,4 +363,6 @@ pub struct DeskTask {
     pub again_at: Option<String>,
     /// All attempts, including this one.
     pub attempts: Vec<TaskAttempt>,
+    /// The offer of the task's A/B variant.
+    pub offer: Option<String>,
 }

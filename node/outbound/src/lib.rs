@@ -2,6 +2,7 @@
 //!
 //! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader continues from there.
 
+mod agentless;
 pub mod limits;
 pub mod number_audit;
 mod stalled;
@@ -21,9 +22,13 @@ use strowger_service::campaign_rule::{Look, Most, Portion};
 use strowger_service::quorum::leads;
 use tokio::time::MissedTickBehavior;
 
-/// While this node leads, fills call lists and raises alarms about stalled campaigns.
+/// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
 pub async fn run(context: Arc<NodeContext>) {
-    tokio::join!(following(&context), stalled::watch(&context));
+    tokio::join!(
+        following(&context),
+        agentless::run(&context),
+        stalled::watch(&context)
+    );
 }
 
 fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
@@ -154,6 +159,7 @@ fn batch(campaign: CampaignName, round: Round, portion: Portion, now: TimeMs) ->
         case: None,
         agent: None,
         why: String::new(),
+        data: Default::default(),
     });
     TaskBatch {
         tasks: tasks.collect(),

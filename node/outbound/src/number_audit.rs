@@ -11,6 +11,7 @@ use strowger_core::crm::keys as customer_keys;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
+use strowger_core::outbound::recipient::is_address_key;
 use strowger_core::outbound::task::keys;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
@@ -215,7 +216,7 @@ impl Page {
             .into_iter()
             .filter_map(|(key, _)| Some((dnc_repair::number_in_key(&key, prefix)?, key)));
         let impossible = numbers
-            .filter(|(number, _)| !phone::is_possible(*number))
+            .filter(|(number, _)| !phone::is_possible(*number) && !is_address_key(*number))
             .collect();
         Self { impossible, cursor }
     }

@@ -87,9 +87,13 @@ pub(super) async fn watch(context: &NodeContext) {
 
 fn tell(context: &NodeContext, idle: &Idle) {
     let name = idle.name.as_str();
-    let why = match idle.why {
-        Some(why) => why.words(),
-        None => "agents are Ready but are not requesting tasks",
+    let blocked = sites(context)
+        .iter()
+        .find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
+    let why = match (blocked.as_deref(), idle.why) {
+        (Some(limit), _) => limit,
+        (None, Some(why)) => why.words(),
+        (None, None) => "agents are Ready but are not requesting tasks",
     };
     let what = format!(
         "campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}"

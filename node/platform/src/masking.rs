@@ -250,7 +250,10 @@ impl Mask {
     pub fn task(&self, mut task: api::Task) -> api::Task {
         if self.hides_names() {
             let texts = [&mut task.why, &mut task.note].into_iter();
-            let texts = texts.chain(&mut task.name);
+            let texts = texts
+                .chain(&mut task.name)
+                .chain(task.data.values_mut())
+                .chain(task.response.answers.values_mut());
             for text in texts.filter(|text| !text.is_empty()) {
                 HIDDEN.clone_into(text);
             }

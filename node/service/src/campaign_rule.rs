@@ -2,11 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use strowger_core::conversation::Medium;
+use strowger_core::conversation::read::emails;
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::{Formula, Reason};
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CampaignName, ClientName, CustomerId};
 use strowger_core::limits::TASKS_OF_ONE;
+use strowger_core::outbound::recipient::address_key;
 use strowger_core::outbound::rules::call_list::is_listed_since;
 use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_at};
 use strowger_core::ports::{RowsRead, Table};
@@ -162,10 +165,27 @@ impl<'s> Look<'s> {
         is_trial: bool,
     ) -> Option<&'static str> {
         let (tenant, profile) = (&self.site.tenant, &customer.profile);
-        let Some(number) = profile.numbers.first() else {
+        let is_email = self
+            .site
+            .campaign(self.name)
+            .and_then(|spec| spec.content.medium())
+            == Some(Medium::Email);
+        let address = match is_email.then(|| {
+            emails(profile)
+                .first()
+                .and_then(|address| address_key(address))
+        }) {
+            Some(None) => return Some("no e-mail address"),
+            address => address.flatten(),
+        };
+        let Some(number) = profile.numbers.first().or(address.as_ref()) else {
             return Some("no phone number");
         };
-        if is_do_not_call(rows, self.site, self.name, *number) {
+        if address
+            .into_iter()
+            .chain([*number])
+            .any(|key| is_do_not_call(rows, self.site, self.name, key))
+        {
             return Some("on the do-not-call list");
         }
         let listed = task_keys::listed(tenant, &profile.id, self.name);

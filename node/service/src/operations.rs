@@ -289,6 +289,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("task show", "GET", "/v1/tasks/{id}", [Queues, No, No]),
     op("task add", "POST", "/v1/tasks", [All, No, No]),
     op("task edit", "PATCH", "/v1/tasks/{id}", [Queues, No, No]),
+    op("task convert", "POST", "/v1/tasks/{id}/conversion", [Queues, No, No]),
     op("task drop", "DELETE", "/v1/tasks/{id}", [Queues, No, No]),
     act("task next", "task_next", [Queues, No, Own]),
     act("task again", "task_again", [Queues, No, Own]),

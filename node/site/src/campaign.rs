@@ -283,7 +283,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
 ];
 
 /// A text on one line, of so many letters at most.
-fn line(text: At<String>, most: usize) -> Result<String, Fault> {
+pub(super) fn line(text: At<String>, most: usize) -> Result<String, Fault> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
@@ -336,11 +336,16 @@ impl Reading<'_> {
     pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
         let mut spec = CampaignSpec::default();
         fill(
-            &[CAMPAIGN, super::dialer::DIALER],
+            &[
+                CAMPAIGN,
+                super::dialer::DIALER,
+                super::campaign_content::CONTENT,
+            ],
             self,
             &mut part,
             &mut spec,
         )?;
+        self.check_campaign_content(&mut spec, &part)?;
         self.complete_dialer(&mut spec, &part)?;
         let name = named(&mut part, "name")?;
         if spec.title.is_empty() {
@@ -365,7 +370,11 @@ impl Reading<'_> {
     }
 
     /// Refuses an outcome that the site does not have, nor any below it.
-    fn outcome_or_group(&self, campaign: &CampaignSpec, name: &At<String>) -> Result<(), Fault> {
+    pub(super) fn outcome_or_group(
+        &self,
+        campaign: &CampaignSpec,
+        name: &At<String>,
+    ) -> Result<(), Fault> {
         let site = &self.read.site;
         let outcomes = site.outcomes_for(site.client_of_campaign(campaign));
         let known = outcomes.flat_map(|outcome| {
@@ -406,6 +415,18 @@ pub(super) fn described(site: &Site) -> Vec<String> {
             Some(rule) => format!("customers matching {rule}"),
             None => "its call list".to_owned(),
         };
+        let flow = spec
+            .content
+            .creative
+            .flow
+            .as_ref()
+            .map(|flow| format!("flow:{flow}"));
+        if let Some(source) = flow.or(spec.content.account.as_ref().map(ToString::to_string)) {
+            return format!(
+                "{name}: {source} contacts {whom} during business hours {}",
+                spec.hours
+            );
+        }
         format!(
             "{name}: {who} dial {whom} during business hours {}",
             spec.hours

@@ -593,7 +593,13 @@ pub(super) fn reached(site: &Site) -> BTreeSet<String> {
     let surveys = site
         .queues
         .values()
-        .filter_map(|queue| queue.survey.as_ref());
+        .filter_map(|queue| queue.survey.as_ref())
+        .chain(
+            site.records
+                .campaigns
+                .values()
+                .flat_map(|spec| spec.content.entry_flows()),
+        );
     let surveys = surveys.map(|flow| Target::Script(Script::Flow(flow.clone())).to_string());
     let targets = targets.into_iter().map(ToString::to_string);
     targets.chain(surveys).collect()

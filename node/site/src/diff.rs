@@ -297,7 +297,14 @@ fn of_customers(all: &mut Vec<String>, before: &Site, new: &Site) {
     of_segments(all, before, new);
     let (own, others) = (&before.records.campaigns, &new.records.campaigns);
     map(all, "campaign", own, others, |spec| {
-        fields(&[campaign::CAMPAIGN, super::dialer::DIALER], spec)
+        fields(
+            &[
+                campaign::CAMPAIGN,
+                super::dialer::DIALER,
+                super::campaign_content::CONTENT,
+            ],
+            spec,
+        )
     });
     map(all, "copy", &before.copies, &new.copies, |spec| {
         fields(&[copy::COPY], spec)

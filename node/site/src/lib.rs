@@ -6,6 +6,7 @@
 
 mod account;
 mod campaign;
+mod campaign_content;
 mod carrier;
 mod carrier_cost;
 mod cases;

@@ -13,9 +13,9 @@ use strowger_core::site::{
 use super::edit::schema::Section;
 use super::keys::{SiteKey, others};
 use super::{
-    campaign, cases, centre, codes, copy, flow_test, hours, kinds, language, limit, look_up,
-    mailbox, own_crm, parking, price, privacy, provisioning, public, read, report, ring_group,
-    room, script, secret, standing, tables, trunk, webhook, words, workplace,
+    campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language,
+    limit, look_up, mailbox, own_crm, parking, price, privacy, provisioning, public, read, report,
+    ring_group, room, script, secret, standing, tables, trunk, webhook, words, workplace,
 };
 
 const HEAD: &str = "# Site file reference
@@ -448,6 +448,26 @@ fn customers(into: &mut Reference) {
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
         &[campaign::CAMPAIGN, super::dialer::DIALER],
         &CampaignSpec::default(),
+    );
+    // These keys exclude each other, so they are no part of the section's example.
+    let keys = [
+        campaign::CAMPAIGN,
+        super::dialer::DIALER,
+        campaign_content::CONTENT,
+    ];
+    into.sections.pop();
+    into.sections.push(Section::new(
+        "[[campaign]]",
+        &keys,
+        &CampaignSpec::default(),
+    ));
+    into.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
+    table(into, &[campaign_content::CONTENT], &CampaignSpec::default());
+    into.push_str("\nEach entry in `variants`:\n");
+    table(
+        into,
+        &[campaign_content::VARIANT],
+        &campaign_content::default_variant(),
     );
 }
 

@@ -4,7 +4,7 @@
 //! a key, or if a step of a flow is never reached.
 
 pub(super) mod record;
-mod values;
+pub(super) mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -815,6 +815,12 @@ impl Reading<'_> {
             return Err(Fault::new(code::SITE_VALUE, what, next).at(last.unwrap_or_default()));
         }
         set.extend(FROM_CARRIER);
+        set.extend(
+            site.records
+                .campaigns
+                .values()
+                .flat_map(|spec| spec.content.variable_names()),
+        );
         screen_pop_url::check_placeholders(&self.pop_urls, &set)?;
         let used = steps(site).flat_map(|(flow, step)| {
             let used = values_used(step).into_iter();

@@ -249,6 +249,7 @@ impl Simulation {
             case: None,
             agent: None,
             why: String::new(),
+            data: Default::default(),
         };
         let tasks = (self.leads..).take(TASKS_PER_COMMAND).map(lead).collect();
         self.leads += TASKS_PER_COMMAND as u64;

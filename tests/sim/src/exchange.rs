@@ -252,6 +252,7 @@ impl Legs for SimLegs {
                 | Audio::Bridge(_)
                 | Audio::Mix(_)
                 | Audio::Music(_)
+                | Audio::Amd(_)
                 | Audio::Ringing => 0,
             };
             let token = world.with_leg(node, life, leg, |entry| {

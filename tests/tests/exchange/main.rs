@@ -6,8 +6,10 @@
 mod access;
 mod actors;
 mod agent_page;
+mod agentless;
 mod alarm_delivery;
 mod alarms;
+mod amd;
 mod apart;
 mod archive;
 mod backup;

@@ -65,6 +65,8 @@ pub enum Audio {
     Text(SpokenText, u32),
     /// A sound in a mailbox, once. The number tells it from those before.
     Mailbox(MailSound, u32),
+    /// Silence, while answering-machine detection analyses the leg.
+    Amd(crate::amd::AmdPhase),
     /// Music, without end.
     Music(BlobId),
     /// A confirmation tone, once.
@@ -293,6 +295,7 @@ fn hears(seen: &LegObserved, audio: &Audio) -> bool {
         | Audio::Advert(_)
         | Audio::Whisper(_)
         | Audio::Informs(_)
+        | Audio::Amd(_)
         | Audio::Replay(..)
         | Audio::MenuPrompt(..)
         | Audio::Text(..)

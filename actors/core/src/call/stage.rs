@@ -43,6 +43,8 @@ pub enum Stage {
     Preview(Preview),
     /// A campaign's callee rings, without an agent.
     Outdial(Outdial),
+    /// Answering-machine detection listens to the callee.
+    Detecting(Detecting),
     /// That callee has answered, and waits for an agent.
     Connecting(Connecting),
     /// No agent came in time.
@@ -91,6 +93,15 @@ pub enum Stage {
     Fax(crate::fax::FaxCall),
     /// The caller hears an outage notice, or its callback offer.
     Outage(OutageNotice),
+}
+
+/// Answering-machine detection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Detecting {
+    /// What it listens for.
+    pub phase: crate::amd::AmdPhase,
+    /// Its timeout.
+    pub until: TimeMs,
 }
 
 /// A one-way page.

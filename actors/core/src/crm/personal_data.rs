@@ -17,6 +17,7 @@ use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
+use crate::outbound::recipient::EMAIL;
 use crate::outbound::task::Task;
 use crate::ports::{RowsRead, Table};
 use crate::recording::RecordingRow;
@@ -414,7 +415,12 @@ impl<'a> Traces<'a> {
             return Trace::Stays;
         };
         let customer = row.customer.as_ref().map_or("", CustomerId::as_str);
-        let is_theirs = self.is_customer(customer) || self.has_number(row.number);
+        let has_address = row
+            .data
+            .values
+            .get(EMAIL)
+            .is_some_and(|address| self.person.emails.contains(address));
+        let is_theirs = self.is_customer(customer) || self.has_number(row.number) || has_address;
         if is_theirs && row.tenant == *self.tenant {
             return Trace::Goes;
         }

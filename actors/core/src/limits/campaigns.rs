@@ -59,8 +59,29 @@ pub const CONNECT_MS: u64 = 1_700;
 /// An agent is not rung with less of that time left, ms.
 pub const CONNECT_LEFT_MS: u64 = 200;
 
-/// The part of that time which answering machine detection may take, ms.
-pub const AMD_PREDICTIVE_MS: u64 = 1_200;
+/// A callee is treated as a person if AMD has no result in this time, as after a failover, ms.
+pub const AMD_TIMEOUT_MS: u64 = 5_000;
+
+/// The pause by which AMD recognises a person, plus jitter, ms. It counts towards the wait for an agent.
+pub const AMD_PAUSE_MS: u64 = 750;
+
+/// A machine that talks for longer than this gets no message, ms.
+pub const AMD_GREETING_MS: u64 = 60_000;
+
+/// How much unused time an agentless campaign may catch up on in one round, ms.
+pub const AGENTLESS_BURST_MS: u64 = 900;
+
+/// A campaign's messages in an outbox, which agents' replies wait behind. Further tasks stay on the list.
+pub const CAMPAIGN_BACKLOG: u64 = 20;
+
+/// A queued message that a pause or the calling hours hold back is checked again after this time, ms.
+pub const CAMPAIGN_RECHECK_MS: u64 = 60_000;
+
+/// Bytes of a task's variable; a longer one is refused.
+pub const TASK_VALUE_BYTES: usize = 500;
+
+/// Digits of a survey answer that is counted by value. Longer ones could identify a person.
+pub const CHOICE_DIGITS: usize = 2;
 
 /// Only agents whose phone answers within this time get surplus calls, ms.
 pub const PROMPT_ANSWER_MS: u64 = 1_000;

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::limits;
 use crate::time::TimeMs;
 
+/// The code of a node whose media threads are near their CPU limit.
+pub const MEDIA_CPU: &str = "SW0725";
+
 /// How bad something is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Severity {

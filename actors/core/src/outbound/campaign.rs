@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{CampaignName, CustomerId, TenantId};
 use crate::outbound::compliance::DialerState;
+use crate::outbound::response::{ResponseCounts, Throttle};
 use crate::outbound::task::{Task, TaskState};
 use crate::time::TimeMs;
 
@@ -107,6 +108,12 @@ pub struct CampaignRow {
     /// The last look at all customers; `None` if there was none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round: Option<Round>,
+    /// Its results.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub responses: ResponseCounts,
+    /// Its pacing, if it is agentless.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub throttle: Throttle,
 }
 
 impl CampaignRow {
@@ -122,6 +129,8 @@ impl CampaignRow {
             day: 0,
             calls: 0,
             round: None,
+            responses: ResponseCounts::default(),
+            throttle: Throttle::default(),
         }
     }
 

@@ -4,6 +4,8 @@ pub mod calling_hours;
 pub mod campaign;
 pub mod compliance;
 pub mod pacing;
+pub mod recipient;
+pub mod response;
 pub mod rules;
 pub(crate) mod stages;
 pub mod task;

@@ -15,6 +15,8 @@ use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, 
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::Fate;
+use crate::outbound::recipient::TaskData;
+use crate::outbound::response::TaskResponse;
 use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -144,6 +146,12 @@ pub struct Task {
     /// Why it waits or has ended, if that is not plain from its attempts; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
+    /// Its appointment and variables.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub data: TaskData,
+    /// Its variant, answers and message.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub response: TaskResponse,
 }
 
 impl Task {
@@ -208,6 +216,9 @@ pub struct NewTask {
     /// The reason of the call, as the agent reads it; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
+    /// Its appointment and variables.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub data: TaskData,
 }
 
 /// A number that nobody may dial for a campaign.

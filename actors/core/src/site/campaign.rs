@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{AgentSpec, DialerSpec, OutcomeRule, RecordRule, Site};
+use super::{AgentSpec, ContentSpec, DialerSpec, OutcomeRule, RecordRule, Site};
 use crate::acd::skill::SkillRule;
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
@@ -21,10 +21,12 @@ pub enum DiallingMode {
     Progressive,
     /// More calls ring than agents are free, within the abandon limit.
     Predictive,
+    /// No agents take part. It follows from the campaign's flow or account.
+    Agentless,
 }
 
 impl DiallingMode {
-    /// All, in the order documents list them.
+    /// The values of `pace`, in the order documents list them.
     pub const ALL: [Self; 3] = [Self::Preview, Self::Progressive, Self::Predictive];
 
     /// The word in the site file.
@@ -33,6 +35,7 @@ impl DiallingMode {
             Self::Preview => "preview",
             Self::Progressive => "progressive",
             Self::Predictive => "predictive",
+            Self::Agentless => "agentless",
         }
     }
 }
@@ -95,6 +98,9 @@ pub struct CampaignSpec {
     /// Its dialer settings.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerSpec,
+    /// Its flow or text, AMD, quotas and variants.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub content: ContentSpec,
     /// Whether agents have to choose an outcome, if the site has some.
     pub outcome: OutcomeRule,
     /// After-call work, ms, of agents who have no time of their own.
@@ -134,6 +140,7 @@ impl Default for CampaignSpec {
             guide: None,
             pace: DiallingMode::default(),
             dialer: DialerSpec::default(),
+            content: ContentSpec::default(),
             outcome: OutcomeRule::Forced,
             wrap_ms: 30_000,
             consent: String::new(),
@@ -150,7 +157,9 @@ impl CampaignSpec {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
         let is_meant = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
         let is_open = self.agents.is_empty() && self.queue.is_none();
-        (is_meant || is_open) && self.skills.fits(&agent.skills)
+        (is_meant || is_open)
+            && self.skills.fits(&agent.skills)
+            && self.pace != DiallingMode::Agentless
     }
 
     /// The hours in which a number may be called.

@@ -1,6 +1,7 @@
 //! The dialer: preview, the abandon limit, abandoned calls, blending and local calling hours.
 
 use strowger_core::acd::agent::AgentState;
+use strowger_core::amd::AmdResult;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{BlobId, CallId, CampaignName};
@@ -50,10 +51,15 @@ fn pace(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
 
 /// A campaign with a limit of 50 %, which has earned two surplus calls.
 fn predictive() -> World {
+    predictive_with_amd(false)
+}
+
+fn predictive_with_amd(amd: bool) -> World {
     let mut world = world_with(|site, spec| {
         site.workplace.outcomes.clear();
         (spec.pace, spec.wrap_ms, spec.pause_ms) = (DiallingMode::Predictive, 0, 60_000);
         spec.dialer.abandon_max_percent = 50;
+        spec.content.amd = amd;
         spec.dialer.abandon_message = Some(MESSAGE);
     });
     for (agent, extension) in [("amy", "1001"), ("bob", "1002")] {
@@ -99,6 +105,28 @@ fn abandon(world: &mut World, call: CallId) {
 
 fn report(world: &World) -> ComplianceRow {
     read_compliance(&world.copy.rows, &key())[0]
+}
+
+#[test]
+fn amd_keeps_machines_from_agents_and_out_of_the_abandon_rate() {
+    let mut world = predictive_with_amd(true);
+    let machine = add(&mut world, LEE);
+    add(&mut world, "+861062345679");
+    let calls = pace(&mut world, 2, &[]);
+    for (call, result) in [(calls[0], AmdResult::Machine), (calls[1], AmdResult::Human)] {
+        callee_answers(&mut world, call);
+        world.advance(2_000);
+        assert_eq!(world.row(call).legs.len(), 1, "no agent rings yet");
+        crate::agentless::detect(&mut world, call, result);
+    }
+    picks_up(&mut world, calls[1], "1001");
+    callee_hangs_up(&mut world, calls[1]);
+    let counts = report(&world);
+    assert_eq!(
+        (counts.answered, counts.machines, counts.abandoned),
+        (3, 1, 0)
+    );
+    assert_eq!(task(&world, machine).state, TaskState::Again);
 }
 
 #[test]

@@ -417,6 +417,7 @@ fn cases_and_tasks_for_a_number_go_with_it() {
         case: None,
         agent: None,
         why: String::new(),
+        data: Default::default(),
     });
     for change in [open(None), open(Some(ID)), CrmChange::Task(task)] {
         let reply = crm(&mut world, change);

@@ -3,6 +3,7 @@
 
 mod access;
 mod agent_first;
+mod agentless;
 mod alarm;
 mod answer;
 mod bans;

@@ -13,7 +13,7 @@ use strowger_core::state::command::Observation;
 use crate::harness::{World, site};
 use crate::transfer::{hangs_up, transfers};
 
-fn ask(into: &str) -> FlowStep {
+pub fn ask(into: &str) -> FlowStep {
     FlowStep::Ask(AskSpec {
         prompt: Prompt {
             sound: BlobId([30; 32]),

@@ -102,6 +102,7 @@ pub fn wish(number: &str) -> NewTask {
         case: None,
         agent: None,
         why: "two years old".to_owned(),
+        data: Default::default(),
     }
 }
 

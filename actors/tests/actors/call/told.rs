@@ -91,6 +91,7 @@ impl Legs for Told {
             Audio::Music(_) => "music",
             Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => "tone",
             Audio::Fax => "fax",
+            Audio::Amd(_) => "amd",
             Audio::Ringing => "ringing",
         };
         self.say(format!("hear {} {what}", leg.n()));

@@ -137,7 +137,12 @@ fn campaign(app: &App, task: &DeskTask) -> String {
         title => title,
     };
     let again = task.again_at.as_ref().map(|at| will_be_called(app, at));
-    let parts = [Some(title.to_owned()), Some(task.why.clone()), again];
+    let parts = [
+        Some(title.to_owned()),
+        task.offer.clone(),
+        Some(task.why.clone()),
+        again,
+    ];
     let parts = parts.into_iter().flatten().filter(|part| !part.is_empty());
     format!(" ☎ {}", parts.collect::<Vec<_>>().join("   "))
 }

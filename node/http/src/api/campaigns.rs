@@ -7,11 +7,14 @@ use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use strowger_api as api;
+use strowger_core::call::data::Variables;
+use strowger_core::conversation::read::customers_at;
+use strowger_core::crm::customer::Customer;
 use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;
-use strowger_core::number::E164;
+use strowger_core::outbound::recipient::{APPOINTMENT, EMAIL, TaskData};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
@@ -294,8 +297,15 @@ pub(super) fn wish_of(
             .zip(number)
             .is_some_and(|(owner, number)| owner.profile.numbers.contains(&number))
     });
-    let known = || only_customer(rows, site, campaign, number?);
-    Ok(NewTask {
+    let data = task_data(line.data, &zone)?;
+    let known = || {
+        let found = match number {
+            Some(number) => customers_with(rows, &site.tenant, number),
+            None => customers_at(rows, &site.tenant, data.values.get(EMAIL)?),
+        };
+        only_customer(site, campaign, found)
+    };
+    let task = NewTask {
         campaign: campaign.clone(),
         customer: customer.or(id).or_else(known),
         number,
@@ -303,19 +313,55 @@ pub(super) fn wish_of(
         case: None,
         agent: filled(line.agent).map(AgentId::from),
         why: filled(line.why).unwrap_or_default(),
-    })
+        data,
+    };
+    if let Some(spec) = site.campaign(campaign) {
+        spec.content.check_recipient(
+            rows,
+            &site.tenant,
+            &task,
+            strowger_platform::alarms::wall(),
+        )?;
+    }
+    Ok(task)
 }
 
-/// The customer with a number, if there is only one for the client company of the campaign.
+/// Drops empty values, and normalises the e-mail address and the appointment.
+fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
+    let values = values
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, filled(Some(value))?)));
+    let mut data = TaskData {
+        appointment: None,
+        values: values.collect(),
+    };
+    if let Some(address) = data.values.get_mut(EMAIL) {
+        *address = address.trim().to_lowercase();
+    }
+    if let Some(text) = data.values.get_mut(APPOINTMENT) {
+        data.appointment = strowger_statistics::moment(text, zone).filter(|_| text.contains(':'));
+        let local = text
+            .parse::<jiff::civil::DateTime>()
+            .or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
+        let local = local.ok().filter(|_| data.appointment.is_some());
+        let local = local.ok_or_else(|| {
+            format!(
+                "invalid appointment \"{text:.40}\": use a date and time such as 2027-03-01 09:30"
+            )
+        })?;
+        *text = local.strftime("%Y-%m-%d %H:%M").to_string();
+    }
+    Ok(data)
+}
+
+/// The customer among these, if there is only one for the client company of the campaign.
 fn only_customer(
-    rows: &dyn RowsRead,
     site: &Site,
     campaign: &CampaignName,
-    number: E164,
+    mut found: Vec<Customer>,
 ) -> Option<CustomerId> {
     let spec = site.campaign(campaign);
     let client = spec.and_then(|spec| site.client_of_campaign(spec));
-    let mut found = customers_with(rows, &site.tenant, number);
     found.retain(|one| one.is_known_to(client));
     let [only] = found.as_slice() else {
         return None;

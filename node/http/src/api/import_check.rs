@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use strowger_api::{self as api, CustomerReject};
+use strowger_core::conversation::Medium;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::CampaignName;
 use strowger_core::ports::RowsRead;
@@ -91,8 +92,10 @@ fn check_task(
     let primary = customer
         .transpose()?
         .and_then(|customer| customer.profile.numbers.first().copied());
-    task.number
-        .or(primary)
-        .map(drop)
+    let medium = site
+        .campaign(campaign)
+        .and_then(|spec| spec.content.medium());
+    (task.number.or(primary).is_some() || medium == Some(Medium::Email))
+        .then_some(())
         .ok_or_else(|| "no phone number".to_owned())
 }

@@ -240,6 +240,7 @@ fn of_customers() -> Router<Arc<NodeContext>> {
         .route("/v1/imports/{id}/rejects", get(customers::rejects))
         .route("/v1/campaigns", get(campaigns::list))
         .route("/v1/campaigns/{name}", get(campaigns::show))
+        .route("/v1/tasks/{id}/conversion", post(tasks::convert))
         .route("/v1/campaigns/{name}/try", get(campaigns::trial))
         .route(
             "/v1/campaigns/{name}/compliance",

@@ -188,6 +188,7 @@ use super::{
         tasks::show,
         tasks::edit,
         tasks::remove,
+        tasks::convert,
         tasks::opt_outs,
         tasks::opt_out,
         tasks::opt_in,

@@ -16,6 +16,7 @@ use strowger_core::ids::{
     AgentId, CallId, CampaignName, ClientName, CustomerId, Extension, TaskId, TenantId,
 };
 use strowger_core::number::E164;
+use strowger_core::outbound::recipient::address_key;
 use strowger_core::outbound::task::{
     CallTask, NewTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
 };
@@ -73,7 +74,7 @@ pub async fn list(
     let campaign = filled(wanted.campaign).map(|name| seen(&site, &name));
     let campaign = campaign.transpose()?;
     let number = filled(wanted.number).map(|text| {
-        let number = numbering::e164(&site.numbering, &text);
+        let number = numbering::e164(&site.numbering, &text).or_else(|| address_key(&text));
         number.ok_or_else(|| bad("invalid phone number".to_owned()))
     });
     if number.is_some() {
@@ -215,6 +216,7 @@ pub async fn create(
         due: wish.due,
         agent: wish.agent,
         why: wish.why,
+        data: wish.data,
     };
     let read = reading(&context, move |rows| wish_of(rows, &site, &campaign, line));
     let wish = read.await?.map_err(bad)?;
@@ -265,6 +267,31 @@ pub async fn edit(
         }),
     };
     propose(&context, None, change).await?;
+    Ok(Json(serde_json::json!({ "id": id })))
+}
+
+/// Reports a conversion that happened outside the call, or withdraws the report.
+#[utoipa::path(post, path = "/v1/tasks/{id}/conversion", params(("id" = String, Path)),
+    request_body = api::TaskConversion,
+    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn convert(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Body(report): Body<api::TaskConversion>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let (_, task) = found(&context, &id).await?;
+    if !context.state.read().has_level(2) {
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            "conversions need feature level 2",
+            "finish upgrading all nodes",
+        )));
+    }
+    let change = TaskChange::Convert {
+        task: task.id,
+        converted: report.converted,
+    };
+    propose(&context, None, CrmChange::Task(change)).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
@@ -361,7 +388,9 @@ pub async fn opt_outs(
 }
 
 fn number_named(context: &NodeContext, text: &str) -> Result<E164, Refused> {
-    number_of(&desk(context)?.1.numbering, text).map_err(bad)
+    number_of(&desk(context)?.1.numbering, text)
+        .or_else(|why| address_key(text).ok_or(why))
+        .map_err(bad)
 }
 
 /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
@@ -381,6 +410,7 @@ pub async fn opt_out(
     let (_, site) = desk(&context)?;
     let numbers = numbers.map(|text| {
         phone::parse(&site.numbering, text)
+            .or_else(|why| address_key(text).ok_or(why))
             .map_err(|why| Refused::bad_request(why, "correct the number; nothing was added"))
     });
     let numbers = numbers.collect::<Result<Vec<E164>, Refused>>()?;
@@ -551,6 +581,7 @@ pub(super) async fn next_call(
         case: None,
         agent,
         why: filled(wish.why).unwrap_or_default(),
+        data: Default::default(),
     })
 }
 

@@ -762,7 +762,7 @@ pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Ma
         }
     }
     if let Some(task) = rest.task {
-        tasks::complete_desk(rows, desk, &rest.site.tenant, task);
+        tasks::complete_desk(rows, desk, &rest.site, task);
     }
     tasks::leave_later_out(rows, desk, (&rest.site.tenant, rest.today.0.from));
     let customer = record.as_ref().and_then(|record| record.customer.clone());

@@ -49,6 +49,7 @@ pub mod blocklist;
 pub mod board;
 mod call_data;
 pub mod call_summary;
+mod campaign_results;
 mod card;
 mod cases;
 pub mod conversations;

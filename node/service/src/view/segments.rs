@@ -51,6 +51,7 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
         | Audio::Report(_)
         | Audio::Fax
         | Audio::Notice(..)
+        | Audio::Amd(_)
         | Audio::Ringing => false,
     }
 }
@@ -101,7 +102,7 @@ fn role(row: &CallRow, leg: &LegRow) -> &'static str {
 
 fn hears(audio: Audio) -> Vec<String> {
     let word = match audio {
-        Audio::Silence => return Vec::new(),
+        Audio::Silence | Audio::Amd(_) => return Vec::new(),
         Audio::Bridge(leg) => return vec![leg.to_string()],
         Audio::Mix(legs) => return legs.iter().map(ToString::to_string).collect(),
         Audio::Music(_) => "music",

@@ -46,6 +46,9 @@ pub fn held_up(
     site: &Site,
     (name, spec): (&CampaignName, &CampaignSpec),
 ) -> Option<HeldUp> {
+    if spec.content.is_agentless() {
+        return None;
+    }
     let mut why = HeldUp::NobodyAtWork;
     let invited = site.agents.iter();
     let invited = invited.filter(|(id, agent)| spec.invites(id, agent));

@@ -6,6 +6,7 @@ use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CampaignName, TaskId, TenantId};
 use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::outbound::campaign::Round;
+use strowger_core::outbound::recipient::is_address_key;
 use strowger_core::outbound::task::{
     Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
 };
@@ -32,6 +33,7 @@ pub fn campaign(
     let is_over = spec.until.is_some_and(|until| until <= state.meta.now);
     let word = match row {
         _ if is_over => "over",
+        Some(row) if row.responses.is_quota_met(&spec.content) => "over",
         _ if !spec.is_valid_at(state.meta.now) => "later",
         Some(row) if row.is_paused => "paused",
         _ if state.is_calling(site, name, spec) => "calling",
@@ -52,6 +54,23 @@ pub fn campaign(
             .then(|| held_up(state, site, (name, spec)))
             .flatten()
             .map(|why| why.as_str().to_owned()),
+        blocked_by: state
+            .campaign_blocked_by(site, name)
+            .filter(|_| word == "calling" && counts.left() > 0)
+            .map(|why| api::reword(&why)),
+        lines: spec
+            .content
+            .creative
+            .flow
+            .as_ref()
+            .map(|_| spec.content.lines.into()),
+        fields: spec
+            .content
+            .list_columns()
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+        results: super::campaign_results::results(&spec.content, row),
         when: spec.when.as_ref().map(|rule| rule.text().to_owned()),
         due: counts.due,
         later: 0,
@@ -139,7 +158,13 @@ pub fn task(row: &Task) -> api::Task {
         state: row.state.as_str().to_owned(),
         customer: row.customer.as_ref().map(ToString::to_string),
         name: None,
-        number: row.number.to_string(),
+        number: if is_address_key(row.number) {
+            String::new()
+        } else {
+            row.number.to_string()
+        },
+        data: row.data.values.clone(),
+        response: super::campaign_results::response(row),
         due_at: row.due.rfc3339(),
         agent: row.agent.as_ref().map(ToString::to_string),
         case: row.case.map(|case| case.to_string()),
@@ -217,15 +242,21 @@ pub(super) fn put_on_desk(
 }
 
 /// Adds to the task on a desk what its row says.
-pub(super) fn complete_desk(
-    rows: &dyn RowsRead,
-    desk: &mut api::Desk,
-    tenant: &TenantId,
-    id: TaskId,
-) {
-    let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, tenant, id)) else {
+pub(super) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Site, id: TaskId) {
+    let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
         return;
     };
+    if let Some(variant) = site
+        .campaign(&row.campaign)
+        .and_then(|spec| spec.content.variant_of(&row))
+    {
+        shown.offer.clone_from(&variant.offer);
+        desk.script = variant
+            .script
+            .as_ref()
+            .and_then(|name| script(site, name))
+            .or(desk.script.take());
+    }
     shown.again_at = row.agreed.map(TimeMs::rfc3339);
     shown.attempts = row.attempts.iter().map(attempt).collect();
     shown.case = row.case.map(|case| case.to_string());

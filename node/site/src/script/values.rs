@@ -6,7 +6,7 @@ use strowger_core::ivr::flow::secure_dtmf::DIGITS;
 use strowger_core::site::{AskedDigits, Attribute, FlowStep, Site};
 
 /// All steps of the flows of a site, each with its flow.
-pub(super) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)> {
+pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)> {
     let flows = site.flows.iter();
     flows.flat_map(|(flow, spec)| spec.steps.iter().map(move |step| (flow, step)))
 }
@@ -19,7 +19,7 @@ fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
 }
 
 /// The names of the values that a step sets.
-pub(super) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
+pub(crate) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
     match step {
         FlowStep::Set { name, .. } => vec![name.as_str()],
         FlowStep::Ask(ask) => match &ask.digits {

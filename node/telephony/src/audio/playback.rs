@@ -138,6 +138,7 @@ fn take(shared: &Shared, event: &Event) {
                 srtp::measured(shared, id, stats);
             }
         }
+        Event::Amd { leg, result } => amd_ended(shared, *leg, *result),
         Event::RolledOver { leg, rollover } => {
             if let Some(id) = leg_of(*leg) {
                 srtp::rolled_over(shared, id, *rollover);
@@ -165,6 +166,14 @@ fn take(shared: &Shared, event: &Event) {
             dtmf::received(shared, id, Press { digit, ms }, is_held);
         }
         _ => {}
+    }
+}
+
+fn amd_ended(shared: &Shared, leg: LegKey, result: strowger_media::amd::AmdResult) {
+    if let Some(leg) = leg_of(leg)
+        && let Some((call, call_registry)) = shared.legs.call_of(leg).zip(shared.call_registry())
+    {
+        call_registry.leg(call, leg, LegEvent::Amd(result));
     }
 }
 

@@ -117,6 +117,7 @@ impl LegSound {
             | Audio::Tone(_)
             | Audio::Report(_)
             | Audio::Fax
+            | Audio::Amd(_)
             | Audio::Ringing => None,
         };
         if self.partner() != other {

@@ -111,6 +111,10 @@ impl NodeLegs {
             Audio::Silence | Audio::Fax => {
                 engine.stop_playing(key).and_then(|()| engine.unbridge(key))
             }
+            // An empty mix sends silence: a carrier that latches sends no audio before it receives some.
+            Audio::Amd(phase) => engine
+                .mix(key, &[])
+                .and_then(|()| engine.start_amd(key, *phase)),
             Audio::Bridge(other) => engine
                 .stop_playing(key)
                 .and_then(|()| engine.hold_codes(key, dtmf::may_dial(&self.shared, leg)))
@@ -210,7 +214,7 @@ impl NodeLegs {
             Audio::Mailbox(MailSound::Spoken(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
-            Audio::Silence | Audio::Fax | Audio::Bridge(_) | Audio::Mix(_) => None,
+            Audio::Silence | Audio::Fax | Audio::Amd(_) | Audio::Bridge(_) | Audio::Mix(_) => None,
         };
         let Some(length) = begun else {
             warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");

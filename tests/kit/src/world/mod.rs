@@ -720,6 +720,7 @@ impl World {
                     | Audio::MenuPrompt(..)
                     | Audio::Text(..)
                     | Audio::Mailbox(..)
+                    | Audio::Amd(_)
                     | Audio::Ringing => {}
                 }
             }

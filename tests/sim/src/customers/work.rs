@@ -193,6 +193,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
             case: None,
             agent: Some(agent.id.clone()).filter(|_| chance.once_in(300)),
             why: String::new(),
+            data: Default::default(),
         });
     }
     Some(CrmChange::EndTalk(Box::new(end)))
@@ -236,6 +237,7 @@ fn add_task(world: &mut World, state: &State) -> TaskChange {
         case: None,
         agent: None,
         why: "two years old".to_owned(),
+        data: Default::default(),
     })
 }
 

@@ -136,6 +136,14 @@ impl State {
     /// Where a call of our own begins: one of the service addresses held, `None` when no node can
     /// dial now. Each has the same chance, also when calls come at regular intervals of the log.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
+        self.anchor_where(|_| true)
+    }
+
+    /// The same among the nodes that `admits` accepts.
+    pub(crate) fn anchor_where(
+        &self,
+        admits: impl Fn(crate::ids::NodeId) -> bool,
+    ) -> Option<Anchor> {
         let held = self.addresses.values().filter(|row| row.follows.is_none());
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let mut held: Vec<Anchor> = held.collect();
@@ -145,6 +153,7 @@ impl State {
             // A node that calls are leaving begins none, unless there is no other.
             held.retain(|anchor| !drains(anchor));
         }
+        held.retain(|(.., node)| admits(*node));
         let turn = usize::try_from(mix(self.meta.index)).unwrap_or(0);
         held.get(turn.checked_rem(held.len())?).copied()
     }

@@ -255,6 +255,7 @@ impl State {
                         stage.step().silent(self, id, leg);
                     }
                 }
+                Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.introduced(id, leg),
                 Observation::LegMedia { leg, media } => self.note_media(id, leg, media),
                 Observation::LegHeard { leg } => {

@@ -90,6 +90,7 @@ impl Stage {
             Self::Originating(stage) => stage,
             Self::Preview(stage) => stage,
             Self::Outdial(stage) => stage,
+            Self::Detecting(stage) => stage,
             Self::Connecting(stage) => stage,
             Self::AbandonMessage(stage) => stage,
             Self::Pickup(stage) => stage,

@@ -559,6 +559,7 @@ impl State {
         self.note_opt_out(id, &run);
         let (mut run, next, spoken) = self.follow_words(id, run, next);
         self.attach_flow_data(id, &mut run);
+        self.note_response_of(id);
         let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks);
         if stays {
             self.transfer_taken(id);

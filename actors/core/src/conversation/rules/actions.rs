@@ -29,7 +29,10 @@ impl State {
         self.batch.is_continued = !change.is_audited();
         let mut reply = self.message_reply(MessageId::default(), false);
         match change {
-            Change::Receive(new) => reply = self.receive_message(rows, &tenant, new)?,
+            Change::Receive(mut new) => {
+                self.unsubscribe_sender(rows, &tenant, &mut new);
+                reply = self.receive_message(rows, &tenant, new)?;
+            }
             Change::Start(new) => reply = self.start_conversation(rows, &tenant, new)?,
             Change::Act { id, agent, action } => {
                 reply = self.act_on_conversation(rows, (tenant, id), agent, action)?

@@ -137,6 +137,7 @@ impl State {
                 ("status", message.status.as_str().into()),
             ];
             self.conversation_event("interaction.delivery", row, fields);
+            self.follow_delivery(rows, row, &message);
         }
     }
 
@@ -205,6 +206,11 @@ impl State {
             let Ok((row, message)) = self.load_message(rows, account, id) else {
                 continue;
             };
+            if let Some(withheld) = self.campaign_withholds(rows, &row, &message) {
+                self.update_message(rows, &row, message, |message| withheld.mark_on(message));
+                self.save_conversation(rows, row);
+                continue;
+            }
             let refusal = self.sms_refusal(rows, &row, &message.sender, &message.content);
             self.update_message(rows, &row, message, |message| {
                 if message.status == Status::Sending && !resend {

@@ -53,7 +53,7 @@ impl State {
             plays: None,
             says: None,
         };
-        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish)?;
+        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.anchor())?;
         let site = self.site(tenant).cloned();
         let known = self.calls.get(&call).and_then(|row| row.customer.clone());
         if let Some(customer) = customer.as_ref().map(|one| &one.profile.id)

@@ -28,6 +28,7 @@ impl State {
             case: Some(case.id),
             agent,
             why: content.subject.clone(),
+            data: Default::default(),
         })
     }
 

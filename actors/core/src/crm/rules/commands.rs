@@ -96,6 +96,12 @@ impl State {
                 return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
             }
             TaskChange::List(batch) => return self.list_tasks(rows, tenant, batch),
+            TaskChange::Agentless(campaign) => {
+                self.run_agentless(rows, &(tenant.clone(), campaign))?
+            }
+            TaskChange::Convert { task, converted } => {
+                self.report_conversion(rows, tenant, task, converted)?
+            }
             TaskChange::Drop { task, why } => self.drop_task(rows, tenant, task, why)?,
             TaskChange::Again { task, at, agent } => {
                 let before = self.plan_call_again(rows, tenant, task, (at, agent.as_ref()))?;

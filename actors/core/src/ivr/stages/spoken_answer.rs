@@ -234,6 +234,7 @@ impl State {
             let answers = &mut survey.answers;
             answers.insert(spoken.into.clone(), recording.to_string());
         }
+        self.keep_spoken_response(id, &spoken.into, recording.to_string());
         self.note_choice(id, recording.to_string());
         let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) =
             (&spoken.owner, self.calls.get(&id))

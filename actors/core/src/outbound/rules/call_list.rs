@@ -28,6 +28,8 @@ pub(crate) struct Noted {
     pub(crate) opt_outs: Vec<(TenantId, E164, CallId)>,
     /// Surplus calls that have reached an agent.
     pub(crate) connected: Vec<CallId>,
+    /// Survey calls that may have a new answer.
+    pub(crate) respondents: Vec<CallId>,
     /// Records of the entry that were looked at.
     pub(crate) records: usize,
 }
@@ -90,13 +92,27 @@ impl State {
         let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
         let spec = campaign_of(site, &wish.campaign)?;
         check_wish(site, &wish)?;
-        let number = number_of(rows, tenant, &wish)?;
+        let address = spec
+            .content
+            .check_recipient(rows, tenant, &wish, self.meta.now)
+            .map_err(Refusal::Conflict)?;
+        if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
+            return Err(Refusal::Conflict(
+                "the recipient has unsubscribed".to_owned(),
+            ));
+        }
+        let number = number_of(rows, tenant, &wish, address)?;
         if is_do_not_call(rows, site, &wish.campaign, number) {
             let what = format!("{number} does not want to be called for campaigns");
             return Err(Refusal::Conflict(what));
         }
         let now = self.meta.now;
-        let due = wish.due.unwrap_or(now).max(now);
+        let reminder = wish
+            .data
+            .appointment
+            .zip(spec.content.remind_ms)
+            .map(|(at, ahead_ms)| at.before(ahead_ms));
+        let due = wish.due.or(reminder).unwrap_or(now).max(now);
         if due > now.plus(limits::TASK_AHEAD_MS) {
             let what = "a task can be due in two years at most";
             return Err(Refusal::Conflict(what.to_owned()));
@@ -159,6 +175,8 @@ impl State {
             is_last: false,
             is_reached: false,
             note: String::new(),
+            data: wish.data,
+            response: Default::default(),
         };
         let id = task.id;
         self.write_task(rows, None, task);
@@ -400,6 +418,12 @@ impl State {
         if !before.is_some_and(is_given) {
             task.changed_at = self.meta.now;
         }
+        let spec = self
+            .site(&task.tenant)
+            .and_then(|site| site.campaign(&task.campaign));
+        if let Some((spec, before)) = spec.zip(before) {
+            spec.content.score_task(before, &mut task);
+        }
         let old = before.map_or_else(Vec::new, keys::index_rows);
         let new = keys::index_rows(&task);
         let mut writer = self.writer(rows);
@@ -423,6 +447,7 @@ impl State {
             row.counts.take_out(before);
         }
         row.counts.add(&task);
+        row.responses.recount(before, &task);
     }
 
     /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may
@@ -546,12 +571,18 @@ fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Refusal> {
     }
 }
 
-/// The number that is to be called for a new task.
-fn number_of(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask) -> Result<E164, Refusal> {
+/// The number that is to be called for a new task, or else the key of its e-mail address.
+fn number_of(
+    rows: &dyn Rows,
+    tenant: &TenantId,
+    wish: &NewTask,
+    address: Option<E164>,
+) -> Result<E164, Refusal> {
     let Some(id) = &wish.customer else {
         let what = "a task needs a customer or a number";
         return wish
             .number
+            .or(address)
             .ok_or_else(|| Refusal::Conflict(what.to_owned()));
     };
     let customer = read_customer(rows, tenant, id);
@@ -559,7 +590,9 @@ fn number_of(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask) -> Result<E164,
     let number = wish
         .number
         .or_else(|| customer.profile.numbers.first().copied());
-    number.ok_or_else(|| Refusal::Conflict(format!("customer {id} has no number")))
+    number
+        .or(address)
+        .ok_or_else(|| Refusal::Conflict(format!("customer {id} has no number")))
 }
 
 /// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
@@ -574,8 +607,12 @@ fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -
     let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
     let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
     let open = tasks.filter(|task| {
-        let is_open = task.campaign == wish.campaign && task.state.is_open();
-        is_open && (is_own(task) || is_free(task))
+        // An appointment gets one reminder, however often it is imported.
+        let is_open = task.state.is_open() || (task.data.appointment.is_some() && !task.is_last);
+        is_open
+            && task.campaign == wish.campaign
+            && task.data.has_same_purpose(&wish.data)
+            && (is_own(task) || is_free(task))
     });
     open.min_by_key(|task| !is_own(task))
 }

@@ -59,7 +59,7 @@ impl State {
             plays: None,
             says: None,
         };
-        let (call, _) = self.begin_dial(rows, key.0.clone(), wish)?;
+        let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
         let id = task.id;
         self.begin_task(rows, task, call, (&key.1, is_paced));

@@ -139,6 +139,9 @@ impl State {
         if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
             return Verdict::Over(TaskState::Done, "called as often as the campaign allows");
         }
+        if let Some((state, why)) = self.agentless_exclusion(rows, (site, spec), task) {
+            return Verdict::Over(state, why);
+        }
         if let Some(opens) = self.calling_hours_open_at(site, spec, task.number) {
             return Verdict::Later(opens, "outside the hours of the campaign");
         }
@@ -164,8 +167,11 @@ impl State {
         let station = match how {
             Outreach::Agent(station) => Some(station),
             Outreach::Call => None,
-            Outreach::Text => return Verdict::Call(number.to_string()),
+            Outreach::Text => return self.message_verdict((site, spec), number),
         };
+        if let Err(refusal) = self.admit_campaign_call() {
+            return Verdict::Stop(refusal);
+        }
         let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
         let party = Caller {
             number: number.to_string(),
@@ -213,6 +219,19 @@ impl State {
                 Some(_) if spec.pace != DiallingMode::Predictive => Verdict::Call(to),
                 Some(_) | None => self.trunk_verdict((site, spec), to),
             },
+        }
+    }
+
+    fn message_verdict(&self, campaign: (&Site, &CampaignSpec), number: E164) -> Verdict {
+        match self.message_limit(campaign, number) {
+            None => Verdict::Call(number.to_string()),
+            Some(Limit::Numbers) => {
+                Verdict::Over(TaskState::Done, "not sent: the destination is barred")
+            }
+            Some(limit) => Verdict::Stop(Refusal::Conflict(format!(
+                "the client's `{}` allows no further message",
+                limit.as_str()
+            ))),
         }
     }
 
@@ -269,9 +288,14 @@ fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCa
     let recent = attempts
         .clone()
         .filter(|one| now.since(one.at) < limits::RESERVED_REDIAL_MS);
+    let messages = all
+        .values()
+        .filter_map(|task| task.response.message.as_ref());
+    let messages = messages.filter(|message| site.tariff.periods(message.at).day == today);
     OtherCalls {
         was_abandoned: recent.chain(&task.attempts).any(|one| one.is_abandoned),
-        today: u32::try_from(attempts.filter(is_today).count()).unwrap_or(u32::MAX),
+        today: u32::try_from(attempts.filter(is_today).count() + messages.count())
+            .unwrap_or(u32::MAX),
         is_dialled: all.values().any(|task| task.call().is_some()),
     }
 }

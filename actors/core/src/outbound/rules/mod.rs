@@ -1,12 +1,17 @@
 //! Outbound campaigns: the rules that `apply` runs.
 
 mod abandon_limit;
+pub(crate) mod admission;
+pub(crate) mod agentless;
 mod blending;
 pub mod call_list;
 mod connect;
 pub mod dialer;
 pub(crate) mod eligibility;
 mod hours;
+pub(crate) mod messages;
 mod predictive;
+pub(crate) mod responses;
 pub(crate) mod results;
 mod unattended;
+pub(crate) mod unsubscribe;

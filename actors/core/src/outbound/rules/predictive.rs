@@ -146,7 +146,7 @@ impl State {
                 return result;
             }
             let call = self
-                .anchor()
+                .campaign_anchor()
                 .and_then(|anchor| self.dial_unattended(rows, found, anchor));
             call.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
         }

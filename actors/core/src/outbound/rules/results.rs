@@ -57,7 +57,8 @@ impl State {
         if is_abandoned {
             self.task_event("task.abandoned", &task, Some(cdr.call));
         }
-        task.is_reached |= cdr.answered_at.is_some();
+        task.is_reached |= self.has_reached_callee(&task, cdr);
+        self.collect_answers(&mut task, &cdr.data);
         if is_present {
             self.next_step(&mut task, cdr);
         }
@@ -162,8 +163,8 @@ impl State {
         // A campaign that has left the site may come back with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
         let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
-        let is_answered = cdr.answered_at.is_some();
         task.note.clear();
+        let is_answered = self.note_machine(task, cdr) || self.has_reached_callee(task, cdr);
         let due = match (retry, task.agreed) {
             (Some(Retry::Never), _) => {
                 task.state = TaskState::Never;
@@ -346,7 +347,12 @@ impl State {
             return;
         };
         let party = self.served(call);
-        if let Some(number) = party.e164.filter(|_| party.is_proven()) {
+        let callee = call
+            .task
+            .as_ref()
+            .filter(|_| call.from.extension.is_none())
+            .map(|task| task.number);
+        if let Some(number) = callee.or(party.e164.filter(|_| party.is_proven())) {
             let entry = (call.tenant.clone(), number, id);
             self.batch.tasks.opt_outs.push(entry);
         }

@@ -1,6 +1,7 @@
 //! Outbound campaigns: call stages.
 
 mod abandoned;
+pub(crate) mod amd;
 mod connecting;
 mod outdial;
 mod preview;

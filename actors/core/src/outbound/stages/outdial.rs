@@ -63,6 +63,6 @@ impl State {
                 Desired::End(Cause::ELSEWHERE)
             };
         }
-        self.serve_callee(id);
+        self.screen_callee(id);
     }
 }

@@ -6,6 +6,7 @@
 //! feature code, which are dialled at a phone; only a call that rings elsewhere is picked up in this way
 //! too. The extension has one call more, and pays for it.
 
+use crate::acd::stages::callback_dial::Anchor;
 use crate::call::stage::Stage;
 use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
 use crate::encoding::decode_row;
@@ -28,7 +29,7 @@ impl State {
         tenant: TenantId,
         wish: Dial,
     ) -> Reply {
-        let begun = self.begin_dial(rows, tenant, wish);
+        let begun = self.begin_dial(rows, tenant, wish, self.anchor());
         let (outcome, call, error) = match &begun {
             Ok((call, _)) => ("done", Some(call.to_string()), None),
             Err(refusal) => ("refused", None, Some(refusal.to_string())),
@@ -53,6 +54,7 @@ impl State {
         rows: &dyn Rows,
         tenant: TenantId,
         wish: Dial,
+        anchor: Option<Anchor>,
     ) -> Result<(CallId, LegId), Refusal> {
         let (extension, to) = (wish.extension.clone(), wish.to.clone());
         let site = self.site(&tenant).cloned();
@@ -76,7 +78,6 @@ impl State {
             let what = format!("no phone is registered at extension {extension}");
             return Err(Refusal::Conflict(what));
         }
-        let anchor = self.anchor();
         let (address, epoch, node) =
             anchor.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
         let arrived = CallArrived {

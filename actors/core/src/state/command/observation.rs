@@ -94,6 +94,13 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         other_than: Option<SocketAddr>,
     },
+    /// Answering-machine detection has a result.
+    Amd {
+        /// The callee's leg.
+        leg: LegId,
+        /// The result.
+        result: crate::amd::AmdResult,
+    },
     /// The agent has heard the announcement: from now on agent and caller hear each other.
     Introduced {
         /// The agent's leg.
@@ -192,6 +199,7 @@ impl Observation {
             | Self::KeyPressed { leg, .. }
             | Self::LegSilent { leg, .. }
             | Self::Introduced { leg }
+            | Self::Amd { leg, .. }
             | Self::Referred { leg, .. }
             | Self::Dialled { leg, .. }
             | Self::PinTyped { leg, .. }
@@ -213,6 +221,7 @@ impl Observation {
             Self::LegEnded { cause, .. } => ![Cause::SILENCE, Cause::FAILURE].contains(cause),
             Self::KeyPressed { .. }
             | Self::Introduced { .. }
+            | Self::Amd { .. }
             | Self::Dialled { .. }
             | Self::PinTyped { .. }
             | Self::LegHeard { .. } => true,

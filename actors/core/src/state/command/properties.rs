@@ -60,6 +60,8 @@ impl Command {
                     super::CrmChange::Task(
                         super::TaskChange::Preview { .. }
                         | super::TaskChange::Pace(_)
+                        | super::TaskChange::Agentless(_)
+                        | super::TaskChange::Convert { .. }
                         | super::TaskChange::Blend { .. },
                     ),
                 ..
@@ -137,6 +139,14 @@ impl Site {
         }
         if let Some(key) = self.level_2_client_key() {
             return Some(key);
+        }
+        if self
+            .records
+            .campaigns
+            .values()
+            .any(|spec| !crate::encoding::is_default(&spec.content))
+        {
+            return Some("an agentless campaign, `amd`, `variants` or `conversion`");
         }
         if self.uses_prompt_pack() {
             return Some("`language` with a prompt pack");

@@ -84,6 +84,15 @@ pub enum TaskChange {
         /// Only from this campaign.
         campaign: Option<CampaignName>,
     },
+    /// Starts the due tasks of an agentless campaign, within its limits.
+    Agentless(CampaignName),
+    /// Reports a conversion that happened outside the call.
+    Convert {
+        /// The task.
+        task: TaskId,
+        /// False withdraws the report.
+        converted: bool,
+    },
 }
 
 /// The calls that the pacer asks for. `apply` starts those that the abandon limit and all other checks admit.

@@ -352,6 +352,7 @@ impl State {
     fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         self.note_hours();
         let reply = self.carry_out(rows, command);
+        self.follow_respondents(rows);
         self.give_tasks(rows);
         self.rebalance();
         self.serve_emergencies();

@@ -150,8 +150,8 @@ function Candidates(desk) {
 }
 
 /** @param {Task} task */
-const CampaignTask = ({ title, campaign, why, consent, attempts, again_at: again }) => Callout('', 'megaphone', Lines(
-  title || campaign,
+const CampaignTask = ({ title, campaign, offer, why, consent, attempts, again_at: again }) => Callout('', 'megaphone', Lines(
+  joined(title || campaign, offer),
   joined(
     why,
     attempts.length > 1 && say('nth_call', { n: attempts.length }),

@@ -162,6 +162,7 @@ export interface Draft { case: Maybe<CaseEdits>; next: Maybe<{ at: string }> }
 export interface Task extends Record<'campaign' | 'title' | 'why' | 'consent', string> {
   case: Maybe<string>;
   again_at: Maybe<string>;
+  offer: Maybe<string>;
   attempts: unknown[];
 }
 

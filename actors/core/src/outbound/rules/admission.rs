@@ -1,0 +1,92 @@
+//! Whether a campaign has room for another task: media CPU, lines, the outbox and its rate.
+
+use crate::acd::stages::callback_dial::Anchor;
+use crate::conversation::Status;
+use crate::ids::{CampaignName, NodeId};
+use crate::limits;
+use crate::operations::condition::MEDIA_CPU;
+use crate::outbound::campaign::CampaignRow;
+use crate::site::{ContentSpec, Site};
+use crate::state::State;
+use crate::state::command::Refusal;
+use crate::time::TimeMs;
+
+const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
+
+impl State {
+    /// Where a campaign call begins. Campaign calls can wait, so a node takes none from its first media CPU alarm on.
+    pub(crate) fn campaign_anchor(&self) -> Option<Anchor> {
+        self.anchor_where(|node| !self.is_media_overloaded(node))
+    }
+
+    fn is_media_overloaded(&self, node: NodeId) -> bool {
+        let mut conditions = self
+            .nodes
+            .get(&node)
+            .into_iter()
+            .flat_map(|row| &row.conditions);
+        self.has_level(2) && conditions.any(|condition| condition.code == MEDIA_CPU)
+    }
+
+    /// True while only media load keeps campaign calls from starting.
+    pub fn lacks_media_cpu(&self) -> bool {
+        self.nodes
+            .keys()
+            .any(|node| self.is_media_overloaded(*node))
+            && self.campaign_anchor().is_none()
+            && self.anchor().is_some()
+    }
+
+    /// Refuses a campaign call meanwhile.
+    pub(crate) fn admit_campaign_call(&self) -> Result<(), Refusal> {
+        match self.lacks_media_cpu() {
+            true => Err(Refusal::Conflict(OVERLOADED.to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    /// True if this is an agentless campaign that may start a task at `now`.
+    pub fn has_agentless_room(&self, site: &Site, name: &CampaignName, now: TimeMs) -> bool {
+        let spec = site
+            .campaign(name)
+            .filter(|spec| spec.content.is_agentless());
+        let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
+        spec.zip(row).is_some_and(|(spec, row)| {
+            row.counts.left() > row.counts.dialling
+                && row.counts.dialling < u64::from(spec.content.lines)
+                && row.throttle.next_at <= now
+                && self.bottleneck(&spec.content, row).is_none()
+                && self.is_calling(site, name, spec)
+        })
+    }
+
+    /// The limit that holds a campaign's tasks back, other than its own settings and its agents.
+    pub fn campaign_blocked_by(&self, site: &Site, name: &CampaignName) -> Option<String> {
+        let row = self.campaigns.get(&(site.tenant.clone(), name.clone()))?;
+        let content = &site.campaign(name)?.content;
+        let refused = row
+            .throttle
+            .blocked
+            .as_deref()
+            .filter(|_| content.is_agentless());
+        self.bottleneck(content, row).or(refused).map(str::to_owned)
+    }
+
+    fn bottleneck(&self, content: &ContentSpec, row: &CampaignRow) -> Option<&'static str> {
+        let Some(account) = &content.account else {
+            return self.lacks_media_cpu().then_some(OVERLOADED);
+        };
+        let own = row
+            .responses
+            .messages
+            .get(Status::Queued.as_str())
+            .unwrap_or(&0);
+        // An erased message leaves the outbox without a final status.
+        let outbox = self
+            .accounts
+            .get(&(row.tenant.clone(), account.clone()))?
+            .outbox;
+        (outbox.min(*own) >= limits::CAMPAIGN_BACKLOG || outbox >= limits::OUTBOX_MESSAGES)
+            .then_some("the account has not sent the previous messages yet")
+    }
+}

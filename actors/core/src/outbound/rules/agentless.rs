@@ -1,0 +1,198 @@
+//! Works off IVR, SMS and e-mail campaigns. The commit that starts a call or queues a message also advances its task,
+//! so nobody is contacted twice.
+
+use crate::call::stages::playback::ANSWERED;
+use crate::conversation::{Content, Medium, Outbound, Party, Sender, Status};
+use crate::ids::{AccountId, CallId, CampaignName, FlowName};
+use crate::limits;
+use crate::outbound::recipient::{NAME, VARIANT, address_key, is_address_key, render_template};
+use crate::outbound::response::{SurveyStatus, TaskMessage};
+use crate::outbound::rules::call_list::campaign_of;
+use crate::outbound::rules::eligibility::Outreach;
+use crate::outbound::rules::messages::TASK_HEADER;
+use crate::outbound::task::{Task, TaskState, read_task};
+use crate::ports::Rows;
+use crate::site::{CampaignSpec, ContentSpec, Script, Site};
+use crate::state::command::Refusal;
+use crate::state::{Of, State};
+
+impl State {
+    /// Starts as many tasks as the campaign has room for.
+    pub(crate) fn run_agentless(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &Of<CampaignName>,
+    ) -> Result<(), Refusal> {
+        let site = self
+            .site(&key.0)
+            .cloned()
+            .ok_or_else(|| Refusal::NotFound(format!("tenant {}", key.0)))?;
+        let (spec, now) = (campaign_of(&site, &key.1)?, self.meta.now);
+        let interval = 60_000_u64.div_ceil(u64::from(spec.content.per_minute.max(1)));
+        while self.has_agentless_room(&site, &key.1, now) {
+            let started = match &spec.content.account {
+                Some(account) => self.send_next(rows, key, (&*site, spec), account),
+                None => self.broadcast_next(rows, key, &spec.content),
+            };
+            let throttle = &mut self.campaign_row(key).throttle;
+            throttle.blocked = match &started {
+                Err(Refusal::Conflict(why)) => Some(why.clone()),
+                _ => None,
+            };
+            started?;
+            throttle.next_at = throttle
+                .next_at
+                .max(now.before(limits::AGENTLESS_BURST_MS))
+                .plus(interval);
+        }
+        Ok(())
+    }
+
+    fn broadcast_next(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &Of<CampaignName>,
+        content: &ContentSpec,
+    ) -> Result<(), Refusal> {
+        let found = self.next_eligible(rows, key, Outreach::Call)?;
+        let variables = content.task_variables(rows, &found.task);
+        let id = self
+            .campaign_anchor()
+            .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+        let call = id.and_then(|id| self.calls.get_mut(&id));
+        call.ok_or_else(|| Refusal::Conflict("no trunk takes the call".to_owned()))?
+            .data
+            .variables = variables;
+        Ok(())
+    }
+
+    fn send_next(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &Of<CampaignName>,
+        (site, spec): (&Site, &CampaignSpec),
+        account: &AccountId,
+    ) -> Result<(), Refusal> {
+        let (before, now) = (
+            self.next_eligible(rows, key, Outreach::Text)?.task,
+            self.meta.now,
+        );
+        let mut task = Task {
+            state: TaskState::Done,
+            note: String::new(),
+            ..before.clone()
+        };
+        // The outbox has room, so a refusal concerns only this recipient.
+        let message = compose(rows, &spec.content, account, &task).map_err(Refusal::Conflict);
+        match message
+            .and_then(|message| self.start_conversation(rows, &key.0, message))
+            .map(|reply| reply.message)
+        {
+            Ok(id) => {
+                task.response.message = Some(TaskMessage {
+                    id,
+                    at: now,
+                    status: Status::Queued,
+                });
+                self.campaign_row(key)
+                    .begin_call(site.tariff.periods(now).day);
+                self.charge_message(site, spec);
+            }
+            Err(why) => task.note = format!("not sent: {why}"),
+        }
+        self.task_event("task.done", &task, None);
+        self.write_task(rows, Some(&before), task);
+        Ok(())
+    }
+
+    /// Starts the flow of an IVR campaign for its callee. `None` for other campaigns.
+    pub(crate) fn play_campaign(&mut self, id: CallId) -> Option<()> {
+        let content = self.campaign_content(id)?;
+        let name = self.calls.get(&id)?.data.variables.get(VARIANT);
+        let variant = content
+            .variants
+            .iter()
+            .find(|variant| Some(&variant.name) == name);
+        let flow = content.creative_for(variant).flow?;
+        self.enter_campaign_flow(id, flow);
+        Some(())
+    }
+
+    pub(crate) fn enter_campaign_flow(&mut self, id: CallId, flow: FlowName) {
+        if let Some(ending) = self.come_to_script(id, Script::Flow(flow)) {
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// Stores the answers given with the last command, and screens out respondents whose quota is full.
+    pub(crate) fn follow_respondents(&mut self, rows: &mut dyn Rows) {
+        for id in std::mem::take(&mut self.batch.tasks.respondents) {
+            self.follow_respondent(rows, id);
+        }
+    }
+
+    fn follow_respondent(&mut self, rows: &mut dyn Rows, id: CallId) -> Option<()> {
+        let call = self.calls.get(&id)?;
+        let before = read_task(rows, &call.tenant, call.task.as_ref()?.id)?;
+        let mut task = before.clone();
+        self.collect_answers(&mut task, &call.data.variables)?;
+        let is_screened_out =
+            task.response.survey == Some(SurveyStatus::OverQuota) && call.guided().is_some();
+        self.task_event("task.updated", &task, Some(id));
+        self.write_task(rows, Some(&before), task);
+        if is_screened_out {
+            match self.campaign_content(id)?.quota_flow.clone() {
+                Some(flow) => self.enter_campaign_flow(id, flow),
+                None => self.clear_call(id, ANSWERED),
+            }
+        }
+        Some(())
+    }
+}
+
+/// A task's message, or why it can never be sent.
+fn compose(
+    rows: &dyn Rows,
+    spec: &ContentSpec,
+    account: &AccountId,
+    task: &Task,
+) -> Result<Outbound, String> {
+    let (values, creative) = (
+        spec.task_variables(rows, task),
+        spec.creative_for(spec.variant_of(task)),
+    );
+    let (address, gap) = match account.medium() == Medium::Email {
+        true => (
+            Some(render_template("{email}", &values)?)
+                .filter(|address| address_key(address).is_some()),
+            "\n\n",
+        ),
+        false => (
+            (!is_address_key(task.number)).then(|| task.number.to_string()),
+            "\n",
+        ),
+    };
+    let mut content = Content::text(
+        render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer,
+    );
+    content
+        .headers
+        .insert(TASK_HEADER.to_owned(), task.id.to_string());
+    let to = Party {
+        address: address.ok_or("invalid address")?,
+        name: values.get(NAME).cloned().unwrap_or_default(),
+        claimed: String::new(),
+    };
+    let subject = render_template(&creative.subject.unwrap_or_default(), &values)?;
+    Ok(Outbound {
+        account: account.clone(),
+        to,
+        subject,
+        content,
+        sender: Sender::Automatic,
+        dedup: None,
+        customer: task.customer.clone(),
+        case: task.case,
+        campaign: Some(task.campaign.clone()),
+    })
+}

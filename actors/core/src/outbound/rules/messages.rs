@@ -1,0 +1,196 @@
+//! A campaign's SMS and e-mail in the outbox: limits, the last check before sending, and delivery status.
+
+use crate::conversation::{ConversationRow, Medium, Message, Sender, Status};
+use crate::limits;
+use crate::number::E164;
+use crate::outbound::recipient::{EMAIL, address_key};
+use crate::outbound::task::{Task, TaskState, is_do_not_call, read_task};
+use crate::ports::Rows;
+use crate::security::spending::{Limit, Payer, SpendingRow};
+use crate::site::{CampaignSpec, LimitSpec, Site};
+use crate::state::State;
+use crate::time::TimeMs;
+
+/// The message header that names its task.
+pub(crate) const TASK_HEADER: &str = "task";
+
+/// Why a campaign message is not sent now.
+pub(crate) enum Withheld {
+    /// It stays in the outbox.
+    Until(TimeMs),
+    /// It is never sent.
+    Cancelled(&'static str),
+}
+
+impl Withheld {
+    pub(crate) fn mark_on(self, message: &mut Message) {
+        match self {
+            Self::Until(due) => message.due = Some(due),
+            Self::Cancelled(why) => {
+                (message.status, message.due, message.dismissed) = (Status::Failed, None, true);
+                message.error = Some(why.to_owned());
+            }
+        }
+    }
+}
+
+impl State {
+    /// Why an agentless task ends without being carried out.
+    pub(crate) fn agentless_exclusion(
+        &self,
+        rows: &dyn Rows,
+        (site, spec): (&Site, &CampaignSpec),
+        task: &Task,
+    ) -> Option<(TaskState, &'static str)> {
+        let values = spec
+            .content
+            .is_agentless()
+            .then(|| spec.content.task_variables(rows, task))?;
+        let address = values.get(EMAIL).and_then(|address| address_key(address));
+        if address.is_some_and(|key| is_do_not_call(rows, site, &task.campaign, key)) {
+            return Some((TaskState::Never, "the recipient has unsubscribed"));
+        }
+        if task.data.appointment.is_some_and(|at| at <= self.meta.now) {
+            return Some((TaskState::Done, "the appointment has passed"));
+        }
+        let counts = &self
+            .campaigns
+            .get(&(task.tenant.clone(), task.campaign.clone()))?
+            .responses;
+        counts
+            .is_over_quota(&spec.content, &values, &task.response)
+            .then_some((TaskState::Done, "its quota is full"))
+    }
+
+    /// The limit that refuses a message to this number.
+    pub(crate) fn message_limit(
+        &self,
+        (site, spec): (&Site, &CampaignSpec),
+        number: E164,
+    ) -> Option<Limit> {
+        let payer = site
+            .client_of_campaign(spec)
+            .map(|client| (site.tenant.clone(), Payer::Client(client.clone())));
+        let own = payer.as_ref().and_then(|payer| self.limits_of(payer));
+        let (house, to) = (&site.tariff.numbers, site.whole_number(&number.to_string()));
+        let is_open = LimitSpec::default().may_reach(house, &to, true)
+            && own.is_none_or(|own| own.may_reach(house, &to, false));
+        if spec.content.medium() == Some(Medium::Sms) && !is_open {
+            return Some(Limit::Numbers);
+        }
+        let (own, spent) = (own?, self.spending.get(payer.as_ref()?));
+        if own
+            .hours
+            .as_ref()
+            .is_some_and(|hours| !self.is_open(&site.tenant, hours))
+        {
+            return Some(Limit::Hours);
+        }
+        let (now, cost) = (
+            site.tariff.periods(self.meta.now),
+            spec.content.message_cost?,
+        );
+        let budgets = [
+            (
+                Limit::CostPerDay,
+                own.cost_per_day,
+                spent.map_or(0, |row| row.day.within(now.day).cost),
+            ),
+            (
+                Limit::CostPerMonth,
+                own.cost_per_month,
+                spent.map_or(0, |row| row.month.within(now.month).cost),
+            ),
+        ];
+        budgets
+            .into_iter()
+            .find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
+    }
+
+    /// Counts a message against its client's spending limits.
+    pub(crate) fn charge_message(&mut self, site: &Site, spec: &CampaignSpec) -> Option<()> {
+        let (now, cost) = (
+            site.tariff.periods(self.meta.now),
+            spec.content.message_cost?,
+        );
+        let key = (
+            site.tenant.clone(),
+            Payer::Client(site.client_of_campaign(spec)?.clone()),
+        );
+        self.limits_of(&key).filter(|limits| limits.has_costs())?;
+        let row = self
+            .spending
+            .get_or_insert_with(&key, || SpendingRow::new(key.0.clone(), key.1.clone()));
+        for (spent, period) in [(&mut row.day, now.day), (&mut row.month, now.month)] {
+            *spent = spent.within(period);
+            spent.cost = spent.cost.saturating_add(cost);
+        }
+        Some(())
+    }
+
+    /// Checks a queued campaign message again: a provider outage may have delayed it past an opt-out or into the night.
+    pub(crate) fn campaign_withholds(
+        &self,
+        rows: &dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Option<Withheld> {
+        let id = task_id(message).filter(|_| message.status == Status::Queued)?;
+        let (site, now): (&Site, _) = (self.site(&row.tenant)?, self.meta.now);
+        let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
+            return Some(Withheld::Cancelled("the task was cancelled"));
+        };
+        let Some(spec) = site
+            .campaign(&task.campaign)
+            .filter(|spec| spec.is_valid_at(now))
+        else {
+            return Some(Withheld::Cancelled("the campaign has ended"));
+        };
+        if is_do_not_call(rows, site, &task.campaign, task.number) {
+            return Some(Withheld::Cancelled("the recipient has opted out"));
+        }
+        if let Some((_, why)) = self.agentless_exclusion(rows, (site, spec), &task) {
+            return Some(Withheld::Cancelled(why));
+        }
+        let is_paused = self
+            .campaigns
+            .get(&(task.tenant, task.campaign))
+            .is_some_and(|row| row.is_paused);
+        let waits = is_paused
+            || self
+                .calling_hours_open_at(site, spec, task.number)
+                .is_some();
+        waits.then_some(Withheld::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
+    }
+
+    /// Copies a campaign message's final status to its task.
+    pub(crate) fn follow_delivery(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Option<()> {
+        let before = read_task(rows, &row.tenant, task_id(message)?)?;
+        let mut task = before.clone();
+        task.response
+            .message
+            .as_mut()
+            .filter(|own| own.id == message.id)?
+            .status = message.status;
+        task.is_reached = matches!(message.status, Status::Sent | Status::Delivered);
+        task.note = message.error.clone().unwrap_or_default();
+        self.task_event("task.updated", &task, None);
+        self.write_task(rows, Some(&before), task);
+        Some(())
+    }
+}
+
+fn task_id(message: &Message) -> Option<crate::ids::TaskId> {
+    message
+        .content
+        .headers
+        .get(TASK_HEADER)
+        .filter(|_| message.sender == Sender::Automatic)?
+        .parse()
+        .ok()
+}

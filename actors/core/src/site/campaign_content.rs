@@ -1,0 +1,135 @@
+//! What a campaign says and measures: its IVR flow or text, AMD, survey quotas and A/B variants.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::conversation::Medium;
+use crate::ids::{AccountId, FlowName};
+
+/// What a recipient gets. A variant overrides the parts that it sets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Creative {
+    /// The IVR flow.
+    pub flow: Option<FlowName>,
+    /// The message template.
+    pub text: Option<String>,
+    /// The e-mail subject template.
+    pub subject: Option<String>,
+}
+
+/// One arm of an A/B test.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct VariantSpec {
+    /// Its name, under which results are counted.
+    pub name: String,
+    /// Its relative share of the list.
+    pub weight: u32,
+    /// The agent script.
+    pub script: Option<String>,
+    /// Shown to the agent, and available as `{offer}`.
+    pub offer: Option<String>,
+    /// Its flow or text.
+    pub creative: Creative,
+}
+
+/// The content keys of a campaign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ContentSpec {
+    /// The flow or text of an agentless campaign.
+    pub creative: Creative,
+    /// The sending SMS or e-mail account.
+    pub account: Option<AccountId>,
+    /// The opt-out notice that ends each message.
+    pub footer: String,
+    /// The cost of a message, in millionths of the tenant's currency.
+    pub message_cost: Option<u64>,
+    /// Concurrent agentless calls.
+    pub lines: u32,
+    /// Agentless calls or messages started per minute.
+    pub per_minute: u32,
+    /// Variables from the call list or the customer.
+    pub fields: Vec<String>,
+    /// How long before its appointment a task is due.
+    pub remind_ms: Option<u64>,
+    /// The flow variables that are survey answers. The last one completes a response.
+    pub questions: Vec<String>,
+    /// The number of complete responses that ends the survey.
+    pub quota: Option<u64>,
+    /// The same per cell, written `variable=value`.
+    pub quotas: BTreeMap<String, u64>,
+    /// The flow for respondents over quota.
+    pub quota_flow: Option<FlowName>,
+    /// Answering-machine detection is on.
+    pub amd: bool,
+    /// The flow played after a machine's beep.
+    pub amd_flow: Option<FlowName>,
+    /// The arms of the A/B test; the first is the control.
+    pub variants: Vec<VariantSpec>,
+    /// Outcomes, outcome groups and `question=answer` cells that count as a conversion.
+    pub conversion: Vec<String>,
+}
+
+impl Default for ContentSpec {
+    fn default() -> Self {
+        Self {
+            creative: Creative::default(),
+            account: None,
+            footer: "Reply STOP to opt out.".to_owned(),
+            message_cost: None,
+            lines: 10,
+            per_minute: 60,
+            fields: Vec::new(),
+            remind_ms: None,
+            questions: Vec::new(),
+            quota: None,
+            quotas: BTreeMap::new(),
+            quota_flow: None,
+            amd: false,
+            amd_flow: None,
+            variants: Vec::new(),
+            conversion: Vec::new(),
+        }
+    }
+}
+
+impl ContentSpec {
+    /// True for an IVR, SMS or e-mail campaign.
+    pub fn is_agentless(&self) -> bool {
+        self.creative.flow.is_some() || self.account.is_some()
+    }
+
+    /// The channel of a text campaign.
+    pub fn medium(&self) -> Option<Medium> {
+        self.account.as_ref().map(AccountId::medium)
+    }
+
+    /// The flow or text for a variant's recipients.
+    pub fn creative_for(&self, variant: Option<&VariantSpec>) -> Creative {
+        let own = variant
+            .map(|variant| variant.creative.clone())
+            .unwrap_or_default();
+        let base = self.creative.clone();
+        Creative {
+            flow: own.flow.or(base.flow),
+            text: own.text.or(base.text),
+            subject: own.subject.or(base.subject),
+        }
+    }
+
+    /// The campaign's flow or text, and those of its variants.
+    pub fn creatives(&self) -> impl Iterator<Item = &Creative> {
+        std::iter::once(&self.creative).chain(self.variants.iter().map(|variant| &variant.creative))
+    }
+
+    /// Every flow that its calls may start in.
+    pub fn entry_flows(&self) -> impl Iterator<Item = &FlowName> {
+        self.creatives()
+            .filter_map(|creative| creative.flow.as_ref())
+            .chain(&self.quota_flow)
+            .chain(&self.amd_flow)
+    }
+}

@@ -1,0 +1,85 @@
+//! Drives agentless campaigns. The leader only asks for a round; `apply` picks the tasks and enforces every limit, so
+//! a repeated request or a second leader does no harm.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use strowger_core::ids::CampaignName;
+use strowger_core::outbound::task::keys;
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
+use strowger_core::state::command::{Refusal, Reply, TaskChange};
+use strowger_service::quorum::leads;
+use strowger_service::{NodeContext, dnc_repair};
+use tokio::time::{Instant, MissedTickBehavior};
+
+use super::{propose, sites};
+
+/// Shorter than the burst that a round may catch up on.
+const ROUND: Duration = Duration::from_millis(500);
+/// The delay after a round that a limit has stopped.
+const BACKOFF: Duration = Duration::from_secs(3);
+
+pub(super) async fn run(context: &NodeContext) {
+    let mut backoff = BTreeMap::<CampaignName, Instant>::new();
+    let mut rounds = tokio::time::interval(ROUND);
+    rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        context
+            .until_configured(|site| {
+                site.records
+                    .campaigns
+                    .values()
+                    .any(|spec| spec.content.is_agentless())
+            })
+            .await;
+        rounds.tick().await;
+        if !leads(context) || dnc_repair::until_checked(context).await.is_err() {
+            continue;
+        }
+        backoff.retain(|_, until| *until > Instant::now());
+        for site in sites(context) {
+            let mut campaigns = due_campaigns(context, &site).await;
+            campaigns.retain(|name| !backoff.contains_key(name));
+            for name in campaigns {
+                let reply =
+                    propose(context, &site.tenant, TaskChange::Agentless(name.clone())).await;
+                if let Some(Reply::Refused(Refusal::Conflict(_))) = reply {
+                    backoff.insert(name, Instant::now() + BACKOFF);
+                }
+            }
+        }
+    }
+}
+
+/// The campaigns with room for a task that is due. Whichever has waited longest comes first, since they may share a
+/// trunk or an outbox.
+async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> {
+    let (now, tenant) = (context.now(), site.tenant.clone());
+    let mut open: Vec<CampaignName> = site.records.campaigns.keys().cloned().collect();
+    {
+        let state = context.state.read();
+        open.retain(|name| state.has_agentless_room(site, name, now));
+        open.sort_by_key(|name| {
+            state
+                .campaigns
+                .get(&(tenant.clone(), name.clone()))
+                .map(|row| row.throttle.next_at)
+        });
+    }
+    if open.is_empty() {
+        return open;
+    }
+    let rows = context.cluster.rows();
+    let reading = tokio::task::spawn_blocking(move || {
+        open.retain(|name| {
+            let first = rows.scan(Table::TaskIndex, &keys::waiting(&tenant, name), None, 1);
+            first
+                .first()
+                .and_then(|(key, _)| keys::time_of(key))
+                .is_some_and(|due| due <= now)
+        });
+        open
+    });
+    reading.await.unwrap_or_default()
+}

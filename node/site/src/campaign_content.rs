@@ -1,0 +1,421 @@
+//! The `[[campaign]]` keys for agentless campaigns, surveys, AMD and A/B tests.
+
+mod check;
+
+use strowger_core::conversation::Medium;
+use strowger_core::ids::AccountId;
+use strowger_core::ivr::flow::lookup::CALLER;
+use strowger_core::outbound::recipient::BUILT_IN;
+use strowger_core::site::{CampaignSpec, VariantSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::campaign::line;
+use super::keys::{SiteKey, fill};
+use super::limit::{amount, money};
+use super::naming::checked;
+use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::words;
+
+type CampaignKey = SiteKey<CampaignSpec>;
+type VariantKey = SiteKey<VariantSpec>;
+
+/// Fields, questions and conversion goals. They are stored with each task.
+const LIST_MAX: usize = 20;
+/// Quota cells. They are counted in the campaign's row.
+const QUOTAS_MAX: usize = 100;
+/// Characters of a message template.
+const TEXT_MAX: usize = 10_000;
+/// Characters of a subject, offer or opt-out notice.
+const LINE_MAX: usize = 200;
+
+pub(super) const CONTENT: &[CampaignKey] = &[
+    CampaignKey::text(
+        "flow",
+        "\"notice\"",
+        "IVR flow that callees hear instead of an agent",
+        |reading, spec, text| {
+            spec.content.creative.flow = Some(reading.flow_named(&text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.content.creative.flow.as_ref())),
+    CampaignKey::text(
+        "sms",
+        "\"main\"",
+        "`[[sms]]` account that sends `text`",
+        |reading, spec, text| {
+            spec.content.account = Some(reading.sending_account(Medium::Sms, &text)?);
+            Ok(())
+        },
+    )
+    .needs("text")
+    .shown(|spec| account_name(spec, Medium::Sms)),
+    CampaignKey::text(
+        "email",
+        "\"support\"",
+        "`[[email]]` account that sends `subject` and `text`",
+        |reading, spec, text| {
+            spec.content.account = Some(reading.sending_account(Medium::Email, &text)?);
+            Ok(())
+        },
+    )
+    .needs("subject")
+    .shown(|spec| account_name(spec, Medium::Email)),
+    CampaignKey::text(
+        "text",
+        "\"Hello {name}\"",
+        "message template",
+        |_, spec, text| {
+            spec.content.creative.text = Some(template(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| quoted(spec.content.creative.text.as_deref())),
+    CampaignKey::text(
+        "subject",
+        "\"Your order\"",
+        "e-mail subject template",
+        |_, spec, text| {
+            spec.content.creative.subject = Some(line(text, LINE_MAX)?);
+            Ok(())
+        },
+    )
+    .needs("text")
+    .shown(|spec| words::optional(spec.content.creative.subject.as_ref())),
+    CampaignKey::text(
+        "footer",
+        "\"Text STOP to end\"",
+        "opt-out notice that ends each message",
+        |_, spec, text| {
+            spec.content.footer = line(text, LINE_MAX)?;
+            Ok(())
+        },
+    )
+    .needs("text")
+    .shown(|spec| spec.content.footer.clone()),
+    CampaignKey::text(
+        "message_cost",
+        "\"0.08\"",
+        "cost of a message, counted against the client's spending limits",
+        |_, spec, text| {
+            spec.content.message_cost = Some(money(&text)?);
+            Ok(())
+        },
+    )
+    .needs("text")
+    .shown(|spec| words::optional(spec.content.message_cost.map(amount))),
+    CampaignKey::number(
+        "lines",
+        "10",
+        1..=1_000,
+        "maximum concurrent IVR calls",
+        |spec| &mut spec.content.lines,
+    )
+    .needs("flow"),
+    CampaignKey::number(
+        "per_minute",
+        "60",
+        1..=1_200,
+        "maximum agentless calls or messages started per minute",
+        |spec| &mut spec.content.per_minute,
+    ),
+    CampaignKey::texts(
+        "fields",
+        "[\"doctor\"]",
+        "call list columns or customer fields that become variables",
+        |_, spec, texts| {
+            spec.content.fields = variables(texts)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.content.fields)),
+    CampaignKey::seconds(
+        "remind_s",
+        "86400",
+        60..=2_592_000,
+        "how long before its `appointment` a reminder is due",
+        |spec| &mut spec.content.remind_ms,
+    ),
+    CampaignKey::texts(
+        "questions",
+        "[\"age\", \"score\"]",
+        "flow variables stored as answers; the last one completes a response",
+        |_, spec, texts| {
+            spec.content.questions = variables(texts)?;
+            Ok(())
+        },
+    )
+    .needs("flow")
+    .shown(|spec| words::list(&spec.content.questions)),
+    CampaignKey::number(
+        "quota",
+        "400",
+        1..=1_000_000,
+        "complete responses after which dialling stops",
+        |spec| &mut spec.content.quota,
+    )
+    .needs("questions"),
+    CampaignKey::own(
+        "quotas",
+        "{\"age=1\" = 100}",
+        "maximum complete responses per answer or field value",
+        |_, spec, part| {
+            let cells = part.levels("quotas", 0..=1_000_000)?;
+            at_most(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
+            for (cell, quota) in cells {
+                check::cell(
+                    &cell,
+                    spec.content.questions.iter().chain(&spec.content.fields),
+                )?;
+                spec.content.quotas.insert(cell.value, quota);
+            }
+            Ok(())
+        },
+    )
+    .needs("questions")
+    .shown(|spec| {
+        words::list(
+            spec.content
+                .quotas
+                .iter()
+                .map(|(cell, quota)| format!("{cell}: {quota}")),
+        )
+    }),
+    CampaignKey::text(
+        "quota_flow",
+        "\"thanks\"",
+        "flow for respondents over quota; without it, the call ends",
+        |reading, spec, text| {
+            spec.content.quota_flow = Some(reading.flow_named(&text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.content.quota_flow.as_ref())),
+    CampaignKey::flag(
+        "amd",
+        "true",
+        "answering-machine detection, in predictive and IVR campaigns",
+        |spec| &mut spec.content.amd,
+    ),
+    CampaignKey::text(
+        "amd_flow",
+        "\"message\"",
+        "flow played after a machine's beep; without it, the task is retried",
+        |reading, spec, text| {
+            spec.content.amd_flow = Some(reading.flow_named(&text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.content.amd_flow.as_ref())),
+    CampaignKey::own(
+        "variants",
+        "[{name = \"a\"}, {name = \"b\", offer = \"10% off\"}]",
+        "two to four arms of an A/B test; the first is the control",
+        |reading, spec, part| {
+            spec.content.variants = reading.campaign_variants(part)?;
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(spec.content.variants.iter().map(variant_summary))),
+    CampaignKey::texts(
+        "conversion",
+        "[\"sale\"]",
+        "outcomes, outcome groups or `question=answer` pairs that count as a conversion",
+        |reading, spec, texts| {
+            at_most(texts.iter(), LIST_MAX)?;
+            for goal in texts {
+                if goal.value.contains('=') {
+                    check::cell(&goal, spec.content.questions.iter())?;
+                } else {
+                    reading.outcome_or_group(spec, &goal)?;
+                }
+                spec.content.conversion.push(goal.value);
+            }
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.content.conversion)),
+];
+
+pub(super) const VARIANT: &[VariantKey] = &[
+    VariantKey::apart("name", "\"b\"", "name under which its results are counted").needed(),
+    VariantKey::number(
+        "weight",
+        "1",
+        1..=100,
+        "relative share of the call list",
+        |spec| &mut spec.weight,
+    ),
+    VariantKey::text(
+        "script",
+        "\"order\"",
+        "agent script",
+        |reading, spec, text| {
+            spec.script = Some(reading.guide_named(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.script.as_ref())),
+    VariantKey::text(
+        "offer",
+        "\"10% off\"",
+        "offer shown to the agent, or `{offer}` in a flow or message",
+        |_, spec, text| {
+            spec.offer = Some(line(text, LINE_MAX)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.offer.as_ref())),
+    VariantKey::text("flow", "\"notice\"", "IVR flow", |reading, spec, text| {
+        spec.creative.flow = Some(reading.flow_named(&text)?);
+        Ok(())
+    })
+    .shown(|spec| words::optional(spec.creative.flow.as_ref())),
+    VariantKey::text(
+        "text",
+        "\"Hi {name}\"",
+        "message template",
+        |_, spec, text| {
+            spec.creative.text = Some(template(text)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| quoted(spec.creative.text.as_deref())),
+    VariantKey::text(
+        "subject",
+        "\"Last chance\"",
+        "e-mail subject template",
+        |_, spec, text| {
+            spec.creative.subject = Some(line(text, LINE_MAX)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| words::optional(spec.creative.subject.as_ref())),
+];
+
+pub(super) fn default_variant() -> VariantSpec {
+    VariantSpec {
+        weight: 1,
+        ..VariantSpec::default()
+    }
+}
+
+impl Reading<'_> {
+    fn sending_account(&self, medium: Medium, name: &At<String>) -> Result<AccountId, Fault> {
+        let known = self
+            .read
+            .site
+            .accounts
+            .keys()
+            .filter(|id| id.medium() == medium);
+        referred(
+            medium.as_str(),
+            &name.value,
+            &name.place,
+            known.map(AccountId::name),
+        )?;
+        Ok(AccountId::new(medium, &name.value))
+    }
+
+    fn campaign_variants(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<VariantSpec>, Fault> {
+        let mut variants: Vec<VariantSpec> = Vec::new();
+        for mut entry in part.sections("variants")? {
+            let mut variant = default_variant();
+            fill(&[VARIANT], self, &mut entry, &mut variant)?;
+            let name = named(&mut entry, "name")?;
+            if variants.iter().any(|other| other.name == name.value) {
+                return Err(duplicate("variant", &name));
+            }
+            variants.push(VariantSpec {
+                name: name.value,
+                ..variant
+            });
+        }
+        Ok(variants)
+    }
+}
+
+fn at_most<'t>(mut entries: impl Iterator<Item = &'t At<String>>, max: usize) -> Result<(), Fault> {
+    entries.nth(max).map_or(Ok(()), |surplus| {
+        Err(Fault::new(
+            code::SITE_VALUE,
+            "too many entries",
+            format!("use at most {max}"),
+        )
+        .at(surplus.place.clone()))
+    })
+}
+
+fn variables(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
+    const LIST_COLUMNS: [&str; 10] = [
+        "number",
+        "customer",
+        "id",
+        "due",
+        "agent",
+        "why",
+        "status",
+        "do_not_call",
+        "country_code",
+        "area_code",
+    ];
+    at_most(texts.iter(), LIST_MAX)?;
+    let mut names = Vec::new();
+    for text in texts {
+        checked(&text)?;
+        let name = text.value.as_str();
+        if BUILT_IN.contains(&name)
+            || LIST_COLUMNS.contains(&name)
+            || name == CALLER
+            || name.starts_with('_')
+        {
+            return Err(wrong(
+                &text,
+                "available as a variable name",
+                "it is built in or private; remove or rename it",
+            ));
+        }
+        if names.contains(&text.value) {
+            return Err(duplicate("variable", &text));
+        }
+        names.push(text.value);
+    }
+    Ok(names)
+}
+
+fn template(text: At<String>) -> Result<String, Fault> {
+    let body = text.value.trim().replace("\r\n", "\n");
+    if !(1..=TEXT_MAX).contains(&body.chars().count())
+        || body.contains(|letter: char| letter.is_control() && !"\n\t".contains(letter))
+    {
+        let next = format!("use 1 to {TEXT_MAX} printable characters");
+        return Err(Fault::new(code::SITE_VALUE, "invalid message `text`", next).at(text.place));
+    }
+    Ok(body)
+}
+
+fn quoted(text: Option<&str>) -> String {
+    words::optional(text.map(|text| format!("{text:?}")))
+}
+
+fn account_name(spec: &CampaignSpec, medium: Medium) -> String {
+    words::optional(
+        spec.content
+            .account
+            .as_ref()
+            .filter(|id| id.medium() == medium)
+            .map(AccountId::name),
+    )
+}
+
+fn variant_summary(variant: &VariantSpec) -> String {
+    let keys = VARIANT.iter().filter_map(|key| {
+        Some(format!(
+            " {}={}",
+            key.name,
+            key.show(variant).filter(|shown| shown != "none")?
+        ))
+    });
+    variant.name.clone() + &keys.collect::<String>()
+}

@@ -1,0 +1,218 @@
+//! Rejects campaign keys that contradict each other or would have no effect.
+
+use strowger_core::conversation::Medium;
+use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::site::{CampaignSpec, DiallingMode, Site};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use crate::read::{Part, Reading, referred, wrong};
+use crate::script::values::{steps, values_set};
+
+impl Reading<'_> {
+    /// Checks a campaign's content keys, and sets the pace of an agentless one.
+    pub(crate) fn check_campaign_content(
+        &self,
+        spec: &mut CampaignSpec,
+        part: &Part<'_, '_>,
+    ) -> Result<(), Fault> {
+        if spec.content.is_agentless() {
+            spec.pace = DiallingMode::Agentless;
+        }
+        let site = &self.read.site;
+        applicable(spec, part)?;
+        variants(spec, part)?;
+        templates(spec, part)?;
+        client(site, spec, part)?;
+        let set: Vec<&str> = steps(site)
+            .flat_map(|(_, step)| values_set(site, step))
+            .collect();
+        let place = part.written("questions").unwrap_or_default();
+        spec.content
+            .questions
+            .iter()
+            .try_for_each(|name| referred("flow variable", name, &place, set.iter().copied()))
+    }
+}
+
+/// Checks `variable=value`.
+pub(super) fn cell<'n>(
+    text: &At<String>,
+    known: impl Iterator<Item = &'n String> + Clone,
+) -> Result<(), Fault> {
+    let parts = text
+        .value
+        .split_once('=')
+        .filter(|(_, value)| !value.is_empty() && value.trim() == *value);
+    let (name, _) = parts.ok_or_else(|| {
+        wrong(
+            text,
+            "a question with an answer",
+            "write it as \"score=5\", without spaces",
+        )
+    })?;
+    referred("question", name, &text.place, known.map(String::as_str))
+}
+
+fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> Fault {
+    Fault::new(code::SITE_VALUE, what, next).at(part.written(key).unwrap_or_else(|| part.place()))
+}
+
+fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+    let content = &spec.content;
+    let (is_text, is_email) = (
+        content.account.is_some(),
+        content.medium() == Some(Medium::Email),
+    );
+    let can_detect = content.creative.flow.is_some() || spec.pace == DiallingMode::Predictive;
+    let voice_keys =
+        "flow trunk caller_id record script outcome retry attempts pause_s ring_s conversion";
+    let rules = [
+        (
+            content.is_agentless(),
+            "pace agents skills wrap_s",
+            "in an agentless campaign",
+        ),
+        (is_text, voice_keys, "in an SMS or e-mail campaign"),
+        (is_email, "sms", "with `email`"),
+        (!is_email, "subject", "without `email`"),
+        (!is_text, "text", "without `sms` or `email`"),
+        (
+            !content.is_agentless(),
+            "per_minute fields remind_s",
+            "without `flow`, `sms` or `email`",
+        ),
+        (
+            content.remind_ms.is_some(),
+            "when",
+            "with `remind_s`: appointments come from the call list",
+        ),
+        (
+            content.amd && !can_detect,
+            "amd",
+            "without `flow` or `pace = \"predictive\"`",
+        ),
+        (!content.amd, "amd_flow", "without `amd = true`"),
+        (
+            content.quota.is_none() && content.quotas.is_empty(),
+            "quota_flow",
+            "without a quota",
+        ),
+    ];
+    for (holds, keys, why) in rules {
+        if let Some(key) = keys
+            .split(' ')
+            .find(|key| holds && part.written(key).is_some())
+        {
+            return Err(invalid(
+                part,
+                key,
+                format!("`{key}` cannot be used {why}"),
+                "remove it",
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+    let (content, base) = (&spec.content, &spec.content.creative);
+    if let count @ (1 | 5..) = content.variants.len() {
+        return Err(invalid(
+            part,
+            "variants",
+            format!("invalid number of variants: {count}"),
+            "use two to four",
+        ));
+    }
+    for variant in &content.variants {
+        let own = &variant.creative;
+        let stray = [
+            ("flow", own.flow.is_some() && base.flow.is_none()),
+            ("text", own.text.is_some() && base.text.is_none()),
+            ("subject", own.subject.is_some() && base.subject.is_none()),
+            (
+                "script",
+                variant.script.is_some() && content.account.is_some(),
+            ),
+        ];
+        if let Some((key, _)) = stray.iter().find(|(_, is_stray)| *is_stray) {
+            let what = format!(
+                "variant {} overrides `{key}`, which the campaign does not have",
+                variant.name
+            );
+            return Err(invalid(
+                part,
+                "variants",
+                what,
+                "remove it from the variant",
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+    let known = spec.content.variable_names();
+    for (place, creative) in spec.content.creatives().enumerate() {
+        for (key, template) in [("text", &creative.text), ("subject", &creative.subject)] {
+            let what = match names_in(template.as_deref().unwrap_or_default())
+                .find(|name| !name.is_some_and(|name| known.contains(&name)))
+            {
+                None => continue,
+                Some(None) => format!("`{key}` has an unclosed `{{`"),
+                Some(Some(name)) => format!("`{key}` uses the unknown variable `{name:.40}`"),
+            };
+            let next = format!("use {}, or add it to `fields`", known.join(", "));
+            return Err(invalid(
+                part,
+                if place == 0 { key } else { "variants" },
+                what,
+                &next,
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Replies and opt-outs belong to the account's client, so a text campaign must have the same one.
+fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+    let Some((id, account)) = spec
+        .content
+        .account
+        .as_ref()
+        .and_then(|id| site.accounts.get_key_value(id))
+    else {
+        return Ok(());
+    };
+    let (key, client) = (id.medium().as_str(), site.client_of_campaign(spec));
+    if let Some(owner) = site
+        .client_of_queue(&account.queue)
+        .filter(|owner| Some(*owner) != client)
+    {
+        return Err(invalid(
+            part,
+            key,
+            format!("account {id} belongs to client {owner}"),
+            "set the campaign's `client`, or use another account",
+        ));
+    }
+    let has_budget = client
+        .and_then(|name| site.clients.get(name))
+        .is_some_and(|client| client.limits.has_costs());
+    match (has_budget, spec.content.message_cost) {
+        (true, None) => Err(invalid(
+            part,
+            key,
+            "the client has a spending limit, but messages have no cost".to_owned(),
+            "set `message_cost`; \"0\" if they are free",
+        )),
+        (false, Some(_)) if client.is_none() => Err(invalid(
+            part,
+            "message_cost",
+            "`message_cost` cannot be used without a client".to_owned(),
+            "set `client`, or cap messages with `calls_per_day`",
+        )),
+        _ => Ok(()),
+    }
+}
