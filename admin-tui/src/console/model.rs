@@ -127,6 +127,7 @@ impl Topic {
             | Self::Actors
             | Self::Hours
             | Self::Customers
+            | Self::Campaigns
             // The next part is asked for, until there is none.
             | Self::Trial => Freshness::Live,
             Self::Card
@@ -138,7 +139,6 @@ impl Topic {
             | Self::Outcomes
             | Self::Cases
             | Self::Case
-            | Self::Campaigns
             | Self::Tasks
             | Self::Task
             | Self::Steps

@@ -4,7 +4,7 @@ use strowger_api::{Campaign, Task, TaskAttempt};
 
 use super::cases::{agent_named, indented};
 use super::talks::trouble;
-use super::{Line, Look, field, heading, outsider, plain, styled, wrapped};
+use super::{Line, Look, campaign_live, field, heading, outsider, plain, styled, wrapped};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, left, maybe, number, right, row, words as cell,
 };
@@ -84,6 +84,9 @@ fn state(look: &Look<'_>, campaign: &Campaign) -> Cell {
     let word = |word: &str| cell(&look.word("campaign", word));
     match (campaign.state.as_str(), campaign.held_up.as_deref()) {
         ("calling", _) if campaign.left == 0 => cell(look.say("list exhausted")).tone(Tone::Dim),
+        ("calling", _) if campaign.blocked_by.is_some() => {
+            cell(look.say("at a limit")).tone(Tone::Warn)
+        }
         ("calling", None) => word("calling").tone(Tone::Good),
         ("calling", Some("nobody_at_work")) => cell(look.say("unstaffed")).tone(Tone::Bad),
         ("calling", Some("on_pause")) => cell(look.say("agents not ready")).tone(Tone::Warn),
@@ -120,10 +123,9 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
     };
     let mut lines = vec![heading(title(campaign))];
     lines.extend(trouble(look, CAMPAIGN_IDLE, name));
-    lines.extend([
-        field(look.say("state"), self::state(look, campaign)),
-        figure(look.say("due"), "due", campaign.due),
-    ]);
+    lines.push(field(look.say("state"), self::state(look, campaign)));
+    lines.extend(campaign_live::lines(look, campaign));
+    lines.push(figure(look.say("due"), "due", campaign.due));
     if campaign.later > 0 {
         lines.push(field(look.say("scheduled"), number(campaign.later)));
     }
@@ -217,7 +219,11 @@ fn line(look: &Look<'_>, task: &Task) -> Line {
 
 /// The person who is called, by name if it is known.
 fn person(task: &Task) -> String {
-    outsider(task.name.as_deref(), &task.number)
+    let name = task.name.as_ref().or(task.data.get("name"));
+    outsider(
+        name.map(String::as_str),
+        task.data.get("email").unwrap_or(&task.number),
+    )
 }
 
 /// A task as a question names it.
@@ -263,6 +269,7 @@ pub fn task(look: &Look<'_>, id: &str) -> Vec<Line> {
         field(look.say("not before"), cell(&due)),
         field(look.say("scheduled by"), maybe(agent.as_deref())),
     ];
+    lines.extend(campaign_live::response(look, task));
     if let Some(case) = &task.case {
         lines.push(field(look.say("case"), cell(case)).of(Kind::Case, case));
     }

@@ -6,6 +6,7 @@ mod agents;
 mod alarms;
 mod call;
 mod calls;
+mod campaign_live;
 mod campaigns;
 mod card;
 mod cases;
@@ -120,6 +121,7 @@ fn state_label<'a>(words: &'a Words, of: &str, state: &'a str) -> &'a str {
         ("campaign", "over") => "ended",
         ("task", "again") => "retry",
         ("task", "never") => "DNC",
+        ("result", "over_quota") => "over quota",
         _ => state,
     };
     words.find(&format!("{of} {state}")).unwrap_or(english)

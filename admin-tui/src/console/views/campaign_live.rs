@@ -1,0 +1,198 @@
+//! The live part of a campaign's page: progress, pacing, AMD, delivery, the A/B test and survey answers.
+
+use std::collections::BTreeMap;
+
+use strowger_api::{Campaign, CampaignResults, Task};
+
+use super::{Line, Look, field, heading, wrapped};
+use crate::console::grid::{Tone, words as cell};
+
+const BAR_WIDTH: usize = 16;
+
+fn bar(part: f64, whole: f64) -> String {
+    let filled = ((part / whole * BAR_WIDTH as f64) as usize).min(BAR_WIDTH);
+    "█".repeat(filled) + &"░".repeat(BAR_WIDTH - filled)
+}
+
+fn progress(part: u64, whole: u64) -> String {
+    format!("{} {part}/{whole}", bar(part as f64, whole as f64))
+}
+
+/// The lines below the campaign's state.
+pub(super) fn lines(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
+    let results = &campaign.results;
+    let mut lines = campaign
+        .blocked_by
+        .as_deref()
+        .map(wrapped)
+        .unwrap_or_default();
+    lines.push(field(
+        look.say("progress"),
+        cell(&progress(campaign.done + campaign.never, campaign.all)),
+    ));
+    if let Some(max) = campaign.lines {
+        lines.push(field(
+            look.say("lines in use"),
+            cell(&progress(campaign.dialling, max)),
+        ));
+    }
+    lines.extend(pacing(look, campaign));
+    lines.extend(counts(look, look.say("AMD"), &results.amd));
+    lines.extend(counts(look, look.say("delivery"), &results.messages));
+    if let Some(rate) = results.conversion {
+        lines.push(field(
+            look.say("conversion"),
+            cell(&format!(
+                "{rate}  {}/{}",
+                results.converted, campaign.reached
+            )),
+        ));
+    }
+    let sections: Vec<Line> = variants(look, results)
+        .into_iter()
+        .chain(survey(look, results))
+        .collect();
+    if !sections.is_empty() {
+        lines.extend(sections);
+        lines.push(heading(look.say("Call list")));
+    }
+    lines
+}
+
+fn pacing(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
+    let Some(dialer) = &campaign.dialer else {
+        return Vec::new();
+    };
+    let [ringing, ready, surplus] = [dialer.ringing, dialer.ready_agents, dialer.surplus_allowed]
+        .map(|count| count.to_string());
+    let values = [
+        ("ringing", ringing.as_str()),
+        ("ready", ready.as_str()),
+        ("surplus", surplus.as_str()),
+    ];
+    let pace = look.words.fill(
+        "{ringing} ringing, {ready} Ready, {surplus} surplus allowed",
+        &values,
+    );
+    let (rate, limit) = (
+        dialer.abandon_percent.unwrap_or(0.0),
+        dialer.abandon_max_percent,
+    );
+    let abandoned = format!(
+        "{} {rate:.1}% / {limit}%  {}/{}",
+        bar(rate, limit),
+        dialer.abandoned,
+        dialer.answered
+    );
+    let tone = if rate > limit { Tone::Bad } else { Tone::Plain };
+    vec![
+        field(look.say("pacing"), cell(&pace)),
+        field(look.say("abandon rate"), cell(&abandoned).tone(tone)),
+    ]
+}
+
+fn counts(look: &Look<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
+    let parts: Vec<String> = counts
+        .iter()
+        .map(|(name, count)| format!("{count} {}", look.word("result", name)))
+        .collect();
+    (!parts.is_empty()).then(|| field(title, cell(&parts.join(", "))))
+}
+
+fn variants(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
+    let mut lines = Vec::from_iter(
+        results
+            .variants
+            .first()
+            .map(|_| heading(look.say("A/B test, with 95% intervals"))),
+    );
+    for variant in &results.variants {
+        let rate = variant
+            .conversion
+            .map_or_else(|| "-".to_owned(), |rate| rate.to_string());
+        lines.push(field(
+            &variant.variant,
+            cell(&format!(
+                "{rate}  {}/{}",
+                variant.converted, variant.reached
+            )),
+        ));
+        let Some(points) = variant.difference else {
+            continue;
+        };
+        let tone = match variant.verdict.as_str() {
+            "better" => Tone::Good,
+            "worse" => Tone::Warn,
+            _ => Tone::Dim,
+        };
+        lines.push(field(
+            "",
+            cell(&format!(
+                "{points:+}  {}",
+                look.word("result", &variant.verdict)
+            ))
+            .tone(tone),
+        ));
+    }
+    lines
+}
+
+fn survey(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
+    let mut lines = Vec::from_iter(
+        results
+            .questions
+            .first()
+            .map(|_| heading(look.say("Survey results"))),
+    );
+    lines.extend(counts(look, look.say("responses"), &results.responses));
+    let complete = results.responses.get("complete").copied().unwrap_or(0);
+    lines.extend(
+        results
+            .quota
+            .map(|quota| field(look.say("quota"), cell(&progress(complete, quota)))),
+    );
+    for one in &results.answers {
+        let answer = one
+            .answer
+            .as_deref()
+            .unwrap_or_else(|| look.say("free answer"));
+        let quota = one
+            .quota
+            .map(|quota| format!("/{quota}"))
+            .unwrap_or_default();
+        let shown = format!(
+            "{} {:3.0}%  {answer}: {}{quota}",
+            bar(one.percent, 100.0),
+            one.percent,
+            one.count
+        );
+        let is_full = one.quota.is_some_and(|quota| one.count >= quota);
+        lines.push(field(
+            &one.question,
+            cell(&shown).tone(if is_full { Tone::Good } else { Tone::Plain }),
+        ));
+    }
+    lines
+}
+
+/// A task's variables, variant, delivery and answers.
+pub(super) fn response(look: &Look<'_>, task: &Task) -> Vec<Line> {
+    let response = &task.response;
+    let status = |word: &Option<String>| word.as_deref().map(|word| look.word("result", word));
+    let facts = [
+        (look.say("variant"), response.variant.clone()),
+        (
+            look.say("conversion"),
+            response.converted.then(|| look.say("converted").to_owned()),
+        ),
+        (look.say("delivery"), status(&response.delivery)),
+        (look.say("responses"), status(&response.survey)),
+    ];
+    let facts = facts
+        .into_iter()
+        .filter_map(|(title, value)| Some(field(title, cell(&value?))));
+    let values = response.answers.iter().chain(&task.data);
+    facts
+        .chain(values.map(|(name, value)| field(name, cell(value))))
+        .collect()
+}
