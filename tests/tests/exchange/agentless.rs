@@ -14,7 +14,7 @@ use super::apart::{answers, hears};
 const SOON: Duration = Duration::from_secs(60);
 
 pub(super) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
-    let (code, out, error) = cluster.command(&[arguments, &["-o", "json"]].concat());
+    let (code, out, error) = cluster.command(&[arguments, &["--json"][..]].concat());
     assert_eq!(code, 0, "{arguments:?}: {error}");
     serde_json::from_str(&out).expect("JSON")
 }
@@ -26,6 +26,38 @@ pub(super) fn task_when(cluster: &Cluster, number: &str, fits: impl Fn(&Value) -
             .pop()
             .filter(&fits)
     })
+}
+
+/// Adds the campaign `news`, which is always open, and imports its list.
+pub(super) fn start_text_campaign(cluster: &Cluster, keys: &[&str], list: &str) {
+    let days =
+        ["mon", "tue", "wed", "thu", "fri", "sat", "sun"].map(|day| format!("{day}=00:00-24:00"));
+    let days: Vec<&str> = days.iter().map(String::as_str).collect();
+    run(
+        cluster,
+        &[&["site", "add", "hours", "always"][..], &days[..]].concat(),
+    );
+    run(
+        cluster,
+        &[
+            &[
+                "site",
+                "add",
+                "campaign",
+                "news",
+                "hours=always",
+                "text=Hello {name}",
+            ][..],
+            keys,
+        ]
+        .concat(),
+    );
+    let file = cluster.site_folder().join("list.csv");
+    std::fs::write(&file, list).expect("writable");
+    run(
+        cluster,
+        &["task", "import", "news", file.to_str().expect("UTF-8")],
+    );
 }
 
 /// Its tone is a beep to AMD.

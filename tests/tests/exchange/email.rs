@@ -9,6 +9,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::poll::eventually;
 
 use self::provider::Provider;
+use super::agentless::{start_text_campaign, task_when};
 use super::company_network::{SOON, apply};
 
 const ACCOUNT: &str = r#"
@@ -110,7 +111,34 @@ fn mail_is_threaded_answered_and_sanitised() {
     delivery_failures_are_visible(&cluster, &provider);
     content::broken_mail_blocks_nothing(&cluster, &provider);
     content::bodies_are_decoded_and_sanitised(&cluster, &provider);
+    a_campaign_mails_until_the_recipient_unsubscribes(&cluster, &provider);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
+}
+
+fn a_campaign_mails_until_the_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
+    start_text_campaign(
+        cluster,
+        &["email=support", "subject=For {name}"],
+        "E-Mail,Name\nLead@example.org,王伟\n",
+    );
+    task_when(cluster, "lead@example.org", |task| task["reached"] == true);
+    let sent = provider
+        .sent()
+        .into_iter()
+        .find(|one| field(one, "to").contains("lead@example.org"));
+    assert_eq!(sent.expect("it was sent")["subject"], "For 王伟");
+    provider.deliver(mail("lead", "", "Unsubscribe"));
+    received(cluster, "Unsubscribe");
+    let (code, _, error) = cluster.command(&[
+        "task",
+        "add",
+        "news",
+        "--set",
+        "email=lead@example.org",
+        "--set",
+        "name=Li",
+    ]);
+    assert!(code == 1 && error.contains("unsubscribed"), "{error}");
 }
 
 fn unsafe_accounts_are_rejected(cluster: &Cluster) {

@@ -7,6 +7,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 
 use super::{SOON, Smsc, cli, expect, send, start, texts};
+use crate::agentless::{start_text_campaign, task_when};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {
     start(|smsc| {
@@ -34,7 +35,42 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     stop_blocks_texts_until_the_customer_writes(&cluster, &smsc);
     a_flow_texts_the_caller_once(&cluster, &smsc);
     problems_are_listed(&cluster, &smsc);
+    a_campaign_texts_its_list(&cluster, &smsc);
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
+}
+
+fn a_campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
+    let number = "+4915123456701";
+    start_text_campaign(
+        cluster,
+        &["sms=main", "client=acme"],
+        &format!("Mobile,Name\n{number},王伟\n"),
+    );
+    let task = task_when(cluster, number, |task| {
+        task["response"]["delivery"] == "delivered"
+    });
+    assert_eq!(
+        texts(&smsc.submitted("to", number)),
+        ["Hello 王伟\nReply STOP to opt out."]
+    );
+    assert_eq!(
+        cluster
+            .command(&["task", "convert", task["id"].as_str().expect("an id")])
+            .0,
+        0
+    );
+    task_when(cluster, number, |task| {
+        task["response"]["converted"] == true
+    });
+    smsc.deliver("main", number, json!({ "text": "STOP", "data_coding": 0 }));
+    assert_eq!(
+        cluster
+            .command(&[
+                "task", "add", "news", "--number", number, "--set", "name=Li"
+            ])
+            .0,
+        1
+    );
 }
 
 fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
