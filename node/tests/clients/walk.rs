@@ -102,7 +102,7 @@ impl Walk {
         );
         let message = json!({"account": "connector:zeta-bridge", "to": "zeta-visitor", "text": "zeta-message"});
         let (_, sent, text) = bench.ask("POST", "/v1/interactions", Some(&message)).await;
-        ids.push(sent["conversation"].as_str().expect(&text).to_owned());
+        ids.push(sent["interaction"].as_str().expect(&text).to_owned());
         let openapi = bench.get("/v1/openapi.json").await;
         Self {
             bench,

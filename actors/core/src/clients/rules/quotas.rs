@@ -2,7 +2,8 @@
 
 use crate::call::{CallRow, Cause};
 use crate::clients::storage::read_storage;
-use crate::ids::ClientName;
+use crate::conversation::Medium;
+use crate::ids::{AccountId, ClientName};
 use crate::ports::RowsRead;
 use crate::site::Site;
 use crate::state::State;
@@ -42,9 +43,14 @@ impl State {
         let accounts = site
             .accounts
             .iter()
-            .filter(|(_, spec)| site.client_of_queue(&spec.queue) == Some(client));
-        let stored =
-            accounts.filter_map(|(id, _)| self.accounts.get(&(site.tenant.clone(), id.clone())));
+            .map(|(id, spec)| (id.clone(), &spec.queue));
+        let faxes = site.faxes.iter().filter_map(|(name, spec)| {
+            Some((AccountId::new(Medium::Fax, name), spec.queue.as_ref()?))
+        });
+        let stored = accounts
+            .chain(faxes)
+            .filter(|(_, queue)| site.client_of_queue(queue) == Some(client))
+            .filter_map(|(id, _)| self.accounts.get(&(site.tenant.clone(), id)));
         read_storage(rows, &site.tenant, client).bytes
             + stored.map(|row| row.attachment_bytes).sum::<u64>()
     }
