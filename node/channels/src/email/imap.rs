@@ -318,6 +318,7 @@ fn describe(error: impl Into<Error>) -> String {
             "invalid IMAP response".to_owned()
         }
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => CLOSED.to_owned(),
+        Error::Io(error) => error.to_string(),
         // The library wraps the server's text in debug output.
         Error::No(text) | Error::Bad(text) => text.split('"').nth(1).unwrap_or(&text).to_owned(),
         other => other.to_string(),

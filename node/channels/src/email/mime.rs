@@ -45,6 +45,13 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
             break;
         }
     }
+    if length == raw.len() {
+        // Without a blank line before it, the body begins at the first line that is no header field.
+        length = lines(raw)
+            .take_while(|line| is_header_line(line))
+            .map(<[u8]>::len)
+            .sum();
+    }
     let (header, body) = raw.split_at(length);
     let text = decode_text(header, None) + "\r\n\r\n";
     let parsed = MessageParser::default()
@@ -202,6 +209,13 @@ fn sections<'a>(body: &'a [u8], boundary: &str) -> Result<Vec<&'a [u8]>, String>
             .ok_or("the MIME boundary does not occur in the body")?,
     );
     Ok(parts)
+}
+
+fn is_header_line(line: &[u8]) -> bool {
+    let after_name = line
+        .iter()
+        .find(|byte| **byte == b':' || !byte.is_ascii_graphic());
+    after_name == Some(&b':') || line.first().is_some_and(u8::is_ascii_whitespace)
 }
 
 fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {

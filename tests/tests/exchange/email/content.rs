@@ -93,10 +93,12 @@ pub fn bodies_are_decoded_and_sanitised(cluster: &Cluster, provider: &Provider) 
     provider.deliver(mail("a", "", &long));
     provider.deliver(mail("scanner", "", "scan\n1"));
     provider.deliver(mail("scanner", "", "scan\n2"));
+    provider.deliver("From: script@example.org\nno blank line\n");
     provider.deliver("From: silent@example.org\nSubject: only a subject\n");
     provider.deliver(b"From: a@example.org\n\nViele Gr\xfc\xdfe aus M\xfcnchen");
 
     received(cluster, "Viele Grüße aus München");
+    received(cluster, "no blank line");
     received(cluster, "scan\n2");
     assert!(
         messages(cluster)
