@@ -12,3 +12,4 @@ mod retention;
 mod routing;
 mod save;
 mod sms;
+mod sms_policy;
