@@ -212,7 +212,8 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
 }
 
 /// Next steps for which the exchange names a command, since it cannot know that a supervisor reads them here.
-static HERE: [(&str, &str); 7] = [
+static HERE: [(&str, &str); 8] = [
+    (MESSAGE_PROBLEMS, "press X, then r to retry or d to dismiss"),
     ("SW0612", "check with agent; r sets Ready"),
     ("SW0613", "check with agent; r sets Ready"),
     ("SW0615", "after maintenance, press r to undrain it"),

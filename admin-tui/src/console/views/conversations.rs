@@ -26,7 +26,7 @@ pub static COLUMNS: [Column; 6] = [
 ];
 
 /// The columns of channel statistics.
-pub static CHANNELS: [Column; 10] = [
+pub static CHANNELS: [Column; 9] = [
     left("QUEUE", 8),
     left("CHANNEL", 7),
     right("WAIT", 4),
@@ -35,7 +35,6 @@ pub static CHANNELS: [Column; 10] = [
     right("SL DAY", 6),
     right("SL 30M", 6),
     right("ABAND", 5),
-    right("ASA", 5),
     right("AHT", 5),
 ];
 
@@ -71,7 +70,6 @@ pub fn channels(look: &Look<'_>) -> Grid {
             level(one.today.sl_permille),
             level(one.half_hour.sl_permille),
             number(one.today.abandoned),
-            lasting(one.today.asa_ms),
             lasting(one.today.aht_ms),
         ];
         let is_late = one.sl_target_ms.is_some() && longest > one.sl_target_ms;

@@ -35,12 +35,21 @@ impl<'a> Account<'a> {
     }
 
     /// A sender in E.164 form, unless it is a short code or a name. Carriers often omit the `+`.
-    pub fn address(self, sender: &str) -> String {
+    pub fn address(self, sender: &str, is_national: bool) -> String {
         let sender = sender.trim();
-        let readings = [
+        let mut readings = [
             numbering::e164(&self.site.numbering, sender),
             E164::from_digits(sender),
         ];
+        // Where national numbers are written with a trunk prefix, digits without one are international.
+        let numbering = &self.site.numbering;
+        if !is_national
+            && !numbering.trunk_prefix.is_empty()
+            && !matches!(numbering.country.as_str(), "1" | "86")
+            && !sender.starts_with(&numbering.trunk_prefix)
+        {
+            readings.reverse();
+        }
         match readings
             .into_iter()
             .flatten()

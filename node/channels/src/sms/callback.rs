@@ -140,7 +140,7 @@ impl Callback<'_> {
     async fn receive(&self, account: Account<'_>, fields: &Value) -> Result<(), Refused> {
         let sms = &account.spec.sms;
         let (from, id) = (
-            account.address(&required(sms, fields, "from")?),
+            account.address(&required(sms, fields, "from")?, false),
             field(sms, fields, "id"),
         );
         let mut text = required(sms, fields, "text")?;

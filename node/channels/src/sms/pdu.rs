@@ -40,6 +40,7 @@ const UDHI: u8 = 0x40;
 /// In `esm_class`: the message type, which is 0 for a text.
 const MESSAGE_TYPE: u8 = 0x3c;
 const TON_INTERNATIONAL: u8 = 1;
+const TON_NATIONAL: u8 = 2;
 
 /// A protocol data unit.
 #[derive(Debug)]
@@ -176,6 +177,8 @@ pub fn c_string(bytes: &[u8]) -> String {
 pub struct Delivery {
     /// With a `+` if it is international.
     pub from: String,
+    /// The sender's type of number is national.
+    pub is_national: bool,
     pub is_receipt: bool,
     pub coding: u8,
     /// Without the UDH.
@@ -192,6 +195,7 @@ impl Delivery {
     pub fn parse(pdu: &Pdu) -> Option<Self> {
         let mut fields = Fields(&pdu.body);
         let _service_type = fields.string()?;
+        let is_national = fields.0.first() == Some(&TON_NATIONAL);
         let (from, _to, esm_class) = (fields.address()?, fields.address()?, fields.byte()?);
         let (coding, mut data) = if pdu.command == DATA_SM {
             let _registered_delivery = fields.byte()?;
@@ -230,6 +234,7 @@ impl Delivery {
         }
         Some(Self {
             from,
+            is_national,
             is_receipt: esm_class & MESSAGE_TYPE != 0,
             coding,
             data: data.to_vec(),

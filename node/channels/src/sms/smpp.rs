@@ -221,6 +221,7 @@ impl Bind<'_> {
     async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), Refused> {
         let account = self.account;
         let Some(Delivery {
+            is_national,
             from,
             coding,
             data,
@@ -230,10 +231,15 @@ impl Bind<'_> {
         }) = delivery
         else {
             return account
-                .set_aside(&account.address(""), &pdu.body, None, "malformed SMPP PDU")
+                .set_aside(
+                    &account.address("", false),
+                    &pdu.body,
+                    None,
+                    "malformed SMPP PDU",
+                )
                 .await;
         };
-        let from = account.address(&from);
+        let from = account.address(&from, is_national);
         if let Some(Segment {
             reference,
             total,

@@ -186,7 +186,8 @@ fn named(text: &str) -> BTreeSet<&str> {
 
 #[test]
 fn alerts_and_dashboard_use_metrics_that_exist() {
-    let exported = sample();
+    let mut exported = sample();
+    channels::append(&mut exported, &Default::default(), Default::default());
     let exported = named(&exported);
     let files = [
         include_str!("../../../../packaging/monitoring/alerts.yml"),

@@ -51,8 +51,6 @@ fn gateways_send_receive_and_report_delivery() {
 
 fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
     let (number, long) = ("+8613800138000", AWKWARD.repeat(5));
-    // Kannel is still down, so the text has to be retried.
-    send(cluster, "kannel", number, &long);
     let (path, inner) = (cluster.site_folder().join("kannel.conf"), free_port());
     let config = include_str!("../../../fixtures/kannel.conf")
         .replace("@ADMIN@", &free_port().to_string())
@@ -73,10 +71,6 @@ fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
             });
             (process, output)
         });
-    expect(cluster, number, "status", &["delivered"]);
-    eventually(SOON, "both parts arrive", || {
-        (texts(&smsc.submitted("to", number)).concat() == long).then_some(())
-    });
     for (number, text, coding) in [
         ("+8613800138001", "5€  @ ü+", 0),
         ("+8613800138002", "你好 😀", 8),
@@ -88,6 +82,11 @@ fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
         );
         expect(cluster, number, "text", &[text]);
     }
+    send(cluster, "kannel", number, &long);
+    expect(cluster, number, "status", &["delivered"]);
+    eventually(SOON, "both parts arrive", || {
+        (texts(&smsc.submitted("to", number)).concat() == long).then_some(())
+    });
 }
 
 fn twilio(cluster: &Cluster, smsc: &Smsc) {

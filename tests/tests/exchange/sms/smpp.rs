@@ -34,6 +34,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     receipts_match_every_part_in_every_id_form(&cluster, &smsc);
     stop_blocks_texts_until_the_customer_writes(&cluster, &smsc);
     a_flow_texts_the_caller_once(&cluster, &smsc);
+    senders_are_normalised(&cluster, &smsc);
     problems_are_listed(&cluster, &smsc);
     a_campaign_texts_its_list(&cluster, &smsc);
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
@@ -192,6 +193,22 @@ fn a_flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
         texts(&smsc.submitted("to", number)),
         [format!("Hello {number}")]
     );
+}
+
+fn senders_are_normalised(cluster: &Cluster, smsc: &Smsc) {
+    for (sender, ton, address) in [
+        ("14155550100", 0, "+14155550100"),
+        ("015112345671", 0, "+4915112345671"),
+        ("15112345672", 2, "+4915112345672"),
+        ("Bank", 5, "Bank"),
+    ] {
+        smsc.deliver(
+            "main",
+            sender,
+            json!({ "text": "Hi", "source_addr_ton": ton }),
+        );
+        expect(cluster, address, "text", &["Hi"]);
+    }
 }
 
 fn problems_are_listed(cluster: &Cluster, smsc: &Smsc) {
