@@ -29,7 +29,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 10] = [
+const PARTS: [Part; 11] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),

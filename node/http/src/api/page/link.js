@@ -82,8 +82,8 @@ export class Link {
     return this.#ask(path, { cache: 'no-store', isFile: true }, FILE_MS, true);
   }
 
-  upload(path, body) {
-    return this.#ask(path, { method: 'POST', body }, FILE_MS, false);
+  upload(path, body, mayRepeat) {
+    return this.#ask(path, { method: 'POST', body }, FILE_MS, mayRepeat);
   }
 
   /** Sends JSON. Only an idempotent request is retried on another node after a timeout. */
@@ -155,7 +155,9 @@ export class Link {
   }
 
   async #answer(node, path, options, patience) {
-    const signal = AbortSignal.any([AbortSignal.timeout(patience), this.#leaving.signal]);
+    const timeout = AbortSignal.timeout(patience);
+    // A file transfer can slow other requests enough to cause a failover, which must not abort it.
+    const signal = patience === FILE_MS ? timeout : AbortSignal.any([timeout, this.#leaving.signal]);
     const headers = { ...options.headers, Authorization: `Bearer ${this.#token}` };
     if (node === location.origin) headers['X-Requested-With'] = 'strowger';
     const answer = await fetch(node + path, { credentials: 'omit', signal, ...options, headers });

@@ -54,7 +54,7 @@ async function submit(draft, files) {
   const [channel, line] = draft.account.split(':');
   if (channel === 'fax') {
     if (files[0].size > FAX_MB << 20) throw new Error(say('file_too_large', { name: files[0].name, n: FAX_MB }));
-    const { id } = await store.link.upload(`/v1/faxes?${new URLSearchParams({ to: draft.to, line })}`, files[0]);
+    const { id } = await store.link.upload(`/v1/faxes?${new URLSearchParams({ to: draft.to, line })}`, files[0], false);
     return `/v1/faxes/${id}`;
   }
   const attachments = [];

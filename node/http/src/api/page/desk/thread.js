@@ -13,7 +13,7 @@ export async function upload(path, file) {
   // A browser reports a refusal in mid-upload as a network error.
   if (file.size > ATTACHMENT_MIB << 20) throw new Error(say('file_too_large', { name: file.name, n: ATTACHMENT_MIB }));
   const query = new URLSearchParams({ name: file.name, type: file.type || 'application/octet-stream' });
-  return store.link.upload(`${path}?${query}`, file);
+  return store.link.upload(`${path}?${query}`, file, true);
 }
 
 export class Thread {
@@ -192,7 +192,7 @@ export class Thread {
   command(type, fields = {}) {
     return attempt(async () => {
       /** @type {Interaction} */
-      const row = await store.link.write('POST', `${this.path}/commands`, { type, ...fields }, false);
+      const row = await store.link.write('POST', `${this.path}/commands`, { type, ...fields }, type !== 'retry');
       if (!this.isReleasing && row.revision > this.row.revision) this.row = row;
     });
   }
