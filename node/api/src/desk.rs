@@ -315,7 +315,7 @@ pub struct DeskContact {
     pub agent: Option<String>,
     /// Outcome (disposition code) selected by the agent.
     pub outcome: Option<String>,
-    /// `call`, `message`, `callback` or `campaign`, as on the customer's timeline.
+    /// The channel, such as `call` or `chat`, as on the customer's timeline.
     pub channel: String,
     /// The name of the campaign for which the customer was called.
     pub campaign: Option<String>,

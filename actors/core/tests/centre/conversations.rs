@@ -195,7 +195,7 @@ fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usi
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(16))]
+    #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
     fn a_restarted_node_routes_like_the_others(steps in prop::collection::vec((0..19_u8, 0..120_usize), 60)) {

@@ -23,7 +23,9 @@ use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_platform::masking::Mask;
-use strowger_service::access_scope::{AccessScope, CaseSight, Thing, customer_at_hand};
+use strowger_service::access_scope::{
+    AccessScope, CaseSight, Thing, customer_at_hand, customers_in_inbox,
+};
 use strowger_service::commit::{stored, unexpected};
 use strowger_service::customers::{bad, client_named, desk, filled, page_limit, propose, reading};
 use strowger_service::error::{Body, Refused};
@@ -608,8 +610,19 @@ fn notes_with(before: Option<&Case>, wish: &api::CaseWish) -> usize {
         (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
-    Body(wish): Body<api::CaseWish>,
+    Body(mut wish): Body<api::CaseWish>,
 ) -> Result<Json<api::Case>, Refused> {
+    if let (AccessScope::Agent(agent), None, None) =
+        (Bearer::present()?.scope, &wish.client, &wish.call)
+    {
+        // A case from a conversation belongs to its client, like one from a call.
+        let mut held = customers_in_inbox(&context.state.read(), &agent);
+        held.retain(|(customer, _)| wish.customer.as_deref() == Some(customer.as_str()));
+        held.dedup();
+        if let [(_, Some(client))] = held.as_slice() {
+            wish.client = Some(client.to_string());
+        }
+    }
     context.count_change(&Bearer::present()?)?;
     let (command, notes) = (wish.command.clone(), notes_with(None, &wish));
     let change = change(&context, wish, None).await?;

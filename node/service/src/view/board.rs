@@ -220,7 +220,7 @@ fn notice(
         (0, "missed", None)
     } else if shown == AgentState::NoPhone {
         (2, "no_phone", None)
-    } else if shown == AgentState::Talking && is_long {
+    } else if shown == AgentState::Talking && is_long && !agent.inbox.blocks_calls() {
         (3, "long_talk", usual_ms)
     } else if shown == AgentState::Paused {
         (4, "paused", None)

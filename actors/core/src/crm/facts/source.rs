@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::{CASE, CONTACT, Facts, NEWEST, TASK, fields_of, happened, newest_of};
+use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
 use crate::crm::field::{FieldForm, FieldSpec, FieldValue, named};
 use crate::crm::formula::{Clock, Date, Names, Number, Source, Span, Type, Value};
@@ -258,7 +259,10 @@ impl Names for Site {
                 "campaign",
             ];
             let mut all = BTreeMap::from(texts.map(|name| own(name, Type::Text)));
-            let channels = Channel::ALL.map(Channel::as_str);
+            let channels = Channel::ALL
+                .into_iter()
+                .chain(Medium::ALL.map(Channel::Digital))
+                .map(Channel::as_str);
             let directions = [Direction::In, Direction::Out].map(Direction::as_str);
             let results = OfferResult::ALL.map(OfferResult::as_str);
             all.extend([
