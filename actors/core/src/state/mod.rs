@@ -215,7 +215,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 38] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 39] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
