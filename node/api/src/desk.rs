@@ -123,6 +123,8 @@ pub struct DeskQueue {
     pub title: String,
     /// Callers waiting.
     pub waiting: u64,
+    /// Digital conversations waiting.
+    pub conversations_waiting: u64,
     /// Longest current wait.
     pub longest_wait_ms: u64,
 }

@@ -8,6 +8,7 @@ use strowger_api as api;
 use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::call_state::CallState;
+use strowger_core::conversation::Medium;
 use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::desktop::notes::Summary;
 use strowger_core::desktop::rules::outcomes::record_of;
@@ -227,6 +228,10 @@ fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api:
             name: name.to_string(),
             title: name.to_string(),
             waiting: state.waiting_count(&key),
+            conversations_waiting: Medium::ALL
+                .into_iter()
+                .map(|medium| count(state.conversations_waiting(&key, medium)))
+                .sum(),
             longest_wait_ms: oldest.map_or(0, |entered| now.since(entered)),
         }
     };
@@ -358,7 +363,7 @@ fn name_parties(
 ) {
     shown.consult = colleagues::consult(state, site, call, own);
     shown.transferred_by = colleagues::transferred_by(state, site, call, own);
-    if call.state() == CallState::Conference {
+    if call.conference().is_some() {
         let others = call.legs.iter().filter(|leg| {
             leg.id != own.id && leg.is_live() && !matches!(leg.role, LegRole::Supervisor(_))
         });
@@ -366,7 +371,9 @@ fn name_parties(
             with: name_at(state, call, leg),
             answered: leg.answered_at.is_some(),
         };
-        shown.conference = others.map(participant).collect();
+        if others.clone().count() > 1 {
+            shown.conference = others.map(participant).collect();
+        }
     }
     let held = call.caller().filter(|_| shown.consult.is_some());
     if let Some(peer) = held.or_else(|| working::peer_after_transfer(call, own)) {

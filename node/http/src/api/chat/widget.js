@@ -57,7 +57,7 @@
     :host { all: initial !important; }
     * { box-sizing: border-box; margin: 0; font: inherit; }
     [hidden], p:empty { display: none !important; }
-    aside { --accent: var(--strowger-chat-color, #1f56c9); position: fixed; z-index: 2147483000; right: 16px; bottom: 16px;
+    aside, main { --accent: var(--strowger-chat-color, #1f56c9); position: fixed; z-index: 2147483000; right: 16px; bottom: 16px;
       color: #182230; color-scheme: light; font: 15px/1.4 system-ui, sans-serif; overflow-wrap: anywhere; }
     button { padding: 8px 14px; border: 0; border-radius: 8px; color: #fff; background: var(--accent); cursor: pointer; }
     button.link { padding: 3px 0; color: var(--accent); background: none; text-align: left; text-decoration: underline; }
@@ -67,7 +67,7 @@
       border-radius: 14px; background: #fff; overflow: auto; }
     header { display: flex; align-items: start; justify-content: space-between; padding: 12px 6px 12px 16px; color: #fff;
       background: var(--accent); }
-    h2 { font-size: 17px; font-weight: 600; }
+    h1, h2 { font-size: 17px; font-weight: 600; }
     #status, label, legend, small, footer { font-size: 13px; }
     #log { flex: 1; min-height: 60px; padding: 6px 14px; background: #f1f4f8; overflow-y: auto; outline-offset: -2px; }
     .message { display: grid; width: fit-content; max-width: 85%; margin: 8px 0; padding: 7px 11px; border-radius: 12px;
@@ -81,8 +81,8 @@
     fieldset { display: flex; justify-content: space-between; padding: 6px 0; border: 0; }
     fieldset label { display: flex; gap: 6px; padding: 6px; font-size: 16px; }
     footer { display: flex; justify-content: space-between; padding: 6px 14px; }
-    .hosted { inset: 0; display: grid; place-items: center; background: #e3e9f2; }
-    .hosted #panel { width: min(560px, 100vw); height: min(720px, 100dvh - 16px); }
+    main { inset: 0; display: grid; place-items: center; background: #e3e9f2; }
+    main #panel { width: min(560px, 100vw); height: min(720px, 100dvh - 16px); }
     @media print { aside { display: none; } }`;
 
   const script = document.currentScript;
@@ -151,7 +151,7 @@
   }
 
   const launcher = button({ id: 'launcher' }, '', () => toggle(true));
-  const title = element('h2');
+  const title = element(isHosted ? 'h1' : 'h2');
   const statusLine = element('p', { id: 'status', role: 'status' });
   const greeting = element('p', { class: 'message' });
   const [transcript, pending] = [element('div', { id: 'transcript' }), element('div', { 'aria-live': 'off' })];
@@ -392,7 +392,7 @@
     // A constructed style sheet needs no exception in the page's content security policy.
     sheet.replaceSync(STYLE);
     root.adoptedStyleSheets = [sheet];
-    root.append(element('aside', { class: isHosted ? 'hosted' : '', lang: isChinese ? 'zh' : 'en', 'aria-label': say('title') }, launcher, panel));
+    root.append(element(isHosted ? 'main' : 'aside', { lang: isChinese ? 'zh' : 'en', 'aria-label': say('title') }, launcher, panel));
     text.oninput = () => {
       session.draft = text.value;
       save();

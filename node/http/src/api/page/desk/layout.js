@@ -49,10 +49,10 @@ const Inbox = (desk) => html`
     <section id="queues">
       <h2>${say('queues')}</h2>
       <ul class="list">
-        ${desk.queues.map(({ name, title, waiting, longest_wait_ms: longest }) => html`
+        ${desk.queues.map(({ name, title, waiting, conversations_waiting: digital = 0, longest_wait_ms: longest }) => html`
           <li key=${name}>
             ${Lines(title || name, waiting > 0 && say('longest_wait', { time: clock(longest) }))}
-            <span class="chip ${waiting ? 'note' : 'plain'}">${say('waiting', { n: waiting })}</span>
+            <span class="chip ${waiting + digital ? 'note' : 'plain'}">${say('waiting', { n: waiting + digital })}</span>
           </li>`)}
       </ul>
     </section>

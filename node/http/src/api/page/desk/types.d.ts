@@ -19,7 +19,7 @@ export interface Desk {
   since_at: string;
   reason: Maybe<string>;
   pending: Maybe<string>;
-  queues: (Titled & { waiting: number; longest_wait_ms: number })[];
+  queues: (Titled & { waiting: number; conversations_waiting?: number; longest_wait_ms: number })[];
   call: Maybe<Call>;
   card: Maybe<Card>;
   outcomes: { tree: Outcome[] };
