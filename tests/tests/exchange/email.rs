@@ -1,6 +1,7 @@
 //! The e-mail channel against Dovecot and aiosmtpd.
 
 mod content;
+mod desktop;
 mod provider;
 
 use serde_json::{Value, json};
