@@ -88,6 +88,9 @@ pub const CHAT_TEXT_CHARS: usize = 4_000;
 /// A visitor's frame: the longest message, with every character escaped.
 pub const CHAT_FRAME_BYTES: usize = 64 << 10;
 
+/// Concurrent downloads of a node's chat visitors. Each holds an attachment in memory.
+pub const CHAT_DOWNLOADS: usize = 8;
+
 /// Messages that are read at once for a resuming visitor.
 pub const CHAT_PAGE: usize = 50;
 

@@ -10,6 +10,7 @@ mod visitor;
 
 use std::sync::Arc;
 
+use axum::body::Bytes;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{DefaultBodyLimit, Query, State};
@@ -18,8 +19,10 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router, middleware};
 use serde::Deserialize;
+use strowger_platform::fault::{Fault, code};
 use strowger_service::NodeContext;
 use strowger_service::error::{self, Refused};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::admission::Client;
 use self::visitor::Visitor;
@@ -115,6 +118,20 @@ struct AttachmentQuery {
     index: usize,
 }
 
+static DOWNLOADS: Semaphore = Semaphore::const_new(limits::CHAT_DOWNLOADS);
+
+/// A response body that holds its permit until it has been written.
+struct Download {
+    bytes: Vec<u8>,
+    _permit: SemaphorePermit<'static>,
+}
+
+impl AsRef<[u8]> for Download {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 /// The body is the visitor's secret, which a URL would leak into logs.
 async fn attachment(
     client: Client,
@@ -122,6 +139,13 @@ async fn attachment(
     secret: String,
 ) -> Result<Response, Refused> {
     client.count_request()?;
+    let _permit = DOWNLOADS.try_acquire().map_err(|_| {
+        Fault::new(
+            code::CHAT_RATE_LIMIT,
+            "too many concurrent downloads",
+            "try again later",
+        )
+    })?;
     let bytes = Visitor::new(client, &secret, "")?
         .attachment(&query.message, query.index)
         .await?;
@@ -129,5 +153,5 @@ async fn attachment(
         (header::CONTENT_TYPE, "application/octet-stream"),
         (header::CONTENT_DISPOSITION, "attachment"),
     ];
-    Ok((headers, bytes).into_response())
+    Ok((headers, Bytes::from_owner(Download { bytes, _permit })).into_response())
 }
