@@ -63,7 +63,7 @@ impl Provider {
     pub fn start_imap(&mut self) {
         let child = shell(
             self.directory.path(),
-            r#"exec setsid dovecot -F -c "$PWD/dovecot.conf""#,
+            r#"exec setsid setpriv --pdeathsig TERM dovecot -F -c "$PWD/dovecot.conf""#,
         )
         .spawn();
         self.dovecot = Some(child.expect("a shell"));
