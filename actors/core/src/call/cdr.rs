@@ -16,6 +16,7 @@ use crate::ids::{
     TrunkName,
 };
 use crate::ivr::flow::MenuVisit;
+use crate::outbound::recipient::is_machine;
 use crate::outbound::task::CallTask;
 use crate::pbx::transfer::{Talk, Transfer};
 use crate::ports::{RowsRead, Table};
@@ -211,6 +212,15 @@ impl CdrRow {
             // The customer has given up nothing.
             Disposition::Abandoned if call.callback.is_some() && !is_reached => {
                 (Disposition::NoAnswer, ending.1)
+            }
+            // The callee of an IVR campaign was not waiting for anybody.
+            Disposition::Abandoned
+                if call.is_unattended() && !call.menus.is_empty() && talk.queue.is_none() =>
+            {
+                match is_machine(&call.data.variables) {
+                    true => (Disposition::NoAnswer, Cause::NORMAL),
+                    false => (Disposition::Answered, Cause::NORMAL),
+                }
             }
             // The parties have talked, whatever became of a transfer.
             Disposition::Abandoned

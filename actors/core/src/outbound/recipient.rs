@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::amd::AmdResult;
 use crate::call::data::Variables;
 use crate::conversation::Medium;
 use crate::conversation::read::emails;
@@ -63,6 +64,13 @@ pub fn address_key(address: &str) -> Option<E164> {
 /// True for an [`address_key`].
 pub fn is_address_key(number: E164) -> bool {
     u64::from_be_bytes(number.to_be_bytes()) / 1_000_000_000_000 == 999
+}
+
+/// True for the variables of a call in which AMD found a machine.
+pub(crate) fn is_machine(values: &Variables) -> bool {
+    values
+        .get(AMD)
+        .is_some_and(|result| result == AmdResult::Machine.as_str())
 }
 
 /// Stored keys depend on it, so it must never change.

@@ -21,7 +21,20 @@ impl State {
                 hidden: leg.hidden,
                 ..Caller::at_extension(extension.clone())
             },
-            LegRole::Trunk(trunk, number) => over(number, trunk.clone()),
+            LegRole::Trunk(trunk, number) => {
+                // A campaign dials national numbers without their country code.
+                let is_callee = call.from.extension.is_none() && call.is_callers(leg);
+                let listed = call
+                    .task
+                    .as_ref()
+                    .filter(|_| is_callee)
+                    .map(|task| task.number);
+                let party = over(number, trunk.clone());
+                Caller {
+                    e164: party.e164.or(listed),
+                    ..party
+                }
+            }
             LegRole::Agent(agent) => {
                 let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
                 match row.and_then(|row| row.extension.clone()) {

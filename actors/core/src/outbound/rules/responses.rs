@@ -5,13 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::amd::AmdResult;
 use crate::call::cdr::CdrRow;
 use crate::call::data::Variables;
 use crate::call::{Disposition, LegRole};
 use crate::ids::{CallId, TaskId, TenantId};
 use crate::limits;
-use crate::outbound::recipient::AMD;
+use crate::outbound::recipient::is_machine;
 use crate::outbound::response::{SurveyStatus, is_in_cell};
 use crate::outbound::task::{Task, read_task};
 use crate::ports::Rows;
@@ -149,12 +148,6 @@ impl State {
         self.write_task(rows, Some(&before), task);
         Ok(())
     }
-}
-
-fn is_machine(values: &Variables) -> bool {
-    values
-        .get(AMD)
-        .is_some_and(|result| result == AmdResult::Machine.as_str())
 }
 
 /// Short numbers and values that the site spells out are choices. Anything else may be personal data.

@@ -347,12 +347,7 @@ impl State {
             return;
         };
         let party = self.served(call);
-        let callee = call
-            .task
-            .as_ref()
-            .filter(|_| call.from.extension.is_none())
-            .map(|task| task.number);
-        if let Some(number) = callee.or(party.e164.filter(|_| party.is_proven())) {
+        if let Some(number) = party.e164.filter(|_| party.is_proven()) {
             let entry = (call.tenant.clone(), number, id);
             self.batch.tasks.opt_outs.push(entry);
         }

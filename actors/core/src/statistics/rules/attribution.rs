@@ -39,7 +39,8 @@ impl State {
         let is_outbound = is_outbound && !cdr.was_untaken();
         if is_outbound && (call.placed_by.is_some() || call.is_unattended()) {
             let fact = Fact::Outbound {
-                connected: cdr.first_answered_at().is_some(),
+                connected: cdr.first_answered_at().is_some()
+                    || (call.is_unattended() && cdr.disposition == Disposition::Answered),
                 talk_ms: cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
             };
             if let Some(agent) = &call.placed_by {
