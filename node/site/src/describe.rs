@@ -460,6 +460,10 @@ fn unfinished(site: &Site) -> Vec<String> {
             found.push(format!("queue {name} has no agents"));
         }
         if !reached.contains(&format!("queue:{name}")) {
+            // A queue for digital channels alone needs neither a route nor music.
+            if site.accounts.values().any(|spec| spec.queue == *name) {
+                continue;
+            }
             found.push(format!("nothing routes to queue {name}"));
         }
         if queue.music.is_none() {
@@ -477,7 +481,8 @@ fn unfinished(site: &Site) -> Vec<String> {
     for name in site.hours.keys() {
         let in_flow =
             |step: &&FlowStep| matches!(step, FlowStep::During { hours, .. } if hours == name);
-        if steps.iter().any(in_flow) {
+        let mut accounts = site.accounts.values();
+        if steps.iter().any(in_flow) || accounts.any(|spec| spec.hours.as_ref() == Some(name)) {
             continue;
         }
         let numbers = site.numbers.values();
