@@ -203,14 +203,11 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     let tasks = cluster.command_list(&["task", "list", "offer", "--limit", "200"]);
     assert_eq!(tasks.len(), LEADS);
     for task in tasks {
-        // The node may have died between the commit and the INVITE; such a task is retried.
+        // A node may have failed between the commit and the INVITE; such a task is retried.
         let is_dialled = dialled
             .iter()
             .any(|number| task["number"] == number.as_str());
-        assert!(
-            is_dialled || task["attempts"][0]["disposition"] == "node_lost",
-            "{task}"
-        );
+        assert!(is_dialled || task["state"] == "again", "{task}");
         assert_eq!(
             task["state"],
             if task["reached"] == true {
