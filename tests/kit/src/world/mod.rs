@@ -721,6 +721,7 @@ impl World {
                     | Audio::Text(..)
                     | Audio::Mailbox(..)
                     | Audio::Amd(_)
+                    | Audio::Fax
                     | Audio::Ringing => {}
                 }
             }
