@@ -48,7 +48,7 @@ impl State {
             }
             cdr.counted.push(counted(call.placed_by.clone(), fact));
         }
-        if let Some(entry) = ivr_entry(cdr) {
+        if let Some(entry) = ivr_entry(cdr).filter(|_| !call.is_unattended()) {
             let contained = is_self_service(cdr);
             let fact = Fact::Ivr { contained };
             self.count(
