@@ -203,7 +203,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             agent,
             campaign,
         }),
-        TaskVerb::Show { id } => session.show("/v1/tasks", &id, &shape::TASK),
+        TaskVerb::Show { id } => show(session, &id),
         TaskVerb::Add(asked) => {
             let wish = TaskWish {
                 campaign: asked.campaign,
@@ -235,6 +235,24 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
         } => task_import::run(session, &campaign, &table, &notation),
         TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
     }
+}
+
+/// In a table, each part of the response that is set gets its own line.
+fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
+    let mut task: Value = session.client.get(&format!("/v1/tasks/{}", segment(id)))?;
+    if let Some(fields) = task
+        .as_object_mut()
+        .filter(|_| session.output == Output::Table)
+        && let Some(Value::Object(response)) = fields.remove("response")
+    {
+        fields.extend(
+            response
+                .into_iter()
+                .filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false))),
+        );
+        fields.retain(|_, value| value.as_object().is_none_or(|entries| !entries.is_empty()));
+    }
+    session.one(&shape::TASK, &task)
 }
 
 /// Runs a verb of opt-outs.
