@@ -53,8 +53,8 @@ impl Walk {
         bench.caller_leaves(bench.call().await).await;
         for (path, body) in [
             (
-                "/v1/customers",
-                json!({"id": "zeta-customer", "name": "zeta-name", "numbers": [NUMBER], "client": "zeta"}),
+                "/v1/customers/zeta-customer",
+                json!({"name": "zeta-name", "numbers": [NUMBER], "client": "zeta"}),
             ),
             (
                 "/v1/cases",
@@ -85,7 +85,12 @@ impl Walk {
                 json!({"id": "sign-in", "type": "agent_sign_in", "agent": "a1"}),
             ),
         ] {
-            let (status, created, text) = bench.ask("POST", path, Some(&body)).await;
+            let method = if path.contains("customers") {
+                "PUT"
+            } else {
+                "POST"
+            };
+            let (status, created, text) = bench.ask(method, path, Some(&body)).await;
             assert!(status < 300, "{path}: {text}");
             ids.extend(
                 created["id"]
