@@ -124,6 +124,7 @@ fn a_statement_omits_outcomes_chosen_for_another_client() {
     let mut world = staffed(&site);
     let call = world.call(CALLER, ACME);
     world.agent_answers(call);
+    world.advance(10_000);
     world.act(Action::Transfer {
         call,
         to: ZETA.into(),
@@ -132,6 +133,7 @@ fn a_statement_omits_outcomes_chosen_for_another_client() {
     world.run();
     world.agent_answers(call);
     assert!(choose(&mut world, call, Some("bob"), "order"));
+    world.advance(10_000);
     assert!(!choose(&mut world, call, Some("dan"), "order"));
     world.leaves(call);
     for outcome in ["cancel", "question"] {

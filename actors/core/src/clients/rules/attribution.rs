@@ -17,14 +17,19 @@ impl State {
         tenant: &TenantId,
         (id, agent): (CallId, Option<&AgentId>),
     ) -> Option<ClientName> {
-        let agent = agent.and_then(|agent| self.agents.get(&(tenant.clone(), agent.clone())));
-        let agent = agent.filter(|agent| agent.activity != Activity::Talking(id));
-        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let row = agent.and_then(|agent| self.agents.get(&(tenant.clone(), agent.clone())));
+        let row = row.filter(|agent| agent.activity != Activity::Talking(id));
+        let last = row.and_then(|agent| agent.workplace.last.as_ref());
         if let Some(last) = last.filter(|last| last.call == id) {
             return self.last_client(tenant, last);
         }
         if let Some(call) = self.calls.get(&id) {
-            return self.served_client(call);
+            // An agent's leg outlasts a transfer to another queue.
+            let own = agent.and_then(|agent| call.talk_of(agent, self.meta.now).queue);
+            return match own {
+                Some(queue) => self.client_in_queue(call, Some(&queue)),
+                None => self.served_client(call),
+            };
         }
         let cdr = self.ended_call(rows, id)?;
         let queue = cdr.queue.as_ref().filter(|_| cdr.answered_at.is_some());
@@ -57,7 +62,8 @@ impl State {
 
     /// The client of a live call.
     pub fn served_client(&self, call: &CallRow) -> Option<ClientName> {
-        self.client_in_queue(call, call.visit.as_ref().map(|visit| &visit.queue))
+        let queue = call.visit.as_ref().map(|visit| &visit.queue);
+        self.client_in_queue(call, queue.or_else(|| call.passed_on_from()))
     }
 
     pub(crate) fn client_in_queue(
