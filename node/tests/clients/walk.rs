@@ -156,7 +156,7 @@ impl Walk {
             "hours": "zeta-hours", "outcome": "zeta-outcome", "script": "zeta-script", "question": "zeta-question",
         });
         let others = json!({
-            "account": "connector:zeta-bridge", "line": "zeta-fax",
+            "account": "connector:zeta-bridge", "line": "zeta-fax", "converted": true,
             "q": "zeta", "search": "zeta", "number": NUMBER, "reason": "", "by_s": 1, "for_s": 60, "weight": 1, "ms": 1,
             "node": "none", "text": "x", "caller": "none", "trunk": "none", "on": true, "result": "taken", "mark": 1,
             "field": "region", "value": "", "lead": "none", "role": "reader", "kind": "complaint", "due": "2099-01-01",
@@ -189,12 +189,31 @@ impl Walk {
         let properties = self
             .openapi
             .pointer(&format!("{}/properties", schema.trim_start_matches('#')));
-        let (values, mut body) = (self.values(0), self.values(0));
+        let mut values = self.values(0);
+        if operation.method != "GET" {
+            // Acme may name its own objects as it likes.
+            values["name"] = json!("own");
+        }
+        let mut body = values.clone();
         body.as_object_mut()
             .expect("an object")
             .retain(|key, _| properties.is_some_and(|known| known.get(key).is_some()));
         if path.ends_with("}/commands") {
             body = json!({"type": "close"});
+        }
+        let parameters = described["parameters"].as_array().into_iter().flatten();
+        let required = parameters
+            .clone()
+            .filter(|one| one["in"] == "query" && one["required"] == true);
+        let mut query: String = required
+            .filter_map(|one| {
+                let key = one["name"].as_str()?;
+                Some(format!("{key}={}&", values[key].as_str()?))
+            })
+            .collect();
+        // A workbook would hide its text.
+        if path == "/v1/figures/file" {
+            query.push_str("format=csv&");
         }
         let request = |path: String, name: &str| (path, body.clone(), name.to_owned());
         if path.contains("{section}") {
@@ -207,19 +226,10 @@ impl Walk {
         if path.contains('{') {
             return self
                 .names()
-                .map(|name| request(fill(path, name), name))
+                .map(|name| request(format!("{}?{query}", fill(path, name)), name))
                 .collect();
         }
-        // A workbook would hide its text.
-        let base = format!(
-            "{path}?{}",
-            if path.ends_with("/file") {
-                "format=csv&"
-            } else {
-                ""
-            }
-        );
-        let parameters = described["parameters"].as_array().into_iter().flatten();
+        let base = format!("{path}?{query}");
         let filtered = parameters.filter_map(|parameter| {
             let key = parameter["name"].as_str()?;
             let value = values[key].as_str()?;
