@@ -16,7 +16,7 @@ pub enum ActorVerb {
     /// Crash an actor to test its restart and alarm
     Crash {
         /// Actor type
-        #[arg(value_parser = ["call", "agent", "queue", "trunk"])]
+        #[arg(value_parser = ["call", "agent", "queue", "trunk", "connector"])]
         kind: String,
         /// Actor ID, as shown by `actor list`
         id: String,
