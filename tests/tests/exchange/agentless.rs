@@ -134,7 +134,7 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
         .expect("the export")
         .replace('"', "");
     assert!(
-        export.contains(",comment,score") && export.contains(",yes,complete,rec"),
+        export.contains(",comment,score") && export.contains(",yes,complete,,rec"),
         "{export}"
     );
     std::fs::write(

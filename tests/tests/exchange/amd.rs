@@ -163,6 +163,7 @@ fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk 
         "app_playback",
         "app_senddtmf",
         "format_sln",
+        "func_global",
         "res_clioriginate",
     ] {
         asterisk.command(&format!("module load {module}.so"));
@@ -178,7 +179,7 @@ fn compared_with_asterisk() {
     };
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dialplan = format!(
-        "[play]\nexten => _X!,1,Answer()\nsame => n,Playback({}/${{EXTEN}})\n\
+        "[play]\nexten => _X!,1,Answer(,i)\nsame => n,Playback({}/${{EXTEN}})\n\
          [amd]\nexten => _X!,1,AMD()\nsame => n,Set(GLOBAL(R${{EXTEN}})=${{AMDSTATUS}})\n",
         folder.path().display()
     );

@@ -184,7 +184,9 @@ impl State {
         let tries = task.tries;
         let kind = match due {
             Some(due) => {
+                let note = std::mem::take(&mut task.note);
                 task.call_again(due);
+                task.note = note;
                 // A talk, or a time on which both have agreed, begins the count anew.
                 if !is_answered && task.agreed.is_none() {
                     task.tries = tries;
