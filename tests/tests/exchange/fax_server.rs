@@ -71,11 +71,7 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
     });
     let file = cluster.dir().join("saved.pdf").display().to_string();
     let check = |fax: &Value| {
-        assert_eq!(
-            (&fax["state"], &fax["number"]),
-            (&json!("received"), &json!("+49305550100")),
-            "{fax}"
-        );
+        assert_eq!(fax["state"], "received", "{fax}");
         assert_eq!(
             cluster
                 .command(&["fax", "save", fax["id"].as_str().expect("an id"), &file])

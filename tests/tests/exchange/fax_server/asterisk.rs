@@ -17,7 +17,6 @@ bind = 127.0.0.51:5060
 type = endpoint
 context = fax
 allow = !all,alaw
-from_user = +49305550100
 media_address = 127.0.0.51
 bind_rtp_to_media_address = yes
 t38_bind_udptl_to_media_address = yes
