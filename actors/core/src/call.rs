@@ -546,6 +546,9 @@ pub struct CallRow {
     /// The agent who was signed in at the calling extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub placed_by: Option<AgentId>,
+    /// It is an outbound fax, which has no caller's leg.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sends_fax: bool,
 }
 
 impl CallRow {
@@ -667,7 +670,7 @@ impl CallRow {
             self.stage,
             Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
         );
-        is_callback || self.is_prompting() || self.is_unattended()
+        is_callback || self.is_prompting() || self.is_unattended() || self.sends_fax
     }
 
     /// True while phones ring of the extension that is to call: there is no caller's leg yet.

@@ -258,7 +258,9 @@ impl CdrRow {
             to: call.to.clone(),
             line: 0,
             direction: match call.from.extension {
-                _ if call.callback.is_some() || call.is_unattended() => Direction::Out,
+                _ if call.callback.is_some() || call.is_unattended() || call.sends_fax => {
+                    Direction::Out
+                }
                 Some(_) => Direction::Out,
                 None => Direction::In,
             },

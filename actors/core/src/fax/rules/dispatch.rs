@@ -277,6 +277,7 @@ impl State {
             until,
         });
         call.legs.clear();
+        call.sends_fax = true;
         call.client.clone_from(&row.client);
         self.calls.insert(call);
         self.event("call.dialled", id, fields);

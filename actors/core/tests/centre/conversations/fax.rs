@@ -68,6 +68,10 @@ fn transmit(world: &mut World) -> FaxAttempt {
     world.answers(call, leg);
     world.advance(3 * FAX_LEASE_MS);
     world.ends(call, leg, Cause::NORMAL);
+    assert_eq!(
+        world.cdr(call).direction,
+        strowger_core::crm::Direction::Out
+    );
     attempt
 }
 
