@@ -9,6 +9,7 @@ use serde_json::Value;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::eventually;
+use strowger_tests::rtp::Light;
 use strowger_tests::sipp::Sipp;
 
 use super::apart::{answers, hears};
@@ -161,8 +162,10 @@ fn act_as_callee(n: usize, call: &Call) {
 fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     const LEADS: usize = 150;
     let mut cluster = Cluster::start("dialer.toml");
-    let _agents = [1, 2, 3, 4, 5, 6].map(|n| phone(&cluster, n));
-    let carrier = Phone::at(CARRIER, "carrier", "", 880);
+    // An RTP thread per call would starve the nodes.
+    let light = Light::start();
+    let _agents = [1, 2, 3, 4, 5, 6].map(|n| phone(&cluster, n).served_by(&light));
+    let carrier = Phone::at(CARRIER, "carrier", "", 880).served_by(&light);
     let node = eventually(SOON, "the queue's actor runs", || {
         let actors = cluster.command_list(&["actor", "list"]);
         node_number(&actors.iter().find(|actor| actor["kind"] == "queue")?["node"])
@@ -207,7 +210,10 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
         let is_dialled = dialled
             .iter()
             .any(|number| task["number"] == number.as_str());
-        assert!(is_dialled || task["state"] == "again", "{task}");
+        assert!(
+            is_dialled || task["attempts"][0]["disposition"] == "node_lost",
+            "{task}"
+        );
         assert_eq!(
             task["state"],
             if task["reached"] == true {
