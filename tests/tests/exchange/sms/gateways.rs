@@ -20,8 +20,10 @@ fields = {from = "sms.msisdn", text = "sms.body", sent_id = "messages.0.id"}"#;
 #[test]
 fn gateways_send_receive_and_report_delivery() {
     install("kannel");
-    let port = free_port();
+    let mut port = 0;
     let (cluster, smsc) = start(|smsc| {
+        // Only here is the test in the cluster's network namespace, where reservations count.
+        port = free_port();
         let (common, mock) = (
             format!("user = 'pbx'\ninside = true\ncallback_url = '{ORIGIN}'"),
             smsc.control.base(),
