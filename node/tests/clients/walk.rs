@@ -4,12 +4,16 @@
 //! and events. A new kind of object needs an instance in `populate`.
 
 use serde_json::{Value, json};
+use strowger_core::call::{Cause, LegRole};
+use strowger_core::ids::CallId;
 use strowger_core::operations::event::{self, EventRow};
 use strowger_core::operations::event_types::{EVENT_TYPES, fields};
+use strowger_core::state::command::Observation;
 use strowger_core::time::TimeMs;
 use strowger_service::access_scope::Watch;
 use strowger_service::operations::{OPERATIONS, Operation};
 
+use crate::access::answered;
 use crate::{Bench, text_at};
 
 const NUMBER: &str = "+493099449944";
@@ -43,9 +47,7 @@ impl Walk {
             ("hook.secret", b"0123456789abcdef0123456789abcdef"),
         ];
         let bench = Bench::for_two(include_str!("zeta.toml"), &files).await;
-        let ended = bench.call_to("994499449").await;
-        bench.agent_answers(ended).await;
-        bench.caller_leaves(ended).await;
+        let ended = recorded_call(&bench).await;
         let mut ids = vec![
             bench.call_to("994499449").await.to_string(),
             ended.to_string(),
@@ -312,6 +314,25 @@ impl Walk {
                 < 300
         );
     }
+}
+
+/// A finished call to zeta.
+async fn recorded_call(bench: &Bench) -> CallId {
+    let call = bench.call_to("994499449").await;
+    let caller = bench.leg(call, |role| *role == LegRole::Caller);
+    let agent = bench.leg(call, |role| *role != LegRole::Caller);
+    bench.agent_answers(call).await;
+    bench.observe(call, vec![answered(caller)]).await;
+    let ended = [caller, agent].map(|leg| Observation::LegEnded {
+        leg,
+        quality: None,
+        sip_call_id: "y".to_owned(),
+        cause: Cause::NORMAL,
+        forward: Vec::new(),
+        other_than: None,
+    });
+    bench.observe(call, ended.into()).await;
+    call
 }
 
 fn fill(path: &str, name: &str) -> String {
