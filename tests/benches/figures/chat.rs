@@ -24,7 +24,7 @@ const OPEN: usize = 1_000;
 const AGENTS: u32 = 100;
 const STORED: f64 = 100_000.0;
 /// Concurrent visitors that create the stored conversations.
-const WRITERS: usize = 200;
+const WRITERS: usize = 100;
 /// Between two messages of all open chats together.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Between two messages of the chat on screen.
@@ -193,14 +193,21 @@ fn store(apis: &[Api], count: usize) -> usize {
             threads.spawn(move || {
                 let mut visitor = Visitor::new(api.base(), writer);
                 for n in 0..each {
-                    visitor.say(&format!(
-                        "Where is my order {writer}-{n}? It was due on Monday."
-                    ));
-                    let closed = api.post(
-                        &format!("{}/commands", visitor.path()),
-                        &json!({"type": "close"}),
-                    );
-                    assert_eq!(closed.expect("a response").json["state"], "closed");
+                    let text = format!("Where is my order {writer}-{n}? It was due on Monday.");
+                    let message = json!({"type": "message", "id": n.to_string(), "text": text});
+                    // This phase saturates the nodes, so a request may time out. Both are idempotent.
+                    eventually(TIMEOUT, "the chat is stored", || {
+                        if visitor.request(&message).is_none() {
+                            visitor.connect(api.base());
+                        }
+                        (visitor.messages.last()?["text"] == text).then_some(())
+                    });
+                    let path = format!("{}/commands", visitor.path());
+                    eventually(TIMEOUT, "the chat is closed", || {
+                        api.post(&path, &json!({"type": "close"}))
+                            .ok()
+                            .filter(|response| response.status == 200)
+                    });
                     visitor.messages.clear();
                 }
             });
