@@ -15,6 +15,8 @@ use strowger_core::conversation::ConversationRow;
 use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark};
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::limits::ERASURES;
+use strowger_core::outbound::recipient::EMAIL;
+use strowger_core::outbound::task::Task;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange};
@@ -133,6 +135,14 @@ impl<'a> Again<'a> {
                 if let Some(row) = decode_row::<ConversationRow>(value) {
                     self.look_at_address(&row.tenant, row.party.address);
                     self.look_at_address(&row.tenant, row.party.claimed);
+                }
+            }
+            Table::Task => {
+                if let Some(row) = decode_row::<Task>(value)
+                    && row.customer.is_none()
+                    && let Some(address) = row.data.values.get(EMAIL)
+                {
+                    self.look_at_address(&row.tenant, address.clone());
                 }
             }
             Table::Cdr => {

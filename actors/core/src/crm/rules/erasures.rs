@@ -97,8 +97,12 @@ impl State {
             self.writer(rows).put_bytes(Table::Secret, &secret, key);
         }
         let mut person = wanted(&*rows, tenant, &wish)?;
-        if self.accounts.is_empty() {
-            // Only conversations are found by e-mail address, and feature level 1 does not store any.
+        let has_channels = !self.accounts.is_empty()
+            || self
+                .site(tenant)
+                .is_some_and(|site| !site.accounts.is_empty());
+        if !has_channels && wish.email.is_none() {
+            // Feature level 1 has neither, and must not store addresses in the erasure.
             person.emails.clear();
         }
         // The former ids go one by one while the card is erased.

@@ -309,3 +309,16 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
     act(&mut world, other, "", Act::Delete);
     assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
 }
+
+#[test]
+fn erasure_searches_for_addresses_before_the_first_message() {
+    for (mut world, expected) in [(staffed(&["amy"]), 1), (World::at_work(&["amy"]), 0)] {
+        let mut lee = profile("lee", &[]);
+        lee.fields
+            .insert("email".to_owned(), "lee@example.org".to_owned());
+        put(&mut world, lee);
+        let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
+        let person = world.state(|state| state.erasures[&id].person.clone());
+        assert_eq!(person.expect("in progress").emails.len(), expected);
+    }
+}
