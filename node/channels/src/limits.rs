@@ -50,3 +50,7 @@ pub const AUTO_REPLY_INTERVAL_MS: u64 = 86_400_000;
 pub const REQUEST_BYTES: usize = 16 << 20;
 /// Concurrent requests to the connector API per node, each held in memory; further ones get 503.
 pub const CONCURRENT_REQUESTS: usize = 16;
+/// The sustained rate of the connector API per account and node; further requests get 503.
+pub const REQUESTS_PER_SECOND: u32 = 100;
+/// Its burst size, for a bridge's backlog.
+pub const REQUEST_BURST: u32 = 1_000;

@@ -1,18 +1,23 @@
 //! The inbound routes of the connector API. A bridge authenticates with its account's secret, which grants nothing else.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 
 use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request, State};
 use axum::http::{StatusCode, header};
 use axum::routing::post;
 use axum::{Json, Router, middleware};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use strowger_channels::connector::secret;
-use strowger_channels::limits::{CONCURRENT_REQUESTS, REQUEST_BYTES};
+use strowger_channels::limits::{
+    CONCURRENT_REQUESTS, REQUEST_BURST, REQUEST_BYTES, REQUESTS_PER_SECOND,
+};
 use strowger_channels::messenger::{NewMessage, Receipt};
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
 use strowger_platform::fault::{Fault, code};
+use strowger_platform::rate_limit::Buckets;
 use strowger_platform::secrets::{is_secret, secret_hash};
 use strowger_service::NodeContext;
 use strowger_service::error::{self, Refused};
@@ -21,6 +26,13 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::listen::Proven;
 
 static REQUESTS: Semaphore = Semaphore::const_new(CONCURRENT_REQUESTS);
+/// Only authenticated accounts get a bucket, so the site bounds their number.
+static RATES: LazyLock<Mutex<Buckets<AccountId>>> = LazyLock::new(|| {
+    Mutex::new(Buckets::new(
+        usize::MAX,
+        Duration::from_secs(1) / REQUESTS_PER_SECOND,
+    ))
+});
 
 pub(super) fn public_routes() -> Router<Arc<NodeContext>> {
     Router::new()
@@ -87,11 +99,20 @@ fn admit(
     if let Some(connection) = request.extensions().get::<Proven>() {
         connection.prove(1);
     }
+    count_request(&account, Instant::now())?;
     let permit = REQUESTS.try_acquire().map_err(|_| {
         let what = format!("more than {CONCURRENT_REQUESTS} concurrent connector requests");
         Fault::new(code::BUSY, what, "retry with the same `id`")
     })?;
     Ok((account, permit))
+}
+
+fn count_request(account: &AccountId, now: Instant) -> Result<(), Fault> {
+    if RATES.lock().take(account.clone(), REQUEST_BURST, now) {
+        return Ok(());
+    }
+    let what = format!("{account} exceeded the limit of {REQUESTS_PER_SECOND} requests per second");
+    Err(Fault::new(code::BUSY, what, "retry with the same `id`"))
 }
 
 async fn body<T: DeserializeOwned>(request: Request) -> Result<T, Refused> {
@@ -105,5 +126,23 @@ async fn body<T: DeserializeOwned>(request: Request) -> Result<T, Refused> {
             rejection.body_text(),
             "see docs/integrators/connector-api.md",
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_account_has_its_own_rate_limit() {
+        let admitted = |name: &str, now: Instant| {
+            let account = AccountId::new(Medium::Connector, name);
+            (0..2_000)
+                .filter(|_| count_request(&account, now).is_ok())
+                .count()
+        };
+        let now = Instant::now();
+        assert_eq!([admitted("a", now), admitted("b", now)], [1_000; 2]);
+        assert_eq!(admitted("a", now + Duration::from_millis(1_005)), 100);
     }
 }
