@@ -11,14 +11,13 @@ use strowger_core::conversation::{ConversationRow, Medium, Topic, read};
 use strowger_core::crm::merge::present_id;
 use strowger_core::ids::{AgentId, InteractionId};
 use strowger_platform::fault::{Fault, code};
-use strowger_platform::masking::HIDDEN;
 use strowger_service::NodeContext;
 use strowger_service::customers::{desk, page_limit, reading};
 use strowger_service::error::Refused;
 use strowger_service::principal::Bearer;
 use tokio::time::{Instant, timeout_at};
 
-use super::{Shared, masked};
+use super::{Shared, mask_addresses, masked};
 
 const STATES: [&str; 7] = [
     "open", "closed", "all", "deferred", "waiting", "offered", "active",
@@ -288,15 +287,10 @@ pub async fn problems(
             let row = read::conversation(rows, id.conversation)
                 .filter(|row| bearer.scope.sees_conversation(row))?;
             let (one, message) = (masked(&shared, &bearer, &row), read::message(rows, id)?);
-            // A server's error may quote the address.
-            let hide = |error: String| {
-                if one.address == row.party.address {
-                    error
-                } else {
-                    error.replace(&row.party.address, HIDDEN)
-                }
+            let error = match bearer.mask.is_open() {
+                true => message.error,
+                false => message.error.as_deref().map(mask_addresses),
             };
-            let error = message.error.map(hide);
             Some(api::MessageProblem {
                 interaction: one.id,
                 seq: id.seq,

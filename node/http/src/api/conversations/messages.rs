@@ -23,7 +23,7 @@ use strowger_service::principal::Bearer;
 use strowger_service::view::conversations as view;
 use strowger_service::{NodeContext, conversations};
 
-use super::{Shared, acting_agent, visible, visible_case};
+use super::{Shared, acting_agent, mask_addresses, visible, visible_case};
 use crate::limits;
 
 /// A page of a transcript.
@@ -52,9 +52,10 @@ pub async fn list(
     )
     .await?;
     if !Bearer::present()?.mask.is_open() {
-        found
-            .iter_mut()
-            .for_each(|message| message.content.headers.clear());
+        for message in &mut found {
+            message.content.headers.clear();
+            message.error = message.error.as_deref().map(mask_addresses);
+        }
     }
     Ok(Json(found.iter().map(view::message).collect()))
 }

@@ -238,3 +238,25 @@ fn masked(context: &NodeContext, bearer: &Bearer, row: &ConversationRow) -> api:
     }
     one
 }
+
+/// Masks the e-mail addresses that a server's error quotes, which may include a forwarding target.
+fn mask_addresses(error: &str) -> String {
+    let mask = |word: &str| match word.rsplit_once('@') {
+        Some((_, domain)) => format!("{HIDDEN}@{domain}"),
+        None => word.to_owned(),
+    };
+    error.split_inclusive([' ', '<']).map(mask).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bounce_reveals_no_address() {
+        assert_eq!(
+            mask_addresses("550 <Lee@a.example>: 李@b.example is unknown"),
+            format!("550 <{HIDDEN}@a.example>: {HIDDEN}@b.example is unknown")
+        );
+    }
+}
