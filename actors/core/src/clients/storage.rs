@@ -28,6 +28,9 @@ pub struct ClientStorageRow {
     pub recordings_swept_to: u64,
     /// The end of the newest call whose CDR has expired.
     pub records_deleted_to: TimeMs,
+    /// The index key of the last ended task that retention has examined.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tasks_swept_to: Option<Vec<u8>>,
 }
 
 /// The key in [`Table::ClientStorage`].

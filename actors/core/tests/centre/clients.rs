@@ -4,7 +4,7 @@ use strowger_core::call::Cause;
 use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::{CallId, ClientName};
 use strowger_core::limits::{DAY_MS, RECORDS_PRUNED_PER_TICK};
-use strowger_core::outbound::task::{TaskState, dnc_entries};
+use strowger_core::outbound::task::{TaskState, dnc_entries, read_task};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
 use strowger_core::site::{ClientSpec, PricedUnit, RecordRule, Site};
@@ -225,6 +225,32 @@ fn client_retention_spares_other_clients_and_legal_holds() {
     assert_eq!(recorded_calls(&world), [held, other]);
     change_first_recording(&mut world, RecordingChange::Hold(false));
     assert_eq!(recorded_calls(&world), [other]);
+}
+
+#[test]
+fn client_retention_deletes_only_its_campaigns_tasks() {
+    for (client, expires) in [("acme", true), ("zeta", false)] {
+        let mut world = tasks::world_with(|site, campaign| {
+            site.records_days = 365;
+            site.clients = two_clients(|acme| acme.records_days = Some(1)).clients;
+            campaign.client = Some(client.into());
+        });
+        let id = tasks::add(&mut world, CALLER);
+        let entry = NewOptOut {
+            number: CALLER.parse().expect("a number"),
+            why: String::new(),
+            call: None,
+        };
+        tasks::change(&mut world, TaskChange::OptOut(vec![entry]));
+        for (days, is_gone) in [(89, false), (2, expires)] {
+            world.now += days * DAY_MS;
+            world.in_bulk(|world| drop(world.propose(Command::Tick)));
+            assert_eq!(
+                read_task(&world.copy.rows, &tenant(), id).is_none(),
+                is_gone
+            );
+        }
+    }
 }
 
 fn dnc_lists(world: &World) -> Vec<Option<ClientName>> {

@@ -12,6 +12,7 @@ use crate::clients::storage::{ClientStorageRow, MB, read_storage, storage_key};
 use crate::ids::{ClientName, TenantId};
 use crate::limits;
 use crate::operations::rules::retention::cdr_dependants;
+use crate::outbound::task::{keys, read_task};
 use crate::ports::{Rows, Table};
 use crate::recording::RecordingRow;
 use crate::state::{State, decode_row};
@@ -43,6 +44,9 @@ impl State {
                     let examined = [
                         spec.records_days
                             .map(|days| self.expire_cdrs(rows, client, cutoff(days))),
+                        spec.records_days.map(|days| {
+                            self.expire_tasks(rows, client, cutoff(days.max(limits::TASKS_DAYS)))
+                        }),
                         spec.recordings_days
                             .map(|days| self.expire_recordings(rows, client, cutoff(days))),
                         spec.quotas
@@ -84,6 +88,28 @@ impl State {
             }
             self.writer(rows)
                 .delete(Table::Cdr, &cdr.id.0.to_be_bytes());
+        }
+        self.save_storage(rows, client, &storage);
+        old.len()
+    }
+
+    /// Ended campaign tasks hold survey answers and call list variables.
+    fn expire_tasks(&mut self, rows: &mut dyn Rows, client: Client<'_>, cutoff: TimeMs) -> usize {
+        let mut storage = read_storage(rows, client.0, client.1);
+        let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
+        let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
+        old.retain(|(key, _)| keys::time_of(key).is_some_and(|at| at < cutoff));
+        for (key, _) in &old {
+            storage.tasks_swept_to = Some(key.clone());
+            let Some(task) = keys::id_of(key).and_then(|id| read_task(rows, client.0, id)) else {
+                continue;
+            };
+            let owner = self
+                .site(client.0)
+                .and_then(|site| site.client_of_campaign(site.campaign(&task.campaign)?));
+            if owner == Some(client.1) {
+                self.remove_task(rows, task);
+            }
         }
         self.save_storage(rows, client, &storage);
         old.len()
