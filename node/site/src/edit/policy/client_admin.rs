@@ -89,9 +89,7 @@ impl Editor {
                 return Err(forbidden(&format!("change `{key}` of a {}", section.name)));
             }
             if FILE_KEYS.contains(&key)
-                && !value
-                    .as_str()
-                    .is_some_and(|path| path.starts_with(&directory(client)))
+                && !value.as_str().is_some_and(|path| is_confined(client, path))
             {
                 return Err(forbidden(&format!(
                     "refer to a stored file in `{key}`: upload one"
@@ -176,6 +174,31 @@ fn split<'o>(
         .partition(|values| string(values, "client") == Some(client.as_str()))
 }
 
+/// True for a plain file name in the client's directory. A value with whitespace is trimmed later, and would then
+/// name an upload that was not renamed.
+fn is_confined(client: &ClientName, path: &str) -> bool {
+    path.strip_prefix(&directory(client)).is_some_and(|name| {
+        name.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && name
+                .chars()
+                .all(|one| one.is_ascii_alphanumeric() || "-_.".contains(one))
+    })
+}
+
 fn directory(client: &ClientName) -> String {
     format!("client-{client}/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_confined;
+
+    #[test]
+    fn a_path_cannot_leave_the_clients_directory() {
+        let accepts = |name: &str| is_confined(&"acme".into(), &format!("client-acme/{name}"));
+        assert!(accepts("faq-0a1b2c3d.csv"));
+        for name in ["", "..", "../people.csv", "a/../../people.csv", "faq.csv "] {
+            assert!(!accepts(name), "{name}");
+        }
+    }
 }
