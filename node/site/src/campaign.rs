@@ -464,6 +464,20 @@ mod tests {
     }
 
     #[test]
+    fn a_variant_cannot_use_another_clients_script() {
+        let keys = r#"variants = [{name = "a"}, {name = "b", script = "pitch"}]
+[[client]]
+name = "acme"
+[[script]]
+name = "pitch"
+client = "acme"
+steps = [{id = "start", say = "Hello"}]
+"#;
+        let fault = campaign(keys).expect_err("a foreign script");
+        assert!(fault.contains("campaign check uses it"), "{fault}");
+    }
+
+    #[test]
     fn a_campaign_is_read_with_its_rules() {
         let keys = "when = 'last_purchase < today - 2 years'\nrepeat_days = 365\n\
             retry = {later = \"again in 2 days\", \"later/spring\" = \"never\"}\n\

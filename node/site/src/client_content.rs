@@ -52,13 +52,12 @@ fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String>
             site.client_of_queue(name),
         )
     });
-    let campaigns = site.records.campaigns.iter().map(|(name, spec)| {
-        (
-            "campaign",
-            name.as_str(),
-            &spec.guide,
-            site.client_of_campaign(spec),
-        )
+    let campaigns = site.records.campaigns.iter().flat_map(|(name, spec)| {
+        let client = site.client_of_campaign(spec);
+        let variants = spec.content.variants.iter().map(|variant| &variant.script);
+        variants
+            .chain([&spec.guide])
+            .map(move |used| ("campaign", name.as_str(), used, client))
     });
     clients
         .chain(queues)
