@@ -305,6 +305,9 @@ impl Walk {
     }
 
     async fn mark_events(&self) {
+        // The walk includes logout, which signs the agent out.
+        let sign_in = json!({"id": "again", "type": "agent_sign_in", "agent": "a1"});
+        self.bench.ask("POST", "/v1/commands", Some(&sign_in)).await;
         let marker = json!({"id": "end", "type": "message", "agent": "a1", "text": "end"});
         assert!(
             self.bench
