@@ -107,6 +107,11 @@ impl State {
                 .closed()
                 .is_some_and(|(at, _)| now.since(at) > u64::from(days) * limits::DAY_MS)
             {
+                // No message leaves the outbox without a status.
+                let messages = read::messages(rows, row.id, 0, row.messages as usize);
+                if messages.iter().any(|message| message.due.is_some()) {
+                    continue;
+                }
                 self.delete_conversation(rows, &row);
                 pruned += 1 + u64::from(row.messages) + row.attachment_bytes / chunk;
             } else {

@@ -274,6 +274,15 @@ fn retention_leaves_no_row_behind() {
 }
 
 #[test]
+fn retention_spares_a_queued_message() {
+    let mut world = staffed(&["amy"]);
+    let id = send(&mut world, EMAIL, "a@example.org");
+    world.now += 181 * DAY_MS;
+    world.advance(1_000);
+    assert_eq!(delivery(&world, id), Status::Queued);
+}
+
+#[test]
 fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
     let mut world = staffed(&["amy"]);
     let message = with_file(&mut world, "lee@example.org");
