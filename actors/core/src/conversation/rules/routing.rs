@@ -144,7 +144,6 @@ impl State {
         if self.conversation_index.lanes.is_empty() {
             return false;
         }
-        let reviewed = self.review_conversations(rows);
         self.release_deferred(rows);
         let (mut offers, mut yielded) = (0, false);
         for medium in Medium::ALL {
@@ -167,7 +166,7 @@ impl State {
         if yielded {
             self.route_later(YIELD_MS);
         }
-        reviewed || offers > 0
+        offers > 0
     }
 
     /// Rounding merges the deadlines of many commands into one.

@@ -270,7 +270,7 @@ impl State {
             number: message.attempts,
             failures,
         });
-        call.stage = Stage::Fax(FaxCall {
+        call.stage = Stage::from(FaxCall {
             line,
             attempt,
             leg: None,

@@ -1,4 +1,3 @@
 //! Rules of fax lines.
 
-mod calls;
 mod dispatch;

@@ -1,3 +1,4 @@
 //! The call stage of a fax.
 
+mod entry;
 mod transmission;

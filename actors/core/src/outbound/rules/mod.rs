@@ -5,7 +5,6 @@ pub(crate) mod admission;
 pub(crate) mod agentless;
 mod blending;
 pub mod call_list;
-mod connect;
 pub mod dialer;
 pub(crate) mod eligibility;
 mod hours;

@@ -70,7 +70,7 @@ impl State {
         let known = known.find(|one| task.customer.is_none() && one.is_known_to(client));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.meta.now.plus(spec.dialer.ring_ms));
-        call.stage = Stage::Outdial(Outdial { until });
+        call.stage = Stage::from(Outdial { until });
         call.legs.clear();
         self.event("call.dialled", id, fields);
         if let Some(customer) = &known {

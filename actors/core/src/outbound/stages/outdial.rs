@@ -1,12 +1,18 @@
 //! A campaign's callee rings, without an agent.
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::Outdial;
+use crate::call::stage::{Outdial, Stage};
 use crate::call::stages::Step;
 use crate::call::{CallRow, Cause, Desired, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
+
+impl From<Outdial> for Stage {
+    fn from(outdial: Outdial) -> Self {
+        Self::Outdial(outdial)
+    }
+}
 
 impl Step for Outdial {
     fn state(&self, _call: &CallRow) -> CallState {

@@ -366,7 +366,8 @@ impl State {
         }
         // Calls are assigned first. A chat takes its agent out of their pools.
         for _ in 0..limits::CONVERSATION_ROUNDS {
-            if !self.route_conversations(rows) {
+            let reviewed = self.review_conversations(rows);
+            if !self.route_conversations(rows) && !reviewed {
                 break;
             }
             self.assign();

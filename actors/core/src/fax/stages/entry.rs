@@ -11,6 +11,12 @@ use crate::pbx::dial_plan::{Destination, route};
 use crate::site::{FaxSpec, Script};
 use crate::state::{Deadline, State};
 
+impl From<FaxCall> for Stage {
+    fn from(fax: FaxCall) -> Self {
+        Self::Fax(fax)
+    }
+}
+
 impl CallRow {
     /// Its stage, if it is a fax.
     pub fn fax(&self) -> Option<&FaxCall> {
