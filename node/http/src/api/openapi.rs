@@ -263,6 +263,16 @@ mod tests {
         }
     }
 
+    /// The commands of a conversation, which their route authorises as a whole.
+    fn conversation_commands(description: &Value) -> Vec<String> {
+        let mut found = Vec::new();
+        types(
+            &description["components"]["schemas"]["ConversationCommand"],
+            &mut found,
+        );
+        found
+    }
+
     #[test]
     fn every_operation_says_which_roles_may_use_it() {
         let text = Description::openapi().to_json().expect("JSON");
@@ -283,6 +293,7 @@ mod tests {
         types(&description["components"]["schemas"], &mut commands);
         assert!(commands.len() > 10, "{commands:?}");
         commands.retain(|command| operations::of_command(command).is_none());
+        commands.retain(|command| !conversation_commands(&description).contains(command));
         missing.extend(commands);
         assert!(missing.is_empty(), "add to OPERATIONS: {missing:?}");
     }
@@ -299,10 +310,20 @@ mod tests {
         let marks = ["type: '", "needs: '", "Command('", "release('"];
         for file in pages::FILES {
             let uses = marks.iter().flat_map(|mark| file.text.split(*mark).skip(1));
-            // `date` is the type of an input field.
-            for rest in uses.filter(|rest| !rest.starts_with("date'")) {
+            for rest in uses {
                 let command = rest.split('\'').next().unwrap_or_default();
-                let operation = operations::of_command(command);
+                // The types of an input field, an autosave and a blob.
+                if matches!(command, "date" | "draft") || command.contains('/') {
+                    continue;
+                }
+                let operation = if conversation_commands(&description)
+                    .iter()
+                    .any(|one| one == command)
+                {
+                    operations::of_request("POST", "/v1/interactions/{id}/commands").next()
+                } else {
+                    operations::of_command(command)
+                };
                 let may = operation.is_some_and(|one| one.grant(agent) != Grant::No);
                 if !may || !known.iter().any(|one| one == command) {
                     wrong.push(format!("{}: {command}", file.name));
