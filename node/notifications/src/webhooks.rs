@@ -210,6 +210,10 @@ impl Sender {
         for (key, value) in page {
             let event = decode_row::<EventRow>(&value);
             if let Some(event) = event.filter(|event| self.is_wanted(event, watch.as_mut())) {
+                let event = match watch {
+                    Some(watch) => watch.without_foreign_author(&self.context.state.read(), event),
+                    None => event,
+                };
                 let is_slow = self.context.now() >= event.at.plus(limits::WEBHOOK_SLOW_MS);
                 self.deliver(post, &key, event, place).await;
                 if is_slow {

@@ -21,6 +21,7 @@ name = "zeta"
 [[queue]]
 name = "zeta-sales"
 client = "zeta"
+ring_s = 600
 [[number]]
 number = "994499449"
 target = "queue:zeta-sales"

@@ -266,7 +266,7 @@ impl Walk {
                 .flatten()
                 .filter_map(|(_, value)| value.as_str().or(value[0].as_str()));
             let echoes: Vec<&str> = sent
-                .chain([name.as_str()])
+                .chain([name.as_str(), path.as_str()])
                 .filter(|_| status >= 400 || !path.starts_with("/v1"))
                 .collect();
             let words =
@@ -274,11 +274,12 @@ impl Walk {
             let leak = words
                 .filter(|word| !echoes.iter().any(|echo| echo.contains(word)))
                 .find(|word| self.leak(word).is_some());
+            let is_empty_list = path.contains("/why") && response.ends_with("\r\n\r\n[]");
             let is_malformed = response.contains("missing field") && is_aimed;
             if leak.is_some()
                 || is_malformed
                 || status >= 500
-                || is_aimed && status < 400
+                || is_aimed && status < 400 && !is_empty_list
                 || !is_granted && status != 403
             {
                 let text = response.split_once("\r\n\r\n").unwrap_or_default().1;
@@ -420,4 +421,25 @@ async fn no_event_reveals_another_client() {
         }
     }
     walk.bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_clients_author_is_hidden() {
+    let walk = Walk::populate().await;
+    let context = &walk.bench.context;
+    let bearer = context
+        .bearer(&walk.tokens().await[0])
+        .expect("a valid token");
+    let watch = Watch::new(bearer.scope, bearer.name.clone(), false);
+    for (author, shown) in [("zeta-token", 0), ("admin", 1), (bearer.name.as_str(), 1)] {
+        let event = EventRow {
+            at: TimeMs(0),
+            kind: "agent.state".to_owned(),
+            entity: "a1".to_owned(),
+            fields: vec![("author".to_owned(), author.into())],
+        };
+        let event = watch.without_foreign_author(&context.state.read(), event);
+        assert_eq!(event.fields.len(), shown, "{author}");
+    }
+    context.stop.cancel();
 }

@@ -309,6 +309,10 @@ async fn batch(
         let event = decode_row::<EventRow>(&value);
         let event = event
             .filter(|row| watch.is_everything() || sees(context, &*rows, watch, row))
+            .map(|row| match watch.scope().client() {
+                Some(_) => watch.without_foreign_author(&context.state.read(), row),
+                None => row,
+            })
             .and_then(|row| view::event(&key, watch.told(row)))
             .map(|event| redact(context, &*rows, watch.scope(), event));
         *after = key;

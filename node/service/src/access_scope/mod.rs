@@ -494,6 +494,24 @@ impl Watch {
         self.scope.is_everything() && !self.no_customers
     }
 
+    /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
+    /// every client.
+    pub fn without_foreign_author(&self, state: &State, mut event: EventRow) -> EventRow {
+        let Some(client) = self.scope.client() else {
+            return event;
+        };
+        let is_foreign = |author: &Value| {
+            state.tokens.values().any(|token| {
+                token.spec.client.as_ref().is_some_and(|own| own != client)
+                    && *author == Value::from(token.label().as_str())
+            })
+        };
+        event
+            .fields
+            .retain(|(name, value)| name != "author" || !is_foreign(value));
+        event
+    }
+
     /// From now on the reader sees these things: another site may have come in force.
     pub fn renew(&mut self, scope: AccessScope) {
         self.scope = scope;
