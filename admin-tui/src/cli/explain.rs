@@ -235,7 +235,11 @@ mod tests {
             assert!(own.len() > 5, "{section}");
             assert!(own.iter().all(|key| key.section == section), "{section}");
         }
-        assert_eq!(meant(&keys, "ring_s").len(), 2, "of queues and ring groups");
+        assert_eq!(
+            meant(&keys, "ring_s").len(),
+            3,
+            "of queues, ring groups and campaigns"
+        );
         assert_eq!(meant(&keys, "queue.ring_s").len(), 1);
     }
 

@@ -10,8 +10,10 @@ use strowger_core::acd::explanation::Explanation;
 use strowger_core::acd::last_contact::ContactRow;
 use strowger_core::acd::outage::OutageRow;
 use strowger_core::acd::saved_position::PlaceRow;
+use strowger_core::acd::web_callback::WebCallbackLog;
 use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::clients::storage::ClientStorageRow;
 use strowger_core::cluster::address::{AddressRow, NodeRow};
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
@@ -26,6 +28,7 @@ use strowger_core::crm::{
 };
 use strowger_core::desktop::faq::FaqRow;
 use strowger_core::encoding::encode_in_order;
+use strowger_core::fax::FaxMailRow;
 use strowger_core::operations::alarm::AcknowledgementRow;
 use strowger_core::operations::condition::Condition;
 use strowger_core::operations::dead_letter::DeadLetterRow;
@@ -109,7 +112,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Task => rows!(Task),
         Table::Compliance => rows!(ComplianceRow),
         Table::OptOut => rows!(OptOut),
-        Table::ClientStorage => rows!(strowger_core::clients::storage::ClientStorageRow),
+        Table::ClientStorage => rows!(ClientStorageRow),
         Table::Progress => rows!(Duty, ProgressRow),
         Table::Erasure => rows!(ErasureRow),
         Table::Contact => rows!(ContactRow),
@@ -126,11 +129,11 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::CaseSum => rows!(CaseSumRow),
         Table::History => rows!(Version),
         Table::Merged => rows!(MergedRow),
-        Table::WebCallback => rows!(strowger_core::acd::web_callback::WebCallbackLog),
+        Table::WebCallback => rows!(WebCallbackLog),
         Table::Faq => rows!(FaqRow),
         Table::Blocklist => rows!(BlockRow),
         Table::Outage => rows!(OutageRow),
-        Table::FaxMail => rows!(strowger_core::fax::FaxMailRow),
+        Table::FaxMail => rows!(FaxMailRow),
         Table::Interval => rows!(Tally),
         Table::IntervalOutcome => rows!(OutcomeTally),
         Table::Explanation => rows!(Explanation),
