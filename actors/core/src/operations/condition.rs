@@ -11,6 +11,8 @@ use crate::time::TimeMs;
 
 /// The code of a node whose media threads are near their CPU limit.
 pub const MEDIA_CPU: &str = "SW0725";
+/// The key with which that condition holds back campaign calls. Older logs have another, and replay unchanged.
+pub const MEDIA_CPU_KEY: &str = "media CPU";
 
 /// How bad something is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

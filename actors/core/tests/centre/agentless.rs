@@ -7,7 +7,7 @@ use strowger_core::conversation::{
 };
 use strowger_core::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::operations::condition::{Condition, MEDIA_CPU, Severity};
+use strowger_core::operations::condition::{Condition, MEDIA_CPU, MEDIA_CPU_KEY, Severity};
 use strowger_core::outbound::recipient::TaskData;
 use strowger_core::outbound::response::{ResponseCounts, SurveyStatus};
 use strowger_core::outbound::task::{NewTask, TaskState};
@@ -364,7 +364,7 @@ fn overload_all_but(world: &mut World, spared: Option<NodeId>) {
     for (node, incarnation) in nodes {
         let alarm = Condition {
             code: MEDIA_CPU.to_owned(),
-            key: String::new(),
+            key: MEDIA_CPU_KEY.to_owned(),
             severity: Severity::Warning,
             what: String::new(),
             next: String::new(),

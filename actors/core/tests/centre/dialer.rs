@@ -288,6 +288,7 @@ fn a_requested_preview_survives_failover_and_is_dialled_by_command() {
     let reply = change(
         &mut world,
         TaskChange::Preview {
+            confirm: true,
             agent: "amy".into(),
             campaign: None,
         },

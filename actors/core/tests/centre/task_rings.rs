@@ -36,6 +36,26 @@ fn call_of(reply: &Reply) -> CallId {
 }
 
 #[test]
+fn preview_without_confirmation_only_suppresses_auto_answer() {
+    let agent = AgentId::from("amy");
+    let mut world = world_with(|site, _| {
+        site.agents.get_mut(&agent).expect("amy").auto_answer = true;
+    });
+    add(&mut world, LEE);
+    let reply = world.propose(Command::Crm {
+        id: String::new(),
+        tenant: tenant(),
+        change: CrmChange::Task(TaskChange::Preview {
+            agent,
+            campaign: None,
+            confirm: false,
+        }),
+    });
+    let call = world.row(call_of(&reply));
+    assert!(call.is_prompting() && !call.asks_to_answer() && !call.is_preview());
+}
+
+#[test]
 fn only_the_agent_who_asks_need_not_pick_up() {
     for (role, answers) in [(Role::Agent, true), (Role::Supervisor, false)] {
         let mut world = world_with(|_, _| {});

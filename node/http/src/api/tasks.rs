@@ -471,7 +471,11 @@ pub(super) async fn work_off(
                 filled(campaign).map(CampaignName::from),
             );
             if preview && context.state.read().has_level(2) {
-                TaskChange::Preview { agent, campaign }
+                TaskChange::Preview {
+                    agent,
+                    campaign,
+                    confirm: true,
+                }
             } else {
                 TaskChange::Next {
                     agent,

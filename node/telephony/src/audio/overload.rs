@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::call::{Caller, Cause, Codec, Observed};
+use strowger_core::operations::condition::MEDIA_CPU_KEY;
 use strowger_core::site::Site;
 use strowger_media::{OpenError, Work};
 use strowger_platform::alarms::{Severity, wall};
@@ -18,7 +19,6 @@ use crate::security::guests::Refused;
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);
 /// The alarm eases this many percentage points below a limit, because admission keeps the load hovering around it.
 const HYSTERESIS: u32 = 10;
-const ALARM_KEY: &str = "media";
 
 /// True if a new call that is not an emergency call must be refused.
 pub(crate) fn refuses_call(shared: &Shared, site: &Site, line: (&Caller, &str)) -> bool {
@@ -90,7 +90,7 @@ pub async fn run(shared: Arc<Shared>) {
     let mut refused = None;
     loop {
         if refused.is_none() {
-            shared.conditions.clear(code::MEDIA_CPU, ALARM_KEY);
+            shared.conditions.clear(code::MEDIA_CPU, MEDIA_CPU_KEY);
             shared.legs.until_any().await;
         }
         tokio::time::sleep(ALARM_INTERVAL).await;
@@ -109,9 +109,13 @@ pub async fn run(shared: Arc<Shared>) {
         );
         let next =
             "give phones and trunks a common codec, spread them over more nodes, or add cores";
-        shared
-            .conditions
-            .raise(code::MEDIA_CPU, ALARM_KEY, severity, what, next.to_owned());
+        shared.conditions.raise(
+            code::MEDIA_CPU,
+            MEDIA_CPU_KEY,
+            severity,
+            what,
+            next.to_owned(),
+        );
     }
 }
 

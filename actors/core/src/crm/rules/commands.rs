@@ -3,6 +3,7 @@
 use crate::ids::TenantId;
 use crate::operations::event::Value;
 use crate::outbound::rules::call_list::MadeTask;
+use crate::outbound::rules::dialer::TaskRequest;
 use crate::ports::Rows;
 use crate::state::State;
 use crate::state::command::{CrmChange, Refusal, Reply, TaskChange, TaskReply};
@@ -80,11 +81,23 @@ impl State {
                 is_paced,
             } => {
                 let key = (tenant.clone(), agent);
-                return self.take_next(rows, &key, campaign.as_ref(), (is_paced, false));
+                let request = match is_paced {
+                    true => TaskRequest::Paced,
+                    false => TaskRequest::Manual,
+                };
+                return self.take_next(rows, &key, campaign.as_ref(), request);
             }
-            TaskChange::Preview { agent, campaign } => {
+            TaskChange::Preview {
+                agent,
+                campaign,
+                confirm,
+            } => {
                 let key = (tenant.clone(), agent);
-                return self.take_next(rows, &key, campaign.as_ref(), (false, true));
+                let request = match confirm {
+                    true => TaskRequest::Preview,
+                    false => TaskRequest::RingingPreview,
+                };
+                return self.take_next(rows, &key, campaign.as_ref(), request);
             }
             TaskChange::Pace(pace) => self.pace_campaign(rows, tenant, &pace)?,
             TaskChange::Blend {

@@ -4,7 +4,7 @@ use crate::acd::stages::callback_dial::Anchor;
 use crate::conversation::Status;
 use crate::ids::{CampaignName, NodeId};
 use crate::limits;
-use crate::operations::condition::MEDIA_CPU;
+use crate::operations::condition::{MEDIA_CPU, MEDIA_CPU_KEY};
 use crate::outbound::campaign::CampaignRow;
 use crate::site::{ContentSpec, Site};
 use crate::state::State;
@@ -25,7 +25,9 @@ impl State {
             .get(&node)
             .into_iter()
             .flat_map(|row| &row.conditions);
-        self.has_level(2) && conditions.any(|condition| condition.code == MEDIA_CPU)
+        self.has_level(2)
+            && conditions
+                .any(|condition| condition.code == MEDIA_CPU && condition.key == MEDIA_CPU_KEY)
     }
 
     /// True while only media load keeps campaign calls from starting.

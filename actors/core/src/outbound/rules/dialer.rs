@@ -24,6 +24,19 @@ use crate::state::command::{Dial, Refusal, Reply, TaskReply};
 use crate::state::{Of, State};
 use crate::time::TimeMs;
 
+/// How an agent comes to take a task.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TaskRequest {
+    /// The dialer assigns it.
+    Paced,
+    /// Somebody asks for it.
+    Manual,
+    /// The agent reads the screen pop while the phone rings.
+    RingingPreview,
+    /// The agent reads the screen pop, then dials or skips.
+    Preview,
+}
+
 /// An agent who is to get a task.
 struct Taker {
     key: Of<AgentId>,
@@ -38,8 +51,9 @@ impl State {
         rows: &mut dyn Rows,
         key: &Of<AgentId>,
         campaign: Option<&CampaignName>,
-        (is_paced, is_preview): (bool, bool),
+        request: TaskRequest,
     ) -> Result<Reply, Refusal> {
+        let is_paced = request == TaskRequest::Paced;
         let taker = self.task_taker(key, None)?;
         let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
         if is_paced && agent.activity != Activity::Idle {
@@ -49,7 +63,7 @@ impl State {
         // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
         let has_asked = !is_paced && self.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
-        let answers = answers && !agent.seated_by_other;
+        let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
         let Found { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
         let wish = Dial {
             extension: taker.station.1.clone(),
@@ -64,7 +78,7 @@ impl State {
         let id = task.id;
         self.begin_task(rows, task, call, (&key.1, is_paced));
         if !is_paced {
-            self.mark_preview(call, is_preview);
+            self.mark_preview(call, request == TaskRequest::Preview);
         }
         Ok(Reply::Task(TaskReply::Begun { task: id, call }))
     }

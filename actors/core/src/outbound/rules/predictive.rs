@@ -7,6 +7,7 @@ use crate::acd::agent::{Activity, AgentRow};
 use crate::ids::{AgentId, CampaignName, TenantId};
 use crate::limits;
 use crate::outbound::pacing::{Load, calls_to_add};
+use crate::outbound::rules::dialer::TaskRequest;
 use crate::outbound::rules::eligibility::Outreach;
 use crate::outbound::task::{keys, tasks_at};
 use crate::ports::Rows;
@@ -159,7 +160,7 @@ impl State {
         agent: &Of<AgentId>,
         campaign: &CampaignName,
     ) -> Result<(), Refusal> {
-        self.take_next(rows, agent, Some(campaign), (true, false))
+        self.take_next(rows, agent, Some(campaign), TaskRequest::Paced)
             .map(drop)
     }
 

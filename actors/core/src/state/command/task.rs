@@ -83,6 +83,9 @@ pub enum TaskChange {
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
+        /// Only a command or a DTMF digit dials. Without it, as in older logs, answering the phone does.
+        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+        confirm: bool,
     },
     /// Starts the due tasks of an agentless campaign, within its limits.
     Agentless(CampaignName),
