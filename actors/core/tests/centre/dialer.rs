@@ -282,6 +282,31 @@ fn a_preview_waits_until_the_agent_dials_or_skips() {
 }
 
 #[test]
+fn dropping_the_task_or_pausing_the_campaign_ends_a_preview() {
+    for is_paused in [false, true] {
+        let mut world = world_with(|_, spec| spec.dialer.preview_ms = Some(120_000));
+        let id = add(&mut world, LEE);
+        let call = begun(&mut world, "amy");
+        picks_up(&mut world, call, "1001");
+        let cancel = match is_paused {
+            true => TaskChange::Pause {
+                campaign: key().1,
+                on: true,
+            },
+            false => TaskChange::Drop {
+                task: id,
+                why: String::new(),
+            },
+        };
+        change(&mut world, cancel);
+        world.advance(1_000);
+        let task = task(&world, id);
+        assert_eq!((task.attempts.len(), task.state.is_open()), (0, is_paused));
+        assert_eq!(world.agent("amy"), AgentState::Ready);
+    }
+}
+
+#[test]
 fn a_requested_preview_survives_failover_and_is_dialled_by_command() {
     let mut world = world_with(|_, _| {});
     add(&mut world, LEE);

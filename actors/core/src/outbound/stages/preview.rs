@@ -97,6 +97,17 @@ impl State {
         Some(())
     }
 
+    /// Ends the previews that may no longer be dialled.
+    pub(crate) fn cancel_previews(&mut self, is_cancelled: impl Fn(&CallRow) -> bool) {
+        let calls = self
+            .calls
+            .values()
+            .filter(|call| call.is_preview() && is_cancelled(call));
+        for id in calls.map(|call| call.id).collect::<Vec<_>>() {
+            self.clear_call(id, SKIPPED);
+        }
+    }
+
     fn preview_ms(&self, id: CallId) -> Option<u64> {
         self.campaign_spec(&self.calls.get(&id)?.campaign_key()?)?
             .dialer
