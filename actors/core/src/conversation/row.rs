@@ -100,6 +100,9 @@ pub struct ConversationRow {
     pub tier: Option<String>,
     /// The linked case.
     pub case: Option<CaseId>,
+    /// That case was opened from this conversation, rather than linked to it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub opened_case: bool,
     /// The campaign that started it.
     pub campaign: Option<CampaignName>,
     /// Its agent is offered no calls.

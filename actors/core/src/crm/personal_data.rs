@@ -415,11 +415,13 @@ impl<'a> Traces<'a> {
             return Trace::Stays;
         };
         let customer = row.customer.as_ref().map_or("", CustomerId::as_str);
-        let has_address = row
-            .data
-            .values
-            .get(EMAIL)
-            .is_some_and(|address| self.person.emails.contains(address));
+        // Another customer may share the address.
+        let has_address = row.customer.is_none()
+            && row
+                .data
+                .values
+                .get(EMAIL)
+                .is_some_and(|address| self.person.emails.contains(address));
         let is_theirs = self.is_customer(customer) || self.has_number(row.number) || has_address;
         if is_theirs && row.tenant == *self.tenant {
             return Trace::Goes;

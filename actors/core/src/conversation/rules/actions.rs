@@ -303,6 +303,7 @@ impl State {
             self.identify_party(rows, row);
             self.write_timeline(rows, row);
         }
+        row.opened_case &= case.is_none() || case == row.case;
         row.case = case.or(row.case);
         self.conversation_event("interaction.updated", row, []);
         Ok(())
@@ -390,7 +391,7 @@ impl State {
         if let Reply::Case { id, .. } =
             self.change_case(rows, &row.tenant, CaseChange::Open(new))?
         {
-            row.case = Some(id);
+            (row.case, row.opened_case) = (Some(id), true);
         }
         Ok(())
     }

@@ -197,6 +197,7 @@ impl State {
             None => self.new_conversation(tenant, &new.account, None, (new.to, new.subject))?,
         };
         row.customer = row.customer.take().or(new.customer);
+        row.opened_case &= new.case.is_none() || new.case == row.case;
         row.case = new.case.or(row.case);
         let id = self
             .append_message(rows, &mut row, new.sender.clone(), new.content)?
@@ -260,6 +261,7 @@ impl State {
             customer: None,
             tier: None,
             case: None,
+            opened_case: false,
             campaign: None,
             blocks_calls,
             offline: false,

@@ -2,6 +2,7 @@
 
 use crate::conversation::{ConversationRow, MessageId, keys, read};
 use crate::crm::Person;
+use crate::crm::case::read_case;
 use crate::ids::{AttachmentId, InteractionId, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
@@ -71,6 +72,19 @@ impl State {
         writer.delete(Table::ClosedConversation, &keys::closed(id));
     }
 
+    /// Deletes a conversation for an erasure. Its case goes too, unless it names a customer or a number: it has the
+    /// subject and the note, and nothing else links it to the person.
+    pub(crate) fn erase_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
+        if let Some(case) = row.case.and_then(|id| read_case(rows, &row.tenant, id))
+            && row.opened_case
+            && case.content.customer.is_none()
+            && case.content.number.is_none()
+        {
+            self.remove_case(rows, &case);
+        }
+        self.delete_conversation(rows, row);
+    }
+
     /// Deletes a person's open conversations. The erasure's search finds the closed ones.
     pub(crate) fn erase_open_conversations(
         &mut self,
@@ -83,7 +97,7 @@ impl State {
             .values()
             .filter(|row| row.tenant == *tenant && read::is_with(rows, row, person));
         for row in theirs.cloned().collect::<Vec<_>>() {
-            self.delete_conversation(rows, &row);
+            self.erase_conversation(rows, &row);
             self.conversation_event("interaction.deleted", &row, []);
         }
     }

@@ -334,7 +334,7 @@ impl State {
             }
             Table::ClosedConversation => {
                 if let Some(row) = decode_row(value) {
-                    self.delete_conversation(rows, &row);
+                    self.erase_conversation(rows, &row);
                 }
             }
             Table::Task => {

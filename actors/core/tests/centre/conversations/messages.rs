@@ -320,6 +320,24 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
 }
 
 #[test]
+fn erasure_deletes_the_case_of_an_unidentified_sender() {
+    let mut world = World::at_work(&["amy"]);
+    configure(&mut world, with_accounts(cases::house()));
+    let id = write(&mut world, EMAIL, "lee@example.org");
+    act(&mut world, id, "amy", Act::Accept);
+    let (outcome, note) = (Some("complaint".to_owned()), "broken".to_owned());
+    act(&mut world, id, "amy", Act::Close { outcome, note });
+    let case = row(&world, id).case.expect("opened");
+    let mut lee = profile("lee", &[]);
+    lee.fields
+        .insert("email".to_owned(), "lee@example.org".to_owned());
+    put(&mut world, lee);
+    let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
+    erasure::goes_on(&mut world, id);
+    assert!(read_case(&world.copy.rows, &tenant(), case).is_none());
+}
+
+#[test]
 fn erasure_searches_for_addresses_before_the_first_message() {
     for (mut world, expected) in [(staffed(&["amy"]), 1), (World::at_work(&["amy"]), 0)] {
         let mut lee = profile("lee", &[]);
