@@ -115,12 +115,19 @@ impl State {
             TaskChange::Convert { task, converted } => {
                 self.report_conversion(rows, tenant, task, converted)?
             }
-            TaskChange::Drop { task, why } => self.drop_task(rows, tenant, task, why)?,
+            TaskChange::Drop { task, why } => {
+                self.drop_task(rows, tenant, task, why)?;
+                self.cancel_previews(|call| call.task.as_ref().is_some_and(|own| own.id == task));
+            }
             TaskChange::Again { task, at, agent } => {
                 let before = self.plan_call_again(rows, tenant, task, (at, agent.as_ref()))?;
                 self.call_again_at(rows, &before, (at, agent));
             }
-            TaskChange::Pause { campaign, on } => self.pause_campaign(tenant, campaign, on)?,
+            TaskChange::Pause { campaign, on } => {
+                self.pause_campaign(tenant, campaign.clone(), on)?;
+                let paused = Some((tenant.clone(), campaign));
+                self.cancel_previews(|call| on && call.campaign_key() == paused);
+            }
             TaskChange::OptOut(wishes) => self.opt_out_by_command(rows, (tenant, None), wishes)?,
             TaskChange::ClientOptOut { client, entries } => {
                 self.opt_out_by_command(rows, (tenant, Some(&client)), entries)?;

@@ -236,9 +236,6 @@ impl State {
             }
         }
         self.write_task(rows, Some(&before), task);
-        if let Some(id) = before.call() {
-            self.cancel_previews(|call| call.id == id);
-        }
     }
 
     /// Puts customers on the list of a campaign.
@@ -394,9 +391,6 @@ impl State {
             return Ok(());
         }
         self.campaign_row(&key).is_paused = on;
-        if on {
-            self.cancel_previews(|call| call.campaign_key().as_ref() == Some(&key));
-        }
         let kind = if on {
             "campaign.paused"
         } else {
