@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::action::{Action, Dial, MessageChange, RecordingChange};
+pub use self::action::{Action, Dial, LegAction, MessageChange, RecordingChange};
 pub use self::import::{CopyNote, ImportBatch};
 pub use self::observation::{Late, Observation};
 pub use self::task::{NewOptOut, Pace, TaskBatch, TaskChange, TaskReply};
