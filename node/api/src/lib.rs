@@ -344,6 +344,20 @@ pub struct Command {
     pub action: Action,
 }
 
+/// The operation of a `call_leg` command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum LegAction {
+    /// Auto-answers the ringing phone. Not available to supervisors.
+    Answer,
+    /// The leg's party puts the others on hold.
+    Hold,
+    /// It ends that hold.
+    Resume,
+    /// Hangs up the leg, or declines it while it rings.
+    Hangup,
+}
+
 /// The action of a command. New types may be added.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
@@ -563,6 +577,24 @@ pub enum Action {
     Resume {
         /// Call id.
         call: String,
+    },
+    /// Controls one leg of a call. Agents control only their own.
+    CallLeg {
+        /// Call id.
+        call: String,
+        /// Leg id.
+        leg: String,
+        /// The operation.
+        action: LegAction,
+    },
+    /// Completes an attended transfer whose consult is a separate call.
+    CallConnect {
+        /// Id of the held call.
+        call: String,
+        /// Id of the consult call.
+        consult: String,
+        /// The transferor's extension, which is a party of both calls.
+        extension: String,
     },
     /// Starts secure DTMF capture: the other party's digits are masked and never stored. `call_reconnect` cancels
     /// it.

@@ -163,6 +163,8 @@ pub static OPERATIONS: &[Operation] = &[
     act("call hangup", "call_hangup", [Queues, No, Own]),
     act("call hold", "hold", [Queues, No, Own]),
     act("call resume", "resume", [Queues, No, Own]),
+    act("call leg control", "call_leg", [Queues, No, Own]),
+    act("call connect", "call_connect", [Queues, No, Own]),
     act("call transfer", "call_transfer", [Queues, No, Own]),
     act("call complete", "call_complete", [Queues, No, Own]),
     act("call reconnect", "call_reconnect", [Queues, No, Own]),

@@ -278,7 +278,9 @@ impl NodeContext {
         let fields = serde_json::to_value(action).unwrap_or_default();
         let text = |name: &str| fields.get(name).and_then(Value::as_str);
         let kind = text("type").unwrap_or_default();
-        let operation = operations::of_command(kind);
+        // Auto-answer opens a microphone, so it has its own grants.
+        let answers = kind == "call_leg" && text("action") == Some("answer");
+        let operation = operations::of_command(if answers { "answer" } else { kind });
         let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
         let name = operation.map_or(kind, |one| one.name);
         if bearer.role != Role::Admin && !operation.is_some_and(permits) {
@@ -301,7 +303,8 @@ impl NodeContext {
         }
         let subjects = SUBJECTS.iter().filter(|name| !is_place(name));
         let subjects = subjects.filter_map(|name| Some((*name, text(name)?)));
-        let subjects: Vec<(&str, &str)> = subjects.collect();
+        let consult = text("consult").map(|call| ("call", call));
+        let subjects: Vec<(&str, &str)> = subjects.chain(consult).collect();
         let judged = subjects.iter().filter_map(|(field, value)| {
             let field = judged_as(kind, &bearer.scope, field)?;
             Some((field, *value))
@@ -389,7 +392,7 @@ fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&
             "call",
         ) => None,
         // An agent may pick up or decline a caller who still waits, and say who it is.
-        ("answer" | "decline" | "call_hangup" | "call_customer", "call")
+        ("answer" | "decline" | "call_hangup" | "call_leg" | "call_customer", "call")
             if matches!(scope, AccessScope::Agent(_)) =>
         {
             Some("calls")

@@ -244,6 +244,15 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
                 Action::Transfer { call, to, by }
             }
         }
+        api::Action::CallConnect {
+            call,
+            consult,
+            extension,
+        } => Action::Connect {
+            call: call_named(call)?,
+            consult: call_named(consult)?,
+            by: Extension::from(extension),
+        },
         api::Action::CallComplete { call } => Action::Complete {
             call: call_named(call)?,
         },
@@ -354,6 +363,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         | api::Action::Decline { .. }
         | api::Action::Hold { .. }
         | api::Action::Resume { .. }
+        | api::Action::CallLeg { .. }
         | api::Action::CallSecret { .. }
         | api::Action::Outcome { .. }
         | api::Action::Note { .. }

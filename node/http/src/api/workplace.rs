@@ -14,7 +14,7 @@ use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::desktop::session::TalkDraft;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};
-use strowger_core::state::command::{Action, Command, CrmChange, TalkEnd};
+use strowger_core::state::command::{Action, Command, CrmChange, LegAction, TalkEnd};
 use strowger_platform::masking::HIDDEN;
 use strowger_service::access_scope::{AccessScope, Thing};
 use strowger_service::commit::commit;
@@ -116,6 +116,19 @@ pub(super) fn wanted(action: api::Action) -> Result<Action, Refused> {
         api::Action::Resume { call } => Action::Hold {
             call: call_named(call)?,
             on: false,
+            agent: own_agent(),
+        },
+        api::Action::CallLeg { call, leg, action } => Action::Leg {
+            call: call_named(call)?,
+            leg: leg
+                .parse()
+                .map_err(|_| Refused::not_found(format!("leg {leg}")))?,
+            action: match action {
+                api::LegAction::Answer => LegAction::Answer,
+                api::LegAction::Hold => LegAction::Hold,
+                api::LegAction::Resume => LegAction::Resume,
+                api::LegAction::Hangup => LegAction::Hangup,
+            },
             agent: own_agent(),
         },
         api::Action::CallSecret { call, secret } => Action::AskForSecret {

@@ -5,6 +5,7 @@
 //! dial. Only, that party is let go by the exchange, because its phone has not asked. Others are added
 //! to a talk here as well.
 
+use crate::call::rules::join::OtherLeg;
 use crate::call::{CallRow, Caller, Cause, LegRow};
 use crate::ids::{CallId, ClientName, Extension, LegId, TenantId};
 use crate::limits;
@@ -80,6 +81,30 @@ impl State {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Connects the far parties of two calls of one extension.
+    fn connect_by_command(
+        &mut self,
+        tenant: &TenantId,
+        (id, consult): (CallId, CallId),
+        by: &Extension,
+    ) -> Result<(), Refusal> {
+        let (row, _) = self.call_and_agent(tenant, consult, None)?;
+        let mut live = row.legs.iter().filter(|leg| leg.is_live());
+        let own = live.find(|leg| self.party(row, leg).extension.as_ref() == Some(by));
+        let own =
+            own.ok_or_else(|| Refusal::Conflict(format!("{by} is not a party of {consult}")))?;
+        let other = OtherLeg {
+            call: consult,
+            leg: own.id,
+        };
+        self.transfer(
+            tenant,
+            id,
+            (self.consulted(other), Asks::There(other)),
+            Some(by),
+        )
     }
 
     /// Parks a party of a talk: at this place, or at the first that is free.
@@ -268,6 +293,9 @@ impl State {
             Action::Consult { call, to, by } => {
                 self.transfer(tenant, call, (to, Asks::Here), by.as_ref())
             }
+            Action::Connect { call, consult, by } => {
+                self.connect_by_command(tenant, (call, consult), &by)
+            }
             Action::Complete { call } => self.complete(tenant, call),
             Action::Reconnect { call } => self.reconnect(tenant, call),
             Action::Join { call, to, by } => self.join_by_command(tenant, call, to, by.as_ref()),
@@ -288,6 +316,12 @@ impl State {
                 secret,
                 agent,
             } => self.secret_by_command(tenant, call, (secret, agent.as_ref())),
+            Action::Leg {
+                call,
+                leg,
+                action,
+                agent,
+            } => self.control_leg(tenant, (call, leg), action, agent.as_ref()),
             Action::Leave { call, agent } => self.leave_by_command(tenant, call, &agent),
             Action::Outcome {
                 call,

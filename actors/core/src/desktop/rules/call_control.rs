@@ -13,7 +13,7 @@ use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observe
 use crate::ids::{AgentId, CallId, LegId, TenantId};
 use crate::pbx::rules::forward::rings;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::{LegAction, Refusal};
 
 impl CallRow {
     /// True while the leg that rang at the same phone before this one has not ended.
@@ -104,7 +104,10 @@ impl State {
             let what = "a supervisor has chosen this phone, so it is answered by hand";
             return Err(Refusal::Conflict(what.to_owned()));
         }
-        let rung = self.ringing_phones(call, row);
+        self.answer_phones(id, self.ringing_phones(call, row))
+    }
+
+    fn answer_phones(&mut self, id: CallId, rung: Vec<LegRow>) -> Result<(), Refusal> {
         let first = rung.first();
         let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
         if first.answers {
@@ -149,9 +152,21 @@ impl State {
                 LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
             },
         };
+        let leg = call.talking().filter(is_meant).last().map(|leg| leg.id);
+        self.hold_leg(tenant, id, leg, on)
+    }
+
+    fn hold_leg(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        leg: Option<LegId>,
+        on: bool,
+    ) -> Result<(), Refusal> {
+        let (call, _) = self.call_and_agent(tenant, id, None)?;
         let is_up =
             call.introducing().is_none() && call.talking().all(|leg| leg.answered_at.is_some());
-        let holds = call.talking().filter(is_meant).last().filter(|_| is_up);
+        let holds = call.talking().find(|one| is_up && Some(one.id) == leg);
         let holds = holds.ok_or_else(|| {
             Refusal::Conflict(format!("nobody talks in {id} who can hold the others"))
         })?;
@@ -181,6 +196,16 @@ impl State {
     ) -> Result<(), Refusal> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         let rung = self.ringing_phones(call, row);
+        self.decline_phones(tenant, id, &rung)
+    }
+
+    fn decline_phones(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        rung: &[LegRow],
+    ) -> Result<(), Refusal> {
+        let (call, _) = self.call_and_agent(tenant, id, None)?;
         let first = rung.first().cloned();
         let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
         let LegRole::Agent(own) = &first.role else {
@@ -194,7 +219,7 @@ impl State {
         }
         let call = call.clone();
         // The record tells this from an offer that nobody has answered.
-        for leg in &rung {
+        for leg in rung {
             self.mark_ending(id, leg.id, Cause::from_status(603));
         }
         self.end_offer(id, own);
@@ -230,6 +255,62 @@ impl State {
             return self.hang_up(tenant, id);
         }
         self.decline_by_command(tenant, id, Some(agent))
+    }
+
+    /// Answers, holds, resumes or hangs up one leg. Ringing phones of the same party are treated as one.
+    pub(crate) fn control_leg(
+        &mut self,
+        tenant: &TenantId,
+        (id, leg): (CallId, LegId),
+        action: LegAction,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Refusal> {
+        let (call, agent_row) = self.call_and_agent(tenant, id, agent)?;
+        let is_active = |row: &&LegRow| row.is_live() && !matches!(row.want, Desired::End(_));
+        let row = call
+            .leg(leg)
+            .filter(|row| !row.is_supervisors())
+            .filter(is_active);
+        let row = row.ok_or_else(|| Refusal::NotFound(leg.to_string()))?;
+        if agent_row.is_some_and(|agent| !self.is_at(call, row, agent)) {
+            return Err(Refusal::Conflict(format!("{leg} is another party's leg")));
+        }
+        let is_phone = matches!(row.role, LegRole::Agent(_) | LegRole::Extension(_));
+        let is_ringing = |one: &&LegRow| {
+            is_phone && one.role == row.role && rings(one) && one.seen == Observed::Fresh
+        };
+        let rung: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
+        let has_peer = call.peers(leg).next().is_some() || call.asking().is_some();
+        match action {
+            LegAction::Answer if agent.is_some() || call.is_preview() => {
+                self.answer_by_command(tenant, id, agent)
+            }
+            LegAction::Answer => self.answer_phones(id, rung),
+            LegAction::Hold | LegAction::Resume => {
+                let is_internal = is_phone || self.party(call, row).extension.is_some();
+                self.hold_leg(
+                    tenant,
+                    id,
+                    is_internal.then_some(leg),
+                    action == LegAction::Hold,
+                )
+            }
+            LegAction::Hangup if call.is_prompting() => {
+                self.task_untaken(id);
+                self.hang_up(tenant, id)
+            }
+            LegAction::Hangup if !rung.is_empty() => self.decline_phones(tenant, id, &rung),
+            LegAction::Hangup
+                if call.is_callers(row) && (!has_peer || row.answered_at.is_none()) =>
+            {
+                self.hang_up(tenant, id)
+            }
+            LegAction::Hangup => {
+                let cause = row.answered_at.map_or(Cause::CANCELLED, |_| Cause::NORMAL);
+                self.mark_ending(id, leg, cause);
+                Ok(())
+            }
+        }
     }
 
     pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Refusal> {

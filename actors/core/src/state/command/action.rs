@@ -5,12 +5,25 @@ use serde::{Deserialize, Serialize};
 use crate::acd::monitoring::Listens;
 use crate::crm::OfferResult;
 use crate::ids::{
-    AgentId, CallId, Extension, HoursName, MailboxName, NodeId, RecordingId, TrunkName,
+    AgentId, CallId, Extension, HoursName, LegId, MailboxName, NodeId, RecordingId, TrunkName,
 };
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
 use crate::pbx::forwarding::ForwardWish;
 use crate::time::TimeMs;
+
+/// What [`Action::Leg`] does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LegAction {
+    /// Auto-answers the ringing phone.
+    Answer,
+    /// The leg's party puts the others on hold.
+    Hold,
+    /// It ends that hold.
+    Resume,
+    /// Hangs up the leg, or declines it while it rings.
+    Hangup,
+}
 
 /// Actions of operators and agents. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -218,6 +231,26 @@ pub enum Action {
         call: CallId,
         /// The agent.
         agent: AgentId,
+    },
+    /// Third-party call control of one leg.
+    Leg {
+        /// The call.
+        call: CallId,
+        /// The leg.
+        leg: LegId,
+        /// The operation.
+        action: LegAction,
+        /// The agent whose leg it must be, if an agent gave the command.
+        agent: Option<AgentId>,
+    },
+    /// Completes an attended transfer whose consult is a separate call.
+    Connect {
+        /// The held call.
+        call: CallId,
+        /// The consult call.
+        consult: CallId,
+        /// The transferor, who is a party of both.
+        by: Extension,
     },
     /// Says how a talk went.
     Outcome {

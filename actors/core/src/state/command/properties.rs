@@ -80,6 +80,10 @@ impl Command {
                 ..
             } => 2,
             Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
+            Self::Act {
+                action: super::Action::Leg { .. } | super::Action::Connect { .. },
+                ..
+            } => 2,
             Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
             Self::Statement(row) if row.statement.inbound.is_some() => 2,
             Self::Tick
