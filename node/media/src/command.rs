@@ -13,6 +13,7 @@ use crate::jitter::JitterBuffer;
 use crate::leg::Leg;
 use crate::mix::Mix;
 use crate::srtp::Protection;
+use crate::stream::Duplex;
 use crate::types::{Digit, LegKey, LegMedia, PlayToken, Repeat, Ringback};
 use crate::webrtc::BrowserMedia;
 
@@ -40,6 +41,7 @@ pub(crate) enum Command {
     Play(LegKey, Playback),
     Stop(LegKey),
     Modem(LegKey, Arc<UnixDatagram>),
+    Stream(LegKey, Option<Box<Duplex>>),
     Ringback(LegKey, Ringback),
     SendDigit(LegKey, Digit, u32),
     /// Says whether the far end may dial codes of the exchange during a talk.
@@ -81,6 +83,7 @@ impl Command {
             | Self::Amd(..)
             | Self::Play(..)
             | Self::Modem(..)
+            | Self::Stream(..)
             | Self::SendDigit(..)
             | Self::Stats(..) => false,
         }

@@ -35,6 +35,7 @@ use crate::ports::{PortLease, PortPool};
 use crate::ring::Ring;
 use crate::socket::{self, Address, Waker};
 use crate::srtp::Protection;
+use crate::stream::Duplex;
 use crate::tone::Tone;
 use crate::types::{
     Codec, Digit, EngineConfig, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Repeat,
@@ -420,6 +421,14 @@ impl Engine {
     /// `UnknownLeg`, `Stopped`.
     pub fn attach_modem(&self, leg: LegKey, link: Arc<UnixDatagram>) -> Result<(), MediaError> {
         self.surely(leg, Command::Modem(leg, link))
+    }
+
+    /// Connects an unbridged leg to a voice bot, or disconnects it.
+    ///
+    /// # Errors
+    /// `UnknownLeg`, `Stopped`.
+    pub fn stream(&self, leg: LegKey, duplex: Option<Duplex>) -> Result<(), MediaError> {
+        self.surely(leg, Command::Stream(leg, duplex.map(Box::new)))
     }
 
     /// Plays a clip to a leg instead of its bridge or mix, or of what it was playing. The first

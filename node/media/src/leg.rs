@@ -48,6 +48,7 @@ use crate::rtcp::{NtpClock, RemoteReports};
 use crate::rtp::{Header, Packet};
 use crate::socket::{Pair, SendBatch};
 use crate::srtp::Protection;
+use crate::stream::Duplex;
 use crate::types::{Codec, Keys, LegKey, LegMedia};
 use crate::webrtc::Link;
 use crate::worker::Sink;
@@ -93,6 +94,8 @@ pub(crate) struct Leg {
     fax_since: Option<Instant>,
     /// The link to the fax modem, if the leg ends there.
     pub(crate) modem: Option<Arc<UnixDatagram>>,
+    /// The voice bot that the leg talks to.
+    pub(crate) stream: Option<Box<Duplex>>,
     pin: Pin,
     /// The way to the far end, if that is a browser.
     link: Option<Box<Link>>,
@@ -159,6 +162,7 @@ impl Leg {
             media: None,
             fax_since: None,
             modem: None,
+            stream: None,
             pin: Pin::new(),
             link: None,
             clock: Clock::default(),
@@ -268,7 +272,7 @@ impl Leg {
 
     /// True while the leg sends frames at its own pace.
     pub(crate) fn has_frames(&self) -> bool {
-        self.active() || self.noise.is_some() || self.modem.is_some()
+        self.active() || self.noise.is_some() || self.modem.is_some() || self.stream.is_some()
     }
 
     /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
@@ -279,10 +283,13 @@ impl Leg {
         }
     }
 
-    /// Passes received audio on to the mixes with this leg as a source. Keys are not passed on,
+    /// Passes received audio on to the bot and the mixes with this leg as a source. Keys are not passed on,
     /// neither as events nor as tones. `age` is how long the packet has waited for this worker,
     /// which is no delay of the network.
     pub(crate) fn mix_in(&mut self, received: &Received<'_>, age: Duration, now: Instant) {
+        if let Some(stream) = &mut self.stream {
+            stream.receive(received, now);
+        }
         let Some(jitter) = &mut self.jitter else {
             return;
         };
@@ -582,6 +589,9 @@ impl Leg {
         let room = frame.get_mut(..length).unwrap_or_default();
         let (filled, more) = if let Some(player) = self.player.as_mut().or(self.ringback.as_mut()) {
             player.fill(&mut self.encoder, room)
+        } else if let Some(stream) = &mut self.stream {
+            stream.fill(&mut self.encoder, due, room);
+            (length, true)
         } else if let Some(mix) = &self.mix {
             mix.fill(&mut self.encoder, due, room);
             (length, true)
@@ -635,6 +645,7 @@ impl Leg {
             self.stop_playing(true, sink);
         } else {
             (self.mix, self.noise, self.ringback) = (None, None, None);
+            self.stream = None;
         }
     }
 

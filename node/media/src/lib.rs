@@ -15,6 +15,7 @@
 //! | `decode`, `resample`, [`wav`] | decoding and writing audio files |
 //! | [`ogg_opus`] | files with Opus, read and written |
 //! | [`amd`] | answering-machine detection |
+//! | [`stream`] | audio for voice bots and listen-only streams |
 //! | `load` | CPU load and admission control |
 //! | `ports` | port pools per local address |
 //! | `worker`, `schedule` | the loop of a thread, and the 5 ms grid for our own frames |
@@ -76,6 +77,7 @@ mod schedule;
 pub mod simulated;
 mod socket;
 pub mod srtp;
+pub mod stream;
 pub mod tone;
 pub mod types;
 pub mod wav;

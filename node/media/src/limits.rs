@@ -51,6 +51,9 @@ pub const EVENT_BACKLOG: usize = 4_096;
 /// Beyond it they are lost and counted.
 pub const PASSAGES_WAITING: usize = 1_024;
 
+/// The playout buffer of a voice bot: five minutes, far more than one reply. Beyond it, the session fails.
+pub const PLAYOUT_BYTES: usize = 5 * 60 * 8_000;
+
 /// Datagrams read or written by one system call.
 pub const BATCH: usize = 16;
 

@@ -35,7 +35,7 @@ pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
 const SETTLED: Duration = Duration::from_millis(200);
 /// If sound was not read so long after its time, the rings no longer have it. They hold a second, of
 /// which up to 300 ms lie ahead.
-const KEPT: Duration = Duration::from_millis(600);
+pub(crate) const KEPT: Duration = Duration::from_millis(600);
 
 /// The key of a recording; its owner chooses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

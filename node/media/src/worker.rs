@@ -525,6 +525,10 @@ impl Worker {
                 self.on(key, |leg, _| leg.modem = Some(link));
                 self.schedule_leg(key, now);
             }
+            Command::Stream(key, duplex) => {
+                self.on(key, |leg, _| leg.stream = duplex);
+                self.schedule_leg(key, now);
+            }
             Command::Stop(key) => self.on(key, |leg, sink| leg.stop_playing(false, sink)),
             Command::Ringback(key, mode) => self.on(key, |leg, _| leg.set_ringback(mode, now)),
             Command::SendDigit(key, digit, ms) => {

@@ -1,0 +1,61 @@
+//! Two channels of a call for a listen-only stream.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::{FRAME, FRAME_TIME, Frame};
+use crate::engine::Engine;
+use crate::error::MediaError;
+use crate::g711::{self, Law};
+use crate::mix::limited;
+use crate::recorder::KEPT;
+use crate::ring::Ring;
+use crate::types::LegKey;
+
+/// The sources of each channel, with the time from which each may be heard. The default is silent.
+#[derive(Default)]
+pub struct Tap([Vec<(Arc<Ring>, Instant)>; 2]);
+
+impl Tap {
+    /// How long after its end a frame should be read, so that late packets are in it.
+    pub const DELAY: Duration = Duration::from_millis(60);
+
+    /// Replaces the sources. Nothing that a new one said before `now` is read.
+    ///
+    /// # Errors
+    /// `Stopped`; the tap is then silent.
+    pub fn connect(
+        &mut self,
+        engine: &Engine,
+        channels: [&[LegKey]; 2],
+        now: Instant,
+    ) -> Result<(), MediaError> {
+        let before = std::mem::take(&mut self.0);
+        let source = |ring: Arc<Ring>| {
+            let known = before
+                .iter()
+                .flatten()
+                .find(|(known, _)| Arc::ptr_eq(known, &ring));
+            (ring, known.map_or(now, |(_, since)| *since))
+        };
+        self.0 = engine
+            .rings(channels)?
+            .map(|rings| rings.into_iter().map(source).collect());
+        Ok(())
+    }
+
+    /// The frames that end at `end`; `None` if they have been overwritten by `now`.
+    pub fn read(&self, end: Instant, now: Instant) -> Option<[Frame; 2]> {
+        let frames = self.0.each_ref().map(|sources| {
+            let mut sums = [0; FRAME];
+            for (ring, _) in sources
+                .iter()
+                .filter(|(_, since)| *since + FRAME_TIME <= end)
+            {
+                ring.add_to(&mut sums, end);
+            }
+            sums.map(|sum| g711::encode(Law::Mu, limited(sum)))
+        });
+        (now < end + KEPT).then_some(frames)
+    }
+}
