@@ -218,6 +218,11 @@ impl CallState {
                 }
             }
             LegEvent::Amd(result) => self.outbox.push(Observation::Amd { leg, result }),
+            LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot {
+                leg,
+                prompt,
+                report,
+            }),
             LegEvent::SoundKept(kept) => self.outbox.push(kept.observed(leg)),
             LegEvent::Media(media) => self.outbox.push(Observation::LegMedia { leg, media }),
             LegEvent::Missing(missing) => self.outbox.push(missing.observed(leg)),
@@ -285,6 +290,7 @@ impl CallState {
                     | Audio::Mix(_)
                     | Audio::Music(_)
                     | Audio::Amd(_)
+                    | Audio::Bot(_)
                     | Audio::Ringing => {}
                 }
             }

@@ -26,7 +26,25 @@ pub struct Outbox {
 
 impl Outbox {
     /// Adds an observation made now.
-    pub fn push(&mut self, observation: Observation) {
+    pub fn push(&mut self, mut observation: Observation) {
+        // Without quorum, a bot's data would fill the outbox and crowd out its result.
+        let waiting = self.noted.iter_mut().skip(self.in_flight).next_back();
+        if let Observation::Bot {
+            leg,
+            prompt,
+            report,
+        } = &mut observation
+            && let Some(Observation::Bot {
+                leg: last_leg,
+                prompt: last_prompt,
+                report: last,
+            }) = waiting.map(|one| &mut one.observation)
+            && (leg, prompt) == (last_leg, last_prompt)
+        {
+            last.data.append(&mut report.data);
+            last.status = report.status.clone();
+            return;
+        }
         self.noted.push(Noted::now(observation));
     }
 

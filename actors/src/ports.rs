@@ -42,6 +42,8 @@ pub enum LegEvent {
     },
     /// Answering-machine detection has a result.
     Amd(strowger_core::amd::AmdResult),
+    /// News of the voice bot at the step with this prompt number.
+    Bot(u32, strowger_core::ivr::flow::bot::BotReport),
     /// The leg is over: the far end ended it, it failed, or we ended it and that is complete.
     Ended {
         /// SIP Call-ID.

@@ -34,6 +34,7 @@ mod ring_group;
 mod secure_dtmf;
 mod segmentation;
 mod sms;
+mod stream;
 mod trunk;
 mod voicemail;
 mod webhook;
@@ -79,6 +80,7 @@ pub use self::ring_group::{RingGroupSpec, RingOrder, endless_groups};
 pub use self::secure_dtmf::{SecretCheck, SecretLookUp, SecretSpec};
 pub use self::segmentation::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
+pub use self::stream::{BotStep, StreamSpec};
 pub use self::trunk::{
     Account, CallerId, Choice, DialAs, FromAs, KeysAs, RouteSpec, TrunkAuth, TrunkSpec, uri_at,
 };
@@ -685,6 +687,12 @@ pub struct Site {
     /// Fax lines by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub faxes: BTreeMap<String, FaxSpec>,
+    /// Voice bots by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub bots: BTreeMap<String, StreamSpec>,
+    /// Listen-only streams by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub streams: BTreeMap<String, StreamSpec>,
     /// Maximum call duration, ms; 0 = unlimited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub max_call_ms: u64,
@@ -809,6 +817,8 @@ impl Default for Site {
             parking: BTreeMap::new(),
             pages: BTreeMap::new(),
             faxes: BTreeMap::new(),
+            bots: BTreeMap::new(),
+            streams: BTreeMap::new(),
             max_call_ms: 0,
             public: None,
             web: None,

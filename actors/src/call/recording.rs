@@ -13,7 +13,13 @@ impl CallState {
     pub(super) fn record(&mut self, tape: Option<Tape>) {
         let before = std::mem::replace(&mut self.observed.tape, tape);
         match (&self.observed.tape, before) {
-            (Some(tape), _) => self.context.legs.record(tape),
+            (Some(tape), before) => {
+                // A conversation may be followed at once by a voicemail.
+                if let Some(before) = before.filter(|before| before.recording != tape.recording) {
+                    self.context.legs.record_no_more(&before);
+                }
+                self.context.legs.record(tape);
+            }
             (None, Some(before)) => self.context.legs.record_no_more(&before),
             (None, None) => {}
         }

@@ -738,6 +738,12 @@ pub enum FlowVerb {
         /// Simulate silence at recording steps
         #[arg(long)]
         silent: bool,
+        /// Simulated result of bot steps: completed (default), failed, or a handover destination
+        #[arg(long, value_name = "RESULT")]
+        bot: Option<String>,
+        /// Variable that the simulated bot sets; repeatable
+        #[arg(long, value_name = "NAME=VALUE")]
+        bot_data: Vec<String>,
     },
     #[command(flatten)]
     Edit(ObjectVerb),

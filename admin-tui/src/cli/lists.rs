@@ -65,19 +65,27 @@ pub fn route(session: &Session, verb: RouteVerb) -> Result<Exit, Failure> {
 
 /// Shows what a caller hears in a menu or flow.
 pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
-    let (name, keys, at, from, silent) = match verb {
+    let (name, keys, at, from, silent, bot, bot_data) = match verb {
         FlowVerb::Test {
             name,
             keys,
             at,
             from,
             silent,
-        } => (name, keys, at, from, silent),
+            bot,
+            bot_data,
+        } => (name, keys, at, from, silent, bot, bot_data),
         FlowVerb::Edit(verb) => return super::site_edit::run_in(session, "menu", verb),
     };
     let mut path = format!("/v1/flow?name={}&keys={}", segment(&name), segment(&keys));
     if let Some(from) = from {
         path.push_str(&format!("&from={}", segment(&from)));
+    }
+    if let Some(bot) = bot {
+        path.push_str(&format!("&bot={}", segment(&bot)));
+    }
+    if !bot_data.is_empty() {
+        path.push_str(&format!("&bot_data={}", segment(&bot_data.join(","))));
     }
     if silent {
         path.push_str("&silent=true");

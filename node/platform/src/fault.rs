@@ -239,6 +239,8 @@ pub mod code {
     pub const CLEAR_REFUSED: &str = "SW0640";
     /// A host where flows look something up does not answer.
     pub const LOOK_UP_DOWN: &str = "SW0660";
+    /// A voice bot or listen-only stream has failed.
+    pub const STREAM_FAILED: &str = "SW0960";
     /// Messages in mailboxes cannot be sent by e-mail.
     pub const MAIL_REFUSED: &str = "SW0661";
     /// This node cannot run the fax modem or Ghostscript.

@@ -20,7 +20,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
-        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `email:NAME`, `sms:NAME` or `connector:NAME`",
+        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME` or `connector:NAME`",
         |reading, spec, texts| {
             for text in texts {
                 check_integration(&reading.read.site, &text)?;
@@ -170,7 +170,7 @@ fn header(text: At<String>) -> Result<String, Fault> {
 
 fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
     let Some(url) = site.integration_url(&text.value) else {
-        let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, email:NAME, sms:NAME or connector:NAME";
+        let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME or connector:NAME";
         return Err(wrong(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
@@ -185,7 +185,10 @@ fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
         _ => false,
     };
     let (what, next) = if is_open(&url) {
-        ("would send the credential unencrypted", "use an https URL")
+        (
+            "would send the credential unencrypted",
+            "use an https URL, or wss for a WebSocket",
+        )
     } else if has_bearer {
         ("already has a bearer token", "remove its `secret_file`")
     } else if site.credential_of(&text.value).is_some() {

@@ -283,6 +283,17 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             let (owner, otherwise) = (owner.unwrap_or_default(), leads(&step.otherwise));
             format!("records {into} with {prompt}{owner} (on silence {otherwise})")
         }
+        FlowStep::Bot(step) => {
+            let handover = step
+                .handover
+                .iter()
+                .map(|way| format!("on request {}, ", leads(way)));
+            let (handover, otherwise) = (handover.collect::<String>(), leads(&step.otherwise));
+            format!(
+                "connects voice bot {} ({handover}on failure {otherwise})",
+                step.bot
+            )
+        }
         FlowStep::Go(go) => leads(go),
     });
     format!("{name}: {}", steps.collect::<Vec<_>>().join(", then "))
@@ -446,6 +457,7 @@ fn missing(site: &Site) -> Vec<String> {
     missing.extend(limit::missing(site));
     missing.extend(unfinished(site));
     missing.extend(unused_look_ups(site));
+    missing.extend(super::stream::warnings(site));
     missing.extend(filled_alone(site));
     missing.extend(campaign::missing(site));
     missing

@@ -87,6 +87,12 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "fax line", &before.faxes, &new.faxes, |spec| {
         fields(&[super::fax::FAX], spec)
     });
+    map(all, "bot", &before.bots, &new.bots, |spec| {
+        fields(super::stream::BOT, spec)
+    });
+    map(all, "stream", &before.streams, &new.streams, |spec| {
+        fields(super::stream::STREAM, spec)
+    });
     map(all, "paging group", &before.pages, &new.pages, |spec| {
         fields(&[super::paging::PAGE], spec)
     });

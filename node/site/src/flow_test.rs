@@ -10,7 +10,7 @@ use strowger_platform::fault::{Fault, code};
 
 use super::keys::{SiteKey, fill};
 use super::read::{Part, Reading, wrong};
-use crate::walk::{Asked, Walker, are_keys, walk};
+use crate::walk::{Asked, BOT_RESULTS, Walker, are_keys, bot_result, walk};
 
 type TestKey = SiteKey<FlowTest>;
 
@@ -91,6 +91,26 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
         Ok(())
     }),
+    TestKey::text(
+        "bot",
+        "\"failed\"",
+        "mock result of `bot` steps: `completed` (default), `failed` or a handover destination",
+        |_, test, text| {
+            let status = bot_result(&text.value);
+            test.caller.bot.status = status.ok_or_else(|| wrong(&text, "a bot result", BOT_RESULTS))?;
+            Ok(())
+        },
+    ),
+    TestKey::own(
+        "bot_data",
+        "{intent = \"billing\"}",
+        "mock variables of `bot` steps",
+        |_, test, part| {
+            let data = part.named_texts("bot_data")?.into_iter();
+            test.caller.bot.data = data.map(|(name, text)| (name.value, text.value)).collect();
+            Ok(())
+        },
+    ),
     TestKey::flag(
         "silent",
         "true",

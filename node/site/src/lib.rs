@@ -71,6 +71,7 @@ mod sms;
 pub mod sound;
 pub mod sources;
 mod standing;
+mod stream;
 mod tables;
 mod target;
 mod treatment;

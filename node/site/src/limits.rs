@@ -30,6 +30,12 @@ pub const SCRIPTS_MAX: usize = 500;
 /// Values that the flows of a site may set; more are refused. The row of a call has them.
 pub const VALUES_MAX: usize = 100;
 
+/// Voice bots of a site, and its listen-only streams.
+pub const STREAMS_MAX: usize = 100;
+
+/// `fields` or `parameters` of each. A bot's fields are stored with the call.
+pub const STREAM_VARIABLES_MAX: usize = 16;
+
 /// Steps of a flow; more are refused.
 pub const FLOW_STEPS_MAX: usize = 64;
 

@@ -194,7 +194,7 @@ pub(super) fn is_open(url: &str) -> bool {
     let is_here = host
         .parse::<IpAddr>()
         .is_ok_and(|address| address.is_loopback());
-    uri.scheme_str() == Some("http") && !is_here
+    matches!(uri.scheme_str(), Some("http" | "ws")) && !is_here
 }
 
 /// True for `HOST:PORT` at the machine itself.

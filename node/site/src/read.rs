@@ -323,6 +323,7 @@ pub(super) fn site(
     let languages = parts("language")?;
     let chats = parts("chat")?;
     let faxes = parts("fax")?;
+    let (bots, streams) = (parts("bot")?, parts("stream")?);
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
@@ -405,6 +406,8 @@ pub(super) fn site(
     reading.each("ring_group", ring_groups, Reading::ring_group);
     reading.each("fax", faxes, Reading::fax);
     reading.each("look_up", look_ups, Reading::look_up);
+    reading.each("bot", bots, Reading::bot);
+    reading.each("stream", streams, Reading::stream);
     reading.each("copy", copies, Reading::copy);
     reading.each("crm", crms, Reading::crm);
     reading.each("sms", sms, Reading::sms);

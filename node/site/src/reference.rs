@@ -193,10 +193,25 @@ fn build() -> Reference {
     into.push_str(
         "\n\
          Each entry in `steps` has one action (`play`, `say`, `ask`, `record`, `when`, `hours`, \
-         `set`, `look_up` or `go`):\n",
+         `set`, `look_up`, `bot` or `go`):\n",
     );
     let steps = &[script::STEP, script::record::KEYS];
     table(into, steps, &script::Draft::default());
+    let server = strowger_core::site::StreamSpec::default();
+    section(
+        into,
+        "[[bot]]",
+        "[Voice bots](../integrators/voice-bots.md) for the `bot` step of a flow.",
+        super::stream::BOT,
+        &server,
+    );
+    section(
+        into,
+        "[[stream]]",
+        "[Listen-only streams](../integrators/voice-bots.md#listen-only-streams) of recorded calls.",
+        super::stream::STREAM,
+        &server,
+    );
     section(
         into,
         "[[language]]",

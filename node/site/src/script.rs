@@ -14,8 +14,8 @@ use strowger_core::ivr::flow::lookup::{CALLER, names_in};
 use strowger_core::ivr::speech::Key;
 use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
 use strowger_core::site::{
-    AskSpec, AskedDigits, Attribute, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward, Prompt,
-    RecordingOwner, Script, Target, endless_way,
+    AskSpec, AskedDigits, Attribute, BotStep, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward,
+    Prompt, RecordingOwner, Script, Target, endless_way,
 };
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::{At, nearest};
@@ -134,6 +134,8 @@ pub(super) struct Draft {
     key: Option<String>,
     timeout_ms: u64,
     unknown: Option<Onward>,
+    bot: Option<String>,
+    handover: Vec<Onward>,
     record: Option<String>,
     owner: Option<RecordingOwner>,
     again: Option<Prompt>,
@@ -165,6 +167,8 @@ impl Default for Draft {
             key: None,
             timeout_ms: LOOK_UP_MS,
             unknown: None,
+            bot: None,
+            handover: Vec::new(),
             record: None,
             owner: None,
             again: None,
@@ -261,7 +265,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "otherwise",
         OTHERWISE,
-        "destination after the last attempt or a lookup timeout; required for input and lookup steps",
+        "destination after the last attempt, a lookup timeout or a bot failure; required for these steps",
         |reading, step, text| {
             step.otherwise = Some(reading.onward(&text)?);
             Ok(())
@@ -398,6 +402,28 @@ pub(super) const STEP: &[DraftKey] = &[
         },
     ),
     DraftKey::text(
+        "bot",
+        "\"assistant\"",
+        "connects the caller to this `[[bot]]`; the flow continues when the bot closes the stream",
+        |reading, step, text| {
+            let known = reading.read.site.bots.keys().map(String::as_str);
+            referred("bot", &text.value, &text.place, known)?;
+            step.bot = Some(text.value);
+            Ok(())
+        },
+    ),
+    DraftKey::texts(
+        "handover",
+        "[\"queue:main\", \"hang_up\"]",
+        "destinations that the bot may choose, besides `otherwise`",
+        |reading, step, texts| {
+            for text in &texts {
+                step.handover.push(reading.onward(text)?);
+            }
+            Ok(())
+        },
+    ),
+    DraftKey::text(
         "go",
         "\"menu:main\"",
         "destination: any number `target`, `back` or `hang_up`",
@@ -457,6 +483,7 @@ const KINDS: &[Kind] = &[
     kind("priority", &[], &[]),
     kind("sms", &["text"], &[]),
     kind("look_up", &["key", "otherwise"], &["timeout_ms", "unknown"]),
+    kind("bot", &["otherwise"], &["handover"]),
     kind("go", &[], &[]),
 ];
 
@@ -480,7 +507,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
     let kind = kinds.find(|kind| part.written(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
-                    `priority`, `sms`, `look_up` or `go`";
+                    `priority`, `sms`, `look_up`, `bot` or `go`";
         let what = "a flow step has no action";
         return fault(what.to_owned(), next.to_owned(), part.place());
     };
@@ -630,6 +657,10 @@ fn step_words(step: &FlowStep) -> String {
                 "look_up {look_up} key {key} timeout_ms {ms} unknown {unknown} otherwise {otherwise}"
             )
         }
+        FlowStep::Bot(step) => {
+            let (bot, handover) = (&step.bot, words::list(&step.handover));
+            format!("bot {bot} handover {handover} otherwise {}", step.otherwise)
+        }
         FlowStep::Record(step) => record::step_words(step),
         FlowStep::Go(go) => format!("go {go}"),
     }
@@ -769,6 +800,13 @@ impl Reading<'_> {
         let mut draft = Draft::default();
         fill(&[STEP, record::KEYS], self, &mut part, &mut draft)?;
         check_kind(&part)?;
+        if let Some(bot) = draft.bot {
+            return Ok(FlowStep::Bot(BotStep {
+                bot,
+                handover: draft.handover,
+                otherwise: draft.otherwise.unwrap_or_default(),
+            }));
+        }
         let step = step_of(draft, &part)?;
         if let FlowStep::Ask(ask) = &step
             && let AskedDigits::Checked(check) = &ask.digits

@@ -3,6 +3,7 @@
 use strowger_api as api;
 use strowger_core::call::data::Variables;
 use strowger_core::ids::RecordingId;
+use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_core::ivr::flow::dtmf::{Answering, Given};
 use strowger_core::ivr::flow::lookup::Question;
 use strowger_core::ivr::flow::record::{Take, Taken};
@@ -47,6 +48,21 @@ pub struct Walker {
     pub is_silent: bool,
     /// Call data from the carrier.
     pub data: Variables,
+    /// The mock result of every bot step.
+    pub bot: BotReport,
+}
+
+/// The values that [`bot_result`] accepts.
+pub const BOT_RESULTS: &str = "use completed, failed, or a handover destination such as queue:main";
+
+/// Parses the mock result of a bot step.
+pub fn bot_result(text: &str) -> Option<BotStatus> {
+    let is_destination = text.contains(':') || ["hang_up", "back"].contains(&text);
+    match text {
+        "completed" => Some(BotStatus::Completed),
+        "failed" => Some(BotStatus::Failed(BotFailure::Unreachable)),
+        _ => is_destination.then(|| BotStatus::Handover(text.to_owned())),
+    }
 }
 
 /// True if the text is what a [`Walker`] can press: keys of a telephone, with commas for pauses.
@@ -68,7 +84,12 @@ pub fn walk(
     let (mut run, mut next) =
         ScriptRun::begin(script, (0, walker.number), walker.data, site, is_open);
     let (mut answering, mut steps) = (Answering::default(), Vec::new());
-    while matches!(next, Next::Hears | Next::LooksUp) {
+    while matches!(next, Next::Hears | Next::LooksUp | Next::Bot) {
+        if let Some((step, after)) = mock_bot(&mut run, &walker.bot, (site, is_open)) {
+            steps.push(step);
+            (next, answering) = (after, Answering::default());
+            continue;
+        }
         if let Some(question) = run.asks(site) {
             let asked = format!("{} {}", question.look_up, question.key);
             let answer = look_up(&Asked::Value(question));
@@ -111,7 +132,7 @@ pub fn walk(
     }
     let ends = match next {
         Next::Leaves(target) => target.to_string(),
-        Next::Ends | Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks => {
+        Next::Ends | Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot => {
             "hang_up".to_owned()
         }
     };
@@ -120,6 +141,32 @@ pub fn walk(
         ends,
         steps,
     }
+}
+
+/// Ends the current step with `report`, if it is a bot step.
+fn mock_bot(
+    run: &mut ScriptRun,
+    report: &BotReport,
+    (site, is_open): (&Site, IsOpen<'_>),
+) -> Option<(api::FlowTestStep, Next)> {
+    let (place, bot) = (run.script.to_string(), &run.bot_step(site)?.bot);
+    let (status, next) = run.apply_bot_report(site, is_open, bot, report.clone());
+    let mut result = format!("bot {bot} {status} (simulated)");
+    let is_declared = |name: &&String| {
+        site.bots
+            .get(bot)
+            .is_some_and(|spec| spec.fields.contains(*name))
+    };
+    for name in report.data.keys().filter(|name| !is_declared(name)) {
+        result.push_str(&format!("; {name} is not in `fields`"));
+    }
+    let step = api::FlowTestStep {
+        place,
+        hears: format!("bot {bot}"),
+        looked_up: Some(result),
+        ..api::FlowTestStep::default()
+    };
+    Some((step, next.unwrap_or(Next::Ends)))
 }
 
 /// Leads the caller on where the own words are recorded or heard. Returns what comes next, and whether the
@@ -306,6 +353,7 @@ steps = [
         };
         let (number, keys) = keys.split_once(' ').unwrap_or(("", keys));
         let walker = Walker {
+            bot: Default::default(),
             data: Default::default(),
             number: Some(number.to_owned()),
             keys: keys.to_owned(),

@@ -126,6 +126,8 @@ pub(super) struct Entry {
     /// A caller's phone has answered a question while its call rang.
     replies: bool,
     playing: Option<(PlayToken, Audio)>,
+    /// Takes DTMF to the voice bot. Dropping it ends the session.
+    pub(super) bot: Option<tokio::sync::mpsc::Sender<strowger_core::ivr::speech::Key>>,
     /// While a recording goes on after the stretch that plays: learns of its end, and of the next token.
     goes_on: Option<oneshot::Sender<PlayToken>>,
     /// The far end hears a mix, even if only of one other.
@@ -290,6 +292,7 @@ impl Entry {
             answered_at: None,
             replies: false,
             playing: None,
+            bot: None,
             goes_on: None,
             mixed: false,
             sound: LegSound::default(),

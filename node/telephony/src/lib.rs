@@ -13,6 +13,7 @@ pub mod presence;
 pub mod registrar;
 pub mod security;
 pub mod signalling;
+pub mod streams;
 pub mod survivability;
 mod tasks;
 pub mod trunk;
@@ -172,6 +173,8 @@ pub struct Shared {
     pub names: Arc<dns::DnsCache>,
     /// Answers what flows look up.
     pub look_ups: Arc<LookUps>,
+    /// Voice bots and listen-only streams.
+    streams: streams::Streams,
     /// SIP ports.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
@@ -356,6 +359,7 @@ impl Telephony {
                 directories: Directories::default(),
                 names: Arc::clone(&names),
                 look_ups: look_ups.clone(),
+                streams: streams::Streams::default(),
                 ports: parts.ports,
                 shown: parts.shown.clone(),
                 legs: LegTable::default(),

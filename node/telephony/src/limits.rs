@@ -165,3 +165,22 @@ pub const LEG_CHANGE_EVERY: Duration = Duration::from_secs(1);
 /// anew, and some phones do so only when their registration is about to end, even if they have seen their
 /// connection close. The refreshes of a thousand phones cost all nodes together 5 % of one processor.
 pub const TCP_EXPIRES_S: u32 = 60;
+
+/// How often a media stream checks its timeouts. A bot's data is committed at most this often.
+pub const STREAM_CHECK: Duration = Duration::from_millis(250);
+
+/// A server that has sent nothing for this long is pinged.
+pub const STREAM_PING: Duration = Duration::from_secs(1);
+
+/// The longest pause before a listen-only stream reconnects.
+pub const STREAM_BACKOFF_MAX: Duration = Duration::from_secs(16);
+
+/// The lifetime of a stream's alarm, because this node may get no further call that could clear it.
+pub const STREAM_ALARM: Duration = Duration::from_secs(900);
+
+/// Frames and marks that wait to be sent to a bot: enough to clear a full playout buffer with a mark on every frame.
+/// Beyond it, the session fails.
+pub const BOT_OUTPUTS: usize = 16_384;
+
+/// DTMF digits that wait for a bot's connection; further ones are dropped.
+pub const BOT_DIGITS: usize = 256;

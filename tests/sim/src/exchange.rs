@@ -253,6 +253,7 @@ impl Legs for SimLegs {
                 | Audio::Mix(_)
                 | Audio::Music(_)
                 | Audio::Amd(_)
+                | Audio::Bot(_)
                 | Audio::Ringing => 0,
             };
             let token = world.with_leg(node, life, leg, |entry| {

@@ -75,6 +75,8 @@ pub enum Audio {
     Report(Report),
     /// The fax modem, until its T.30 session ends.
     Fax,
+    /// A voice bot, which hears the leg as well. The number is that of the prompt.
+    Bot(u32),
     /// A tone in a conference room, once: the party has come ([`Confirmation::Done`]) or gone that the
     /// number counts.
     Notice(Confirmation, u32),
@@ -304,6 +306,7 @@ fn hears(seen: &LegObserved, audio: &Audio) -> bool {
         | Audio::Tone(_)
         | Audio::Report(_)
         | Audio::Fax
+        | Audio::Bot(_)
         | Audio::Notice(..)
         | Audio::Mix(_) => seen.phase == Phase::Up,
         Audio::Ringing => seen.phase == Phase::Up || seen.told_early,

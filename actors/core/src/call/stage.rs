@@ -327,6 +327,9 @@ pub struct Ivr {
     /// The words of the caller at a step that records.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spoken: Option<SpokenAnswer>,
+    /// The voice bot that the caller talks to, instead of a prompt.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub bot: Option<String>,
 }
 
 /// The message of a customer is played to the agent who will call back.

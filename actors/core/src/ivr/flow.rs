@@ -7,6 +7,7 @@
 //! A new kind of step is a variant of [`FlowStep`] and its arms here: in `follow` if it takes no time,
 //! else in [`ScriptRun::answer`] and [`ScriptRun::expects`].
 
+pub mod bot;
 pub mod dtmf;
 pub mod lookup;
 pub mod record;
@@ -102,6 +103,8 @@ pub enum Next {
     Hears,
     /// The answer to something that is looked up: [`ScriptRun::asks`] says what.
     LooksUp,
+    /// A voice bot: [`ScriptRun::bot_step`] says which.
+    Bot,
     /// The recording of the caller's own words: [`ScriptRun::take`] says how far that has come.
     Speaks,
     /// The caller leaves for this destination.
@@ -137,6 +140,9 @@ pub struct MenuVisit {
     /// It hears the messages of a mailbox there, and leaves none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub collects: bool,
+    /// Its sessions with voice bots, in order.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub bots: Vec<bot::BotSession>,
 }
 
 /// Which hours are open now.
@@ -202,6 +208,7 @@ impl ScriptRun {
                 | FlowStep::Set { .. }
                 | FlowStep::Assign(_)
                 | FlowStep::Go(_)
+                | FlowStep::Bot(_)
                 | FlowStep::LookUp(_),
             ) => None,
         }
@@ -221,6 +228,7 @@ impl ScriptRun {
                 }),
             },
             Some(Present::Step(FlowStep::LookUp(_))) => Expects::LookUp,
+            Some(Present::Step(FlowStep::Bot(_))) => Expects::Only(None),
             Some(Present::Step(FlowStep::Record(_))) => self.take.expects(),
             Some(Present::Step(
                 FlowStep::Play(_)
@@ -315,6 +323,7 @@ impl ScriptRun {
             | FlowStep::Set { .. }
             | FlowStep::Assign(_)
             | FlowStep::Go(_)
+            | FlowStep::Bot(_)
             | FlowStep::LookUp(_) => None,
         });
         let typed = names.filter_map(|name| {
@@ -403,6 +412,7 @@ impl ScriptRun {
                 FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) => {
                     return self.stop(Next::Hears);
                 }
+                FlowStep::Bot(_) => return self.stop(Next::Bot),
                 FlowStep::LookUp(step) if self.question(step).is_some() => {
                     return self.stop(Next::LooksUp);
                 }

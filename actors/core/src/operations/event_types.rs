@@ -25,6 +25,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.amd", "answering-machine detection has a result", "result"),
     ("call.arrived", "a call arrived", "from to"),
     ("call.blocked", "the caller is on the blocklist", ""),
+    ("call.bot_ended", "a voice bot finished, handed over or failed", "bot outcome"),
     ("call.bridged", "the parties are connected", "leg agent"),
     ("call.closed", "the call arrived outside business hours", ""),
     ("call.consulted", "the consulted party answered", "leg"),

@@ -8,7 +8,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{SecretCheck, Site, Target};
+use super::{BotStep, SecretCheck, Site, Target};
 use crate::acd::skill::SkillRule;
 use crate::ids::{
     AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName,
@@ -106,6 +106,7 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
         | FlowStep::Set { .. }
         | FlowStep::Assign(_)
         | FlowStep::Go(_)
+        | FlowStep::Bot(_)
         | FlowStep::LookUp(_) => (None, None),
     };
     one.into_iter().chain(other)
@@ -208,6 +209,8 @@ pub enum FlowStep {
     Record(RecordStep),
     /// Sets a routing attribute of the call.
     Assign(Attribute),
+    /// Connects a voice bot. The next step follows if it ends without a handover.
+    Bot(BotStep),
 }
 
 /// What an instant step does to the call: mostly, it sets a routing attribute.
@@ -336,10 +339,20 @@ impl FlowStep {
             Self::Ask(ask) => (Some(&ask.otherwise), None),
             Self::When { go, .. } | Self::During { go, .. } | Self::Go(go) => (Some(go), None),
             Self::LookUp(step) => (Some(&step.otherwise), step.unknown.as_ref()),
+            Self::Bot(step) => (Some(&step.otherwise), None),
             Self::Record(step) => (Some(&step.otherwise), None),
             Self::Play(_) | Self::Set { .. } | Self::Assign(_) => (None, None),
         };
         way.into_iter().chain(other)
+    }
+
+    /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.
+    fn handovers(&self) -> &[Onward] {
+        if let Self::Bot(step) = self {
+            &step.handover
+        } else {
+            &[]
+        }
     }
 }
 
@@ -372,7 +385,9 @@ impl Site {
             Script::Flow(name) => {
                 let steps = self.flows.get(name).into_iter();
                 let steps = steps.flat_map(|flow| &flow.steps);
-                steps.flat_map(|step| step.ways()).collect()
+                steps
+                    .flat_map(|step| step.ways().chain(step.handovers()))
+                    .collect()
             }
             Script::Mailbox(_) | Script::Fax(_) => Vec::new(),
         }
@@ -392,7 +407,7 @@ impl Site {
                     ways.extend(step.ways());
                     if matches!(
                         step,
-                        FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Go(_)
+                        FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)
                     ) {
                         // The next step follows on an answer, or never.
                         break;

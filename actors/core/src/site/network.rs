@@ -106,6 +106,8 @@ impl Site {
             ("look_up", name) => self.look_ups.get(&LookUpName::from(name))?.from.clone(),
             ("copy", name) => self.copies.get(&CopyName::from(name))?.from.host(),
             ("crm", name) => self.crms.get(&CrmName::from(name))?.calls.as_ref()?.host(),
+            ("bot", name) => return Some(self.bots.get(name)?.url.clone()),
+            ("stream", name) => return Some(self.streams.get(name)?.url.clone()),
             ("webhook", name) => {
                 return Some(self.webhooks.get(&WebhookName::from(name))?.url.clone());
             }

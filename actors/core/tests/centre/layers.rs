@@ -203,6 +203,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "cluster/rules/failover",
             "desktop/rules/call_control",
             "emergency/rules/preemption",
+            "ivr/stages/bot",
             "ivr/stages/menu",
             "ivr/stages/secure_dtmf",
             "outbound/rules/dialer",

@@ -9,6 +9,7 @@ mod answer;
 mod bans;
 mod blocklist;
 mod both_families;
+mod bots;
 mod call_data;
 mod callback;
 mod callback_hours;

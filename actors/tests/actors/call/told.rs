@@ -91,6 +91,7 @@ impl Legs for Told {
             Audio::Music(_) => "music",
             Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => "tone",
             Audio::Fax => "fax",
+            Audio::Bot(_) => "bot",
             Audio::Amd(_) => "amd",
             Audio::Ringing => "ringing",
         };

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use strowger_api as api;
 use strowger_cluster::Liveness;
 use strowger_core::ids::{CallId, FlowName, HoursName, MenuName, NodeId, TrunkName};
+use strowger_core::ivr::flow::bot::BotReport;
 use strowger_core::ports::{NodeNumber, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
@@ -550,6 +551,37 @@ pub struct Walk {
     /// Simulates a caller who stays silent at recording steps.
     #[serde(default)]
     silent: bool,
+    /// Mock result of bot steps: `completed` (default), `failed` or a handover destination.
+    bot: Option<String>,
+    /// Mock variables of bot steps, such as `intent=billing,order=4711`.
+    bot_data: Option<String>,
+}
+
+impl Walk {
+    fn bot_report(&self) -> Result<BotReport, Refused> {
+        let result = self.bot.as_deref().unwrap_or("completed");
+        let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
+            Refused::bad_request(
+                format!("invalid bot result \"{result}\""),
+                strowger_site::walk::BOT_RESULTS,
+            )
+        })?;
+        let mut report = BotReport {
+            status,
+            ..BotReport::default()
+        };
+        for pair in self
+            .bot_data
+            .iter()
+            .flat_map(|text| text.split_terminator(','))
+        {
+            let (name, value) = pair.split_once('=').ok_or_else(|| {
+                Refused::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
+            })?;
+            report.data.insert(name.to_owned(), value.to_owned());
+        }
+        Ok(report)
+    }
 }
 
 /// Simulates a call through an IVR menu or flow. No call is placed, but lookups are executed.
@@ -564,6 +596,7 @@ pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
         Refused::unknown("IVR menu or flow", &walk.name, known)
     })?;
+    let bot = walk.bot_report()?;
     let keys = walk.keys.unwrap_or_default();
     if !strowger_site::walk::are_keys(&keys) {
         let what = format!("invalid DTMF digits \"{keys}\"");
@@ -585,6 +618,7 @@ pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::
         number: walk.from,
         keys,
         is_silent: walk.silent,
+        bot,
     };
     let look_up = look_ups::for_walker(&context, &site.tenant);
     let walking = tokio::task::spawn_blocking(move || {

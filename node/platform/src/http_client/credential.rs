@@ -8,10 +8,11 @@ use strowger_core::ids::{Extension, LookUpName, TenantId};
 use strowger_core::site::{CredentialSpec, Site};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::Command;
+use ureq::http::Response;
 use url::Url;
 
+use super::authorities;
 use super::oauth::{OAuth, Tokens, basic};
-use super::{Response, authorities};
 use crate::limits;
 use crate::secrets::Vault;
 
@@ -34,11 +35,14 @@ pub struct Credential {
 
 impl Credential {
     /// Calls `send` with the header that authenticates a request to `url`.
-    pub(super) fn authorize(
+    ///
+    /// # Errors
+    /// Why there is no such header, or the error of `send`.
+    pub fn authorize<B>(
         &self,
         url: &str,
-        send: impl Fn(Option<(&str, &str)>) -> Result<Response, String>,
-    ) -> Result<Response, String> {
+        send: impl Fn(Option<(&str, &str)>) -> Result<Response<B>, String>,
+    ) -> Result<Response<B>, String> {
         let site = self.state.read().site(&self.tenant).cloned();
         let found = site
             .as_ref()

@@ -35,6 +35,12 @@ pub fn install(configured: Option<ProxySettings>) {
     INSTALLED.get_or_init(|| configured.unwrap_or_else(environment));
 }
 
+/// The proxy for a `ws` or `wss` URL, which is that of `http` or `https`. Blocks.
+pub fn for_websocket(url: &str) -> Option<Proxy> {
+    let uri = url.replacen("ws", "http", 1).parse().ok()?;
+    select(&uri, &Config::builder().proxy(None).build())
+}
+
 pub(super) fn select(uri: &Uri, config: &Config) -> Option<Proxy> {
     let settings = INSTALLED.get()?;
     let proxy = settings.select(uri)?;

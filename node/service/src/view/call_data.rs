@@ -53,6 +53,7 @@ mod tests {
             to: None,
             keys: vec![keys.to_owned()],
             collects: false,
+            bots: Vec::new(),
         };
         let menus = [
             visit(Script::Menu("main".into()), "2"),

@@ -11,6 +11,7 @@ use strowger_core::call::{
     CallRow, Cause, Desired, Disposition, ExitCause, Forwarded, LegRole, LegRow, Why,
 };
 use strowger_core::ids::{AgentId, SkillName};
+use strowger_core::ivr::flow::MenuVisit;
 use strowger_core::statistics::counted::Counted;
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
@@ -107,6 +108,15 @@ pub fn note_misses(offers: &mut [api::Explanation], counted: &[Counted], legs: &
             offer.missed.push(Miss::of(legs, agent, at).told(&[name]));
         }
     }
+}
+
+fn bot_notes(menus: &[MenuVisit]) -> String {
+    let sessions = menus.iter().flat_map(|visit| &visit.bots);
+    let mut notes: Vec<String> = sessions
+        .map(|session| format!(" Voice bot {} {}.", session.bot, session.status))
+        .collect();
+    notes.dedup();
+    notes.concat()
 }
 
 fn outage_note(heard: Option<&OutageHeard>) -> String {
@@ -237,7 +247,7 @@ impl Names<'_> {
         format!(
             "{}{}{limited}",
             self.course(row),
-            outage_note(row.outage.as_ref())
+            outage_note(row.outage.as_ref()) + &bot_notes(&row.menus)
         )
     }
 
@@ -354,7 +364,7 @@ impl Names<'_> {
 
     /// The sentence about a call that goes on.
     pub fn of_live(&self, row: &CallRow, now: TimeMs) -> String {
-        self.course_so_far(row, now) + &outage_note(row.outage.as_ref())
+        self.course_so_far(row, now) + &outage_note(row.outage.as_ref()) + &bot_notes(&row.menus)
     }
 
     fn course_so_far(&self, row: &CallRow, now: TimeMs) -> String {

@@ -50,6 +50,7 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
         | Audio::Tone(_)
         | Audio::Report(_)
         | Audio::Fax
+        | Audio::Bot(_)
         | Audio::Notice(..)
         | Audio::Amd(_)
         | Audio::Ringing => false,
@@ -109,6 +110,7 @@ fn hears(audio: Audio) -> Vec<String> {
         Audio::Ringing => "ringing",
         Audio::Tone(_) | Audio::Report(_) | Audio::Notice(..) => "tone",
         Audio::Fax => "fax",
+        Audio::Bot(_) => "bot",
         Audio::Prompt(_)
         | Audio::Say(..)
         | Audio::Advert(_)

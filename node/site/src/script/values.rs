@@ -31,6 +31,12 @@ pub(crate) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str>
             }
         },
         FlowStep::LookUp(step) => fields(site, &step.look_up),
+        FlowStep::Bot(step) => {
+            let spec = site.bots.get(&step.bot).into_iter();
+            spec.flat_map(|spec| &spec.fields)
+                .map(String::as_str)
+                .collect()
+        }
         FlowStep::Record(step) => vec![step.into.as_str()],
         FlowStep::Play(_)
         | FlowStep::Assign(_)
@@ -58,6 +64,7 @@ pub(super) fn values_used(step: &FlowStep) -> Vec<&str> {
         },
         FlowStep::Play(_)
         | FlowStep::Record(_)
+        | FlowStep::Bot(_)
         | FlowStep::During { .. }
         | FlowStep::Set { .. }
         | FlowStep::Assign(_)

@@ -190,6 +190,7 @@ fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
 /// Tells a call that a key was pressed at a leg. False if the call has no actor. Key presses are not
 /// written to the daemon's log: they may be secrets.
 pub fn key_pressed(shared: &Shared, leg: LegId, key: Key) -> bool {
+    crate::streams::bot::send_dtmf(shared, leg, key);
     let place = shared.legs.call_of(leg).zip(shared.call_registry());
     place.is_some_and(|(call, call_registry)| call_registry.leg(call, leg, LegEvent::Key(key)))
 }

@@ -117,6 +117,7 @@ impl LegSound {
             | Audio::Tone(_)
             | Audio::Report(_)
             | Audio::Fax
+            | Audio::Bot(_)
             | Audio::Amd(_)
             | Audio::Ringing => None,
         };

@@ -16,6 +16,7 @@ use tracing::{debug, warn};
 
 use super::{Entry, LegTable, NodeLegs, codec_upgrade, connected_party, dtmf, fax, report};
 use crate::audio::playback::{self, key_of, system_prompt};
+use crate::streams::bot;
 
 /// Length of the tone that confirms a feature code, in ms.
 const CONFIRMATION_MS: u32 = 600;
@@ -106,9 +107,10 @@ impl NodeLegs {
         let key = key_of(leg);
         let engine = &self.shared.engine;
         self.begins_to_hear(leg, audio);
+        bot::stop(&self.shared, leg);
         // The engine refuses changes to a leg that has just ended.
         let changed = match audio {
-            Audio::Silence | Audio::Fax => {
+            Audio::Silence | Audio::Fax | Audio::Bot(_) => {
                 engine.stop_playing(key).and_then(|()| engine.unbridge(key))
             }
             // An empty mix sends silence: a carrier that latches sends no audio before it receives some.
@@ -154,6 +156,9 @@ impl NodeLegs {
         if matches!(audio, Audio::Bridge(_) | Audio::Mix(_)) {
             connected_party::tell(&self.shared, leg);
             codec_upgrade::bridged(&self.shared, leg);
+        }
+        if let Audio::Bot(prompt) = audio {
+            bot::start(&self.shared, leg, *prompt);
         }
         fax::hears(&self.shared, leg, audio);
     }
@@ -214,7 +219,12 @@ impl NodeLegs {
             Audio::Mailbox(MailSound::Spoken(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
-            Audio::Silence | Audio::Fax | Audio::Amd(_) | Audio::Bridge(_) | Audio::Mix(_) => None,
+            Audio::Silence
+            | Audio::Fax
+            | Audio::Bot(_)
+            | Audio::Amd(_)
+            | Audio::Bridge(_)
+            | Audio::Mix(_) => None,
         };
         let Some(length) = begun else {
             warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");

@@ -20,6 +20,7 @@ use super::super::Shared;
 use super::{NodeLegs, report};
 use crate::audio::playback::{self, key_of};
 use crate::limits;
+use crate::streams::listen;
 
 /// The end of what somebody has spoken may be missing, samples: the recorder makes whole frames, and clocks
 /// differ a little.
@@ -46,12 +47,14 @@ impl NodeLegs {
         if let Err(why) = self.shared.recorder.record(key, at, [customers, others]) {
             warn!(recording = %tape.recording, %why, "cannot record call");
         }
+        listen::follow(&self.shared, tape, [customers, others]);
     }
 
     /// Records them no more.
     pub(super) fn end_tape(&self, tape: &Tape) {
         let key = writer::key_of(tape.recording, tape.epoch);
         self.shared.recorder.stop(key);
+        listen::mute(&self.shared, tape);
         self.shared.recordings.heed_no_more(tape.recording);
     }
 

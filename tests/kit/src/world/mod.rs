@@ -722,6 +722,7 @@ impl World {
                     | Audio::Mailbox(..)
                     | Audio::Amd(_)
                     | Audio::Fax
+                    | Audio::Bot(_)
                     | Audio::Ringing => {}
                 }
             }

@@ -280,6 +280,13 @@ impl State {
                     prompt,
                     answer,
                 } => self.menu_answered(id, (leg, prompt), &answer),
+                Observation::Bot {
+                    leg,
+                    prompt,
+                    report,
+                } => {
+                    self.bot_reported(id, (leg, prompt), report);
+                }
                 Observation::DigitsTyped {
                     leg,
                     prompt,

@@ -560,7 +560,7 @@ impl State {
         let (mut run, next, spoken) = self.follow_words(id, run, next);
         self.attach_flow_data(id, &mut run);
         self.note_response_of(id);
-        let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks);
+        let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot);
         if stays {
             self.transfer_taken(id);
         }
@@ -580,11 +580,12 @@ impl State {
             .caller()
             .is_some_and(|leg| leg.seen == Observed::Answered);
         match (next, guided) {
-            (Next::Hears | Next::LooksUp | Next::Speaks, Some(guided)) => {
+            (Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot, Some(guided)) => {
                 let name = run.script.to_string();
                 // The call may lead to a phone, so it is not answered before there is something to hear.
                 let hears = guided.asks.is_none();
                 call.stage = Stage::Ivr(Box::new(guided));
+                call.open_bot_session();
                 if let Some(first) = call.legs.first_mut().filter(|_| hears) {
                     first.want = Desired::Answer;
                 }
@@ -597,7 +598,9 @@ impl State {
             (Next::Ends, _) if is_up => Some((Disposition::Answered, Cause::NORMAL)),
             // Nothing was played, so the caller was not answered.
             (Next::Ends, _) => Some((Disposition::Rejected, Cause::CLOSED)),
-            (Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks, _) => self.dial_anew(id),
+            (Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot, _) => {
+                self.dial_anew(id)
+            }
         }
     }
 

@@ -32,6 +32,9 @@ impl Step for Ivr {
         if !call.is_callers(leg) || is_answered || self.asks.is_some() {
             return Audio::Silence;
         }
+        if self.bot.is_some() {
+            return Audio::Bot(prompt);
+        }
         match (self.run.take, &self.spoken, &self.text) {
             (Take::Speaks, ..) => Audio::Mailbox(MailSound::Tone, prompt),
             (Take::Saves, ..) => Audio::Silence,
@@ -73,7 +76,7 @@ impl Ivr {
             }
             Next::LooksUp => (None, 0, Some(run.asks(site)?)),
             Next::Speaks if run.take == Take::Speaks => (None, run.records(site)?.longest_ms, None),
-            Next::Speaks => (None, 0, None),
+            Next::Speaks | Next::Bot => (None, 0, None),
             Next::Leaves(_) | Next::Ends | Next::Gone => return None,
         };
         Some(Self {
@@ -84,6 +87,7 @@ impl Ivr {
             asks,
             typed: String::new(),
             spoken,
+            bot: run.bot_step(site).map(|step| step.bot.clone()),
         })
     }
 
@@ -152,6 +156,7 @@ impl CallRow {
             to: None,
             keys: Vec::new(),
             collects: false,
+            bots: Vec::new(),
         });
         true
     }
@@ -164,6 +169,10 @@ impl State {
             let secret = self.secret_expected(call);
             return secret.or_else(|| self.mailbox_expects(call));
         };
+        // DTMF goes to the bot, even if the flow has changed.
+        if guided.bot.is_some() {
+            return Some(Expects::Only(None));
+        }
         let site = self.site(&call.tenant)?;
         Some(if guided.is_present(site) {
             guided.run.expects(site)

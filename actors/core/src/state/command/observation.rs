@@ -186,6 +186,15 @@ pub enum Observation {
         /// No node of the exchange has it any more. Otherwise those that have it are only off.
         is_lost: bool,
     },
+    /// A voice bot has responded, attached data, or ended its session.
+    Bot {
+        /// The caller's leg.
+        leg: LegId,
+        /// The prompt number of the bot step.
+        prompt: u32,
+        /// The news.
+        report: crate::ivr::flow::bot::BotReport,
+    },
 }
 
 impl Observation {
@@ -204,6 +213,7 @@ impl Observation {
             | Self::Dialled { leg, .. }
             | Self::PinTyped { leg, .. }
             | Self::MenuAnswered { leg, .. }
+            | Self::Bot { leg, .. }
             | Self::DigitsTyped { leg, .. }
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
@@ -222,6 +232,7 @@ impl Observation {
             Self::KeyPressed { .. }
             | Self::Introduced { .. }
             | Self::Amd { .. }
+            | Self::Bot { .. }
             | Self::Dialled { .. }
             | Self::PinTyped { .. }
             | Self::LegHeard { .. } => true,

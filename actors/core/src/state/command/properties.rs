@@ -183,6 +183,9 @@ impl Site {
         {
             return Some("`outbound_proxy` of a trunk");
         }
+        if !self.bots.is_empty() || !self.streams.is_empty() {
+            return Some("`[[bot]]` or `[[stream]]`");
+        }
         if !self.faxes.is_empty() {
             return Some("`[[fax]]`");
         }

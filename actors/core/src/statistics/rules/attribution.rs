@@ -107,5 +107,5 @@ fn is_self_service(cdr: &CdrRow) -> bool {
             .menus
             .iter()
             .all(|visit| visit.script.mailbox().is_none())
-        && cdr.menus.iter().any(|visit| !visit.keys.is_empty())
+        && cdr.menus.iter().any(|visit| visit.has_input())
 }

@@ -1,0 +1,74 @@
+//! WebSocket servers that receive call audio: voice bots and listen-only streams.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Onward, Site};
+use crate::call::CallRow;
+use crate::ids::QueueName;
+
+/// A `[[bot]]` or a `[[stream]]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamSpec {
+    /// A `ws` or `wss` URL.
+    pub url: String,
+    /// CA certificates in PEM; `None` = the default trust store.
+    pub authorities: Option<String>,
+    /// Fixed custom parameters.
+    pub parameters: BTreeMap<String, String>,
+    /// The timeout of the handshake, a write or a ping.
+    pub timeout_ms: u64,
+    /// Bots: the variables that it may set.
+    pub fields: BTreeSet<String>,
+    /// Bots: the timeout of its first audio; 0 = none.
+    pub first_audio_ms: u64,
+    /// Bots: its longest silence.
+    pub idle_ms: u64,
+    /// Bots: the longest session.
+    pub max_ms: u64,
+    /// Listen-only streams: the queues whose recorded calls it gets; empty = all recorded calls.
+    pub queues: BTreeSet<QueueName>,
+}
+
+impl Default for StreamSpec {
+    fn default() -> Self {
+        Self {
+            url: String::new(),
+            authorities: None,
+            parameters: BTreeMap::new(),
+            timeout_ms: 5_000,
+            fields: BTreeSet::new(),
+            first_audio_ms: 10_000,
+            idle_ms: 60_000,
+            max_ms: 1_800_000,
+            queues: BTreeSet::new(),
+        }
+    }
+}
+
+/// A flow step that connects the caller to a voice bot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BotStep {
+    /// The name of the `[[bot]]`.
+    pub bot: String,
+    /// The destinations that the bot may choose, besides `otherwise`.
+    pub handover: Vec<Onward>,
+    /// The destination if the bot fails.
+    pub otherwise: Onward,
+}
+
+impl Site {
+    /// The listen-only streams that get a call while it is recorded.
+    pub fn streams_of<'a>(
+        &'a self,
+        call: &'a CallRow,
+    ) -> impl Iterator<Item = (&'a String, &'a StreamSpec)> {
+        let of_campaign = || self.campaign(&call.task.as_ref()?.campaign)?.queue.as_ref();
+        let queue = call.visit.as_ref().map(|visit| &visit.queue);
+        let queue = queue.or_else(|| call.passed_on_from()).or_else(of_campaign);
+        self.streams.iter().filter(move |(_, spec)| {
+            spec.queues.is_empty() || queue.is_some_and(|queue| spec.queues.contains(queue))
+        })
+    }
+}

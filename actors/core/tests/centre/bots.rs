@@ -1,0 +1,113 @@
+//! The voice bot step: routing by its result, its data, failover and configuration changes.
+
+use strowger_core::call::Disposition;
+use strowger_core::call::reconcile::Audio;
+use strowger_core::ids::CallId;
+use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
+use strowger_core::site::{BotStep, FlowSpec, FlowStep, Onward, Site, StreamSpec};
+use strowger_core::state::command::Observation;
+
+use crate::harness::World;
+use crate::menu::{extension, flow, number, place, queue, sound, world};
+
+fn site() -> Site {
+    let mut site = crate::site::site();
+    site.bots.insert(
+        "ada".into(),
+        StreamSpec {
+            fields: ["intent".into()].into(),
+            ..StreamSpec::default()
+        },
+    );
+    let bot = BotStep {
+        bot: "ada".into(),
+        handover: vec![Onward::To(queue("support"))],
+        otherwise: Onward::To(queue("sales")),
+    };
+    let steps = vec![
+        FlowStep::Bot(bot),
+        FlowStep::Go(Onward::To(extension("1001"))),
+    ];
+    site.flows.insert("front".into(), FlowSpec { steps });
+    site.numbers.insert("5001".into(), number(flow("front")));
+    site
+}
+
+fn connected() -> (World, CallId) {
+    let mut world = world(site());
+    let call = world.call("+4930555", "5001");
+    (world, call)
+}
+
+fn report(world: &mut World, call: CallId, prompt: u32, status: BotStatus) {
+    let data = [
+        ("intent".into(), "billing".into()),
+        ("verstat".into(), "passed".into()),
+    ]
+    .into();
+    let (leg, report) = (world.caller_leg(call), BotReport { data, status });
+    world.observe(
+        call,
+        vec![Observation::Bot {
+            leg,
+            prompt,
+            report,
+        }],
+    );
+}
+
+#[test]
+fn result_routes_the_call_with_the_declared_fields() {
+    for (status, expected) in [
+        (BotStatus::Completed, "extension 1001"),
+        (BotStatus::Handover("queue:support".into()), "queue support"),
+        (BotStatus::Handover("extension:1002".into()), "queue sales"),
+        (BotStatus::Failed(BotFailure::Timeout), "queue sales"),
+    ] {
+        let (mut world, call) = connected();
+        report(&mut world, call, 0, BotStatus::Completed);
+        report(&mut world, call, 1, status);
+        assert_eq!(place(&world, call), expected);
+        assert_eq!(
+            Vec::from_iter(world.row(call).data.variables.keys()),
+            ["intent"]
+        );
+    }
+}
+
+#[test]
+fn session_survives_failover_and_an_edit_of_its_flow() {
+    let (mut world, call) = connected();
+    report(&mut world, call, 1, BotStatus::Active);
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.reconcile();
+    let row = world.row(call);
+    assert_ne!(row.owner, owner);
+    assert_eq!(row.hears(&row.legs[0]), Audio::Bot(1));
+    assert_eq!(
+        row.guided().expect("in the flow").run.values["intent"],
+        "billing"
+    );
+    let mut edited = site();
+    for flow in edited.flows.values_mut() {
+        flow.steps.insert(0, FlowStep::Play(sound(21)));
+    }
+    world.apply_site(edited.clone(), 1);
+    world.state(|state| assert_eq!(state.site(&row.tenant).expect("a site").flows, edited.flows));
+    report(&mut world, call, 1, BotStatus::Completed);
+    assert_eq!(place(&world, call), "extension 1001");
+}
+
+#[test]
+fn hangup_is_self_service_only_after_the_bot_responded() {
+    for (status, expected) in [
+        (BotStatus::Connecting, Disposition::Abandoned),
+        (BotStatus::Active, Disposition::SelfService),
+    ] {
+        let (mut world, call) = connected();
+        report(&mut world, call, 1, status);
+        world.leaves(call);
+        assert_eq!(world.cdr(call).disposition, expected);
+    }
+}

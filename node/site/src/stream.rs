@@ -1,0 +1,237 @@
+//! `[[bot]]` and `[[stream]]`: WebSocket servers that receive call audio.
+
+use std::collections::BTreeMap;
+
+use axum::http::Uri;
+use strowger_core::call::data::FROM_CARRIER;
+use strowger_core::ivr::flow::lookup::CALLER;
+use strowger_core::site::{FlowStep, RecordRule, Site, StreamSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::credential::single_line;
+use super::keys::{SiteKey, fill};
+use super::look_up::{authority_words, certificates, is_open};
+use super::read::{Part, Reading, checked, duplicate, named, wrong};
+use super::words;
+use crate::limits;
+
+type StreamKey = SiteKey<StreamSpec>;
+
+pub(super) const BOT: &[&[StreamKey]] = &[SERVER, SESSION];
+pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
+
+const SERVER: &[StreamKey] = &[
+    StreamKey::apart("name", "\"assistant\"", "unique name").needed(),
+    StreamKey::text(
+        "url",
+        "\"wss://voice.example/ws\"",
+        "`ws` or `wss` URL of the server",
+        |_, spec, text| {
+            spec.url = websocket_url(text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.url.clone()),
+    StreamKey::text(
+        "ca_file",
+        "\"company-ca.pem\"",
+        "CA certificates (PEM) that replace the default trust store",
+        |reading, spec, path| {
+            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
+            Ok(())
+        },
+    )
+    .shown(|spec| authority_words(spec.authorities.as_ref())),
+    StreamKey::own(
+        "parameters",
+        "{language = \"en\"}",
+        "fixed `customParameters` of the `start` message",
+        |_, spec, part| {
+            for (name, text) in part.named_texts("parameters")? {
+                check_room(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, &name)?;
+                spec.parameters
+                    .insert(single_line(name)?, single_line(text)?);
+            }
+            Ok(())
+        },
+    )
+    .shown(|spec| {
+        words::list(
+            spec.parameters
+                .iter()
+                .map(|(name, text)| format!("{name}={text}")),
+        )
+    }),
+    StreamKey::seconds(
+        "timeout_s",
+        "3",
+        1..=60,
+        "timeout of the handshake, a write or a ping",
+        |spec| &mut spec.timeout_ms,
+    ),
+];
+
+const SESSION: &[StreamKey] = &[
+    StreamKey::texts(
+        "fields",
+        "[\"intent\", \"summary\"]",
+        "variables that the bot may set",
+        |_, spec, texts| {
+            for text in texts {
+                checked(&text)?;
+                check_room(spec.fields.len(), limits::STREAM_VARIABLES_MAX, &text)?;
+                if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
+                    return Err(wrong(
+                        &text,
+                        "a variable that a bot may set",
+                        "use another name",
+                    ));
+                }
+                spec.fields.insert(text.value);
+            }
+            Ok(())
+        },
+    )
+    .shown(|spec| words::list(&spec.fields)),
+    StreamKey::seconds(
+        "first_audio_s",
+        "5",
+        0..=60,
+        "timeout of the bot's first audio; 0 if the caller speaks first",
+        |spec| &mut spec.first_audio_ms,
+    ),
+    StreamKey::seconds(
+        "idle_s",
+        "30",
+        1..=3_600,
+        "longest time without audio from the bot",
+        |spec| &mut spec.idle_ms,
+    ),
+    StreamKey::seconds("max_s", "600", 1..=14_400, "longest session", |spec| {
+        &mut spec.max_ms
+    }),
+];
+
+const CALLS: &[StreamKey] = &[StreamKey::texts(
+    "queues",
+    "[\"main\"]",
+    "queues whose recorded calls are streamed; all recorded calls by default",
+    |reading, spec, texts| {
+        for text in texts {
+            spec.queues
+                .insert(reading.queue_named(&text.value, &text.place)?);
+        }
+        Ok(())
+    },
+)
+.shown(|spec| words::list(&spec.queues))];
+
+/// Bots and streams that get no audio, or get it unencrypted.
+pub(super) fn warnings(site: &Site) -> Vec<String> {
+    let mut found = Vec::new();
+    for name in site.bots.keys() {
+        let mut steps = site.flows.values().flat_map(|flow| &flow.steps);
+        if !steps.any(|step| matches!(step, FlowStep::Bot(step) if step.bot == *name)) {
+            found.push(format!("bot {name} is unused"));
+        }
+    }
+    for (name, spec) in &site.streams {
+        let mut queues = site
+            .queues
+            .iter()
+            .filter(|(queue, _)| spec.queues.is_empty() || spec.queues.contains(*queue));
+        if queues.all(|(_, queue)| matches!(queue.record, None | Some(RecordRule::Never))) {
+            found.push(format!(
+                "stream {name} gets only recorded calls, and none of its queues enables `record`"
+            ));
+        }
+    }
+    for (kind, all) in [("bot", &site.bots), ("stream", &site.streams)] {
+        let open = all.iter().filter(|(_, spec)| is_open(&spec.url));
+        found.extend(
+            open.map(|(name, _)| {
+                format!("{kind} {name} gets call audio unencrypted: use a wss URL")
+            }),
+        );
+    }
+    found
+}
+
+fn websocket_url(text: At<String>) -> Result<String, Fault> {
+    let uri: Uri = text.value.parse().unwrap_or_default();
+    let host = uri.host().unwrap_or_default();
+    // This excludes a login and an invalid port.
+    let authority = uri
+        .port_u16()
+        .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+    let is_valid = matches!(uri.scheme_str(), Some("ws" | "wss"))
+        && !host.is_empty()
+        && uri
+            .authority()
+            .is_some_and(|written| written.as_str() == authority)
+        && text.value.len() <= limits::WEBHOOK_URL_BYTES
+        && !text.value.contains('#');
+    if is_valid {
+        return Ok(text.value);
+    }
+    Err(wrong(
+        &text,
+        "a valid WebSocket URL",
+        "use a URL such as wss://voice.example/ws, and a [[credential]] for a login",
+    ))
+}
+
+fn check_room(count: usize, max: usize, name: &At<String>) -> Result<(), Fault> {
+    if count < max {
+        return Ok(());
+    }
+    Err(Fault::new(
+        code::SITE_VALUE,
+        "too many entries",
+        format!("use at most {max}"),
+    )
+    .at(name.place.clone()))
+}
+
+fn insert(
+    all: &mut BTreeMap<String, StreamSpec>,
+    kind: &str,
+    spec: StreamSpec,
+    mut part: Part<'_, '_>,
+) -> Result<(), Fault> {
+    let name = named(&mut part, "name")?;
+    if let Some(place) = part
+        .written("ca_file")
+        .filter(|_| spec.url.starts_with("ws:"))
+    {
+        return Err(
+            Fault::new(code::SITE_VALUE, "`ca_file` requires TLS", "use a wss URL").at(place),
+        );
+    }
+    check_room(all.len(), limits::STREAMS_MAX, &name)?;
+    all.insert(name.value.clone(), spec)
+        .map_or(Ok(()), |_| Err(duplicate(kind, &name)))
+}
+
+impl Reading<'_> {
+    /// Reads `[[bot]]`.
+    pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut spec = StreamSpec::default();
+        fill(BOT, self, &mut part, &mut spec)?;
+        insert(&mut self.read.site.bots, "bot", spec, part)
+    }
+
+    /// Reads `[[stream]]`.
+    pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut spec = StreamSpec::default();
+        fill(STREAM, self, &mut part, &mut spec)?;
+        // Removing the last queue must not widen a stream to all calls.
+        if let Some(place) = part.written("queues").filter(|_| spec.queues.is_empty()) {
+            let next = "list a queue, or remove the key to stream all recorded calls";
+            return Err(Fault::new(code::SITE_VALUE, "`queues` is empty", next).at(place));
+        }
+        insert(&mut self.read.site.streams, "stream", spec, part)
+    }
+}

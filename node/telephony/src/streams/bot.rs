@@ -1,0 +1,311 @@
+//! A session between a caller and a voice bot. It reports data and its result; `apply` routes the call.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_actors::ports::LegEvent;
+use strowger_core::call::data::{Variables, is_private};
+use strowger_core::ids::LegId;
+use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
+use strowger_core::ivr::speech::Key;
+use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
+use tokio::sync::mpsc;
+
+use super::connection::{Connection, Failure};
+use super::protocol::{self, Request, TEXT_BYTES};
+use super::{Stream, runtime};
+use crate::audio::playback::key_of;
+use crate::legs::report;
+use crate::{Shared, limits};
+
+/// Connects a leg to the bot of the step with this prompt number.
+pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
+    let task =
+        Session::attach(shared, leg, prompt).map(|session| runtime(shared).spawn(session.run()));
+    let own = Arc::clone(shared);
+    runtime(shared).spawn(async move {
+        // Neither a removed bot nor a panic may strand the caller.
+        if let Some(task) = task
+            && task.await.is_ok()
+        {
+            return;
+        }
+        let failed = BotReport {
+            data: Variables::new(),
+            status: BotStatus::Failed(BotFailure::Unreachable),
+        };
+        report(&own, leg, LegEvent::Bot(prompt, failed));
+    });
+}
+
+/// Ends the session of a leg, if it has one.
+pub(crate) fn stop(shared: &Shared, leg: LegId) {
+    if shared
+        .legs
+        .with(leg, |entry| entry.bot.take())
+        .flatten()
+        .is_some()
+    {
+        // The leg may have just ended.
+        let _ = shared.engine.stream(key_of(leg), None);
+    }
+}
+
+/// Forwards a DTMF digit to the bot of a leg, if it has one.
+pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: Key) {
+    shared
+        .legs
+        .with(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
+}
+
+struct Session {
+    stream: Stream,
+    leg: LegId,
+    prompt: u32,
+    playout: PlayoutQueue,
+    outputs: mpsc::Receiver<Output>,
+    /// Closed when the leg ends or leaves the step.
+    digits: mpsc::Receiver<Key>,
+    /// Variables that are not reported yet.
+    data: Variables,
+    /// The bot has sent audio or data, perhaps to an earlier owner.
+    is_active: bool,
+    has_warned: bool,
+    /// The result that takes effect after the queued audio.
+    result: Option<BotStatus>,
+    is_drained: bool,
+    started: Instant,
+    played_at: Instant,
+}
+
+impl Session {
+    fn attach(shared: &Arc<Shared>, leg: LegId, prompt: u32) -> Option<Self> {
+        let id = shared.legs.call_of(leg)?;
+        let (stream, is_active) = {
+            let state = shared.state.read();
+            let call = state.calls.get(&id)?;
+            let ivr = call.guided().filter(|ivr| ivr.run.prompt == prompt)?;
+            let (name, spec) = state
+                .site(&call.tenant)?
+                .bots
+                .get_key_value(ivr.bot.as_ref()?)?;
+            let mut parameters = ivr.run.values.clone();
+            parameters.retain(|name, _| !is_private(name) || spec.fields.contains(name));
+            let session = call.menus.last().and_then(|visit| visit.bots.last());
+            let is_active = session.is_some_and(|session| session.status == BotStatus::Active);
+            if is_active {
+                parameters.insert("resumed".to_owned(), "true".to_owned());
+            }
+            (
+                Stream::new(shared, format!("bot:{name}"), spec, call, parameters),
+                is_active,
+            )
+        };
+        let now = Instant::now();
+        let (sender, outputs) = mpsc::channel(limits::BOT_OUTPUTS);
+        // An overflow closes the channel, so the session fails rather than losing audio or marks.
+        let mut sender = Some(sender);
+        let (duplex, playout) = Duplex::new(now, move |output| {
+            sender.take_if(|sender| sender.try_send(output).is_err());
+        });
+        let (keypad, digits) = mpsc::channel(limits::BOT_DIGITS);
+        shared.legs.with(leg, |entry| entry.bot = Some(keypad))?;
+        shared.engine.stream(key_of(leg), Some(duplex)).ok()?;
+        Some(Self {
+            stream,
+            leg,
+            prompt,
+            playout,
+            outputs,
+            digits,
+            data: Variables::new(),
+            is_active,
+            has_warned: false,
+            result: None,
+            is_drained: false,
+            started: now,
+            played_at: now,
+        })
+    }
+
+    async fn run(mut self) {
+        let failure = match Connection::open(&self.stream, &["inbound"]).await {
+            Ok(mut connection) => {
+                // After a handover, it does not matter how the bot disconnects.
+                let failure = self
+                    .converse(&mut connection)
+                    .await
+                    .err()
+                    .filter(|_| self.result.is_none());
+                connection.close(self.stream.has_moved(), failure.clone());
+                failure
+            }
+            Err(failure) => Some(failure),
+        };
+        if let Some((kind, reason)) = failure {
+            // These two may be the caller's doing.
+            if !matches!(kind, BotFailure::Idle | BotFailure::MaxDuration) {
+                self.stream.raise_alarm(&reason);
+            }
+            return self.report(BotStatus::Failed(kind));
+        }
+        if !self.has_warned && (self.is_active || self.result.is_some()) {
+            self.stream.clear_alarm();
+        }
+        if let Some(result) = self.result.take() {
+            while !self.is_drained {
+                self.is_drained = matches!(self.outputs.recv().await, None | Some(Output::Drained));
+            }
+            self.report(result);
+        }
+    }
+
+    async fn converse(&mut self, connection: &mut Connection) -> Result<(), Failure> {
+        // Audio from before the connection would leave the bot lagging.
+        while self.outputs.try_recv().is_ok() {}
+        let mut checks = tokio::time::interval(limits::STREAM_CHECK);
+        let mut frames = 0;
+        while !self.is_drained {
+            tokio::select! {
+                message = connection.receive() => {
+                    let Some(message) = message? else {
+                        self.finish(BotStatus::Completed);
+                        break;
+                    };
+                    if let Some(warning) = self.handle(&message)? {
+                        connection.send(|writer| writer.error(&warning)).await?;
+                    }
+                }
+                output = self.outputs.recv() => match output {
+                    Some(Output::Audio(frame)) => {
+                        connection.send(|writer| writer.media("inbound", frames, &frame)).await?;
+                        frames += 1;
+                    }
+                    Some(Output::Mark(name)) => connection.send(|writer| writer.mark(&name)).await?,
+                    Some(Output::Drained) => self.is_drained = true,
+                    None if self.has_left() => break,
+                    None => return Err((BotFailure::Timeout, "send queue overflow".to_owned())),
+                },
+                digit = self.digits.recv() => match digit {
+                    Some(key) => connection.send(|writer| writer.dtmf(key.as_char())).await?,
+                    None => break,
+                },
+                _ = checks.tick() => {
+                    self.report_data();
+                    self.check_timeouts()?;
+                    // A simple bot may sleep while its audio plays.
+                    if self.playout.is_empty() {
+                        connection.keep_alive().await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Carries out a message. Returns an error for the bot that does not end the session.
+    fn handle(&mut self, message: &[u8]) -> Result<Option<String>, Failure> {
+        let input =
+            match protocol::parse(message).map_err(|why| (BotFailure::InvalidMessage, why))? {
+                Request::Media(audio) => {
+                    self.played_at = Instant::now();
+                    if !std::mem::replace(&mut self.is_active, true) {
+                        self.report(BotStatus::Active);
+                    }
+                    Input::Audio(audio)
+                }
+                Request::Mark(name) => Input::Mark(name),
+                Request::Clear => Input::Clear,
+                Request::Data(data) => return Ok(self.attach_data(data)),
+                Request::Handover(to) => {
+                    self.finish(BotStatus::Handover(to));
+                    return Ok(None);
+                }
+                Request::Unsupported => {
+                    return Ok(Some(
+                        "unsupported event: use media, mark, clear, data or handover".to_owned(),
+                    ));
+                }
+            };
+        if self.playout.push(input, Instant::now()) {
+            return Ok(None);
+        }
+        Err((
+            BotFailure::InvalidMessage,
+            "more than five minutes of audio are queued".to_owned(),
+        ))
+    }
+
+    fn attach_data(&mut self, data: BTreeMap<String, Value>) -> Option<String> {
+        let mut warning = None;
+        for (name, value) in data {
+            let reason = match protocol::variable(value) {
+                Some(text) if self.stream.spec.fields.contains(&name) => {
+                    self.data.insert(name, text);
+                    continue;
+                }
+                Some(_) => "add it to `fields`".to_owned(),
+                None => format!("it exceeds {TEXT_BYTES} bytes"),
+            };
+            let name: String = name.chars().take(64).collect();
+            warning = Some(format!("variable {name:?} was rejected: {reason}"));
+        }
+        let warning = warning?;
+        if !std::mem::replace(&mut self.has_warned, true) {
+            self.stream.raise_alarm(&warning);
+        }
+        Some(warning)
+    }
+
+    fn finish(&mut self, result: BotStatus) {
+        if self.result.is_none() {
+            self.result = Some(result);
+            // The caller may hang up during the bot's last words.
+            self.report_data();
+            self.playout.push(Input::Drain, Instant::now());
+        }
+    }
+
+    fn check_timeouts(&mut self) -> Result<(), Failure> {
+        if !self.playout.is_empty() {
+            self.played_at = Instant::now();
+        }
+        let spec = &self.stream.spec;
+        let exceeds =
+            |since: Instant, ms: u64| ms > 0 && since.elapsed() >= Duration::from_millis(ms);
+        let (kind, reason) = if !self.is_active && exceeds(self.started, spec.first_audio_ms) {
+            (BotFailure::Timeout, "no audio within `first_audio_s`")
+        } else if exceeds(self.played_at, spec.idle_ms) {
+            (BotFailure::Idle, "no audio for `idle_s`")
+        } else if exceeds(self.started, spec.max_ms) {
+            (BotFailure::MaxDuration, "the session reached `max_s`")
+        } else {
+            return Ok(());
+        };
+        Err((kind, reason.to_owned()))
+    }
+
+    fn has_left(&self) -> bool {
+        self.digits.is_closed() || self.stream.shared.legs.call_of(self.leg).is_none()
+    }
+
+    fn report_data(&mut self) {
+        if !self.data.is_empty() {
+            self.is_active = true;
+            self.report(BotStatus::Active);
+        }
+    }
+
+    fn report(&mut self, status: BotStatus) {
+        if !self.has_left() {
+            let data = std::mem::take(&mut self.data);
+            report(
+                &self.stream.shared,
+                self.leg,
+                LegEvent::Bot(self.prompt, BotReport { data, status }),
+            );
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! One WebSocket from `connected` to `stop`, with write and ping timeouts.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures_util::{SinkExt, StreamExt};
+use strowger_core::ivr::flow::bot::BotFailure;
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+use super::Stream;
+use super::dial::{Socket, dial};
+use super::protocol::Writer;
+use crate::limits;
+
+/// The kind of failure, and the reason for the alarm.
+pub(super) type Failure = (BotFailure, String);
+
+pub(super) struct Connection {
+    socket: Socket,
+    writer: Writer,
+    timeout: Duration,
+    received_at: Instant,
+    /// When a ping was sent after which nothing has come.
+    pinged_at: Option<Instant>,
+}
+
+impl Connection {
+    pub(super) async fn open(stream: &Stream, tracks: &[&str]) -> Result<Self, Failure> {
+        let socket = dial(stream)
+            .await
+            .map_err(|why| (BotFailure::Unreachable, format!("cannot connect: {why}")))?;
+        let mut connection = Self {
+            socket,
+            writer: Writer::new(
+                rand::random(),
+                stream.tenant.to_string(),
+                stream.call.to_string(),
+            ),
+            timeout: Duration::from_millis(stream.spec.timeout_ms),
+            received_at: Instant::now(),
+            pinged_at: None,
+        };
+        connection.write(Message::text(Writer::CONNECTED)).await?;
+        connection
+            .send(|writer| writer.start(tracks, &stream.parameters))
+            .await?;
+        Ok(connection)
+    }
+
+    pub(super) async fn send(
+        &mut self,
+        message: impl FnOnce(&mut Writer) -> String,
+    ) -> Result<(), Failure> {
+        let text = message(&mut self.writer);
+        self.write(Message::text(text)).await
+    }
+
+    /// A broken connection is left for `receive` to report, after the server's last messages.
+    async fn write(&mut self, message: Message) -> Result<(), Failure> {
+        let written = timeout(self.timeout, self.socket.send(message)).await;
+        written.map(drop).map_err(|_| {
+            (
+                BotFailure::Timeout,
+                "write timed out (`timeout_s`)".to_owned(),
+            )
+        })
+    }
+
+    /// The next message; `None` after a normal close. Cancel-safe.
+    pub(super) async fn receive(&mut self) -> Result<Option<Bytes>, Failure> {
+        loop {
+            let message = self
+                .socket
+                .next()
+                .await
+                .unwrap_or(Err(Error::ConnectionClosed));
+            (self.received_at, self.pinged_at) = (Instant::now(), None);
+            return match message {
+                Ok(Message::Ping(_) | Message::Pong(_)) => continue,
+                Ok(Message::Close(Some(frame))) if frame.code != CloseCode::Normal => Err((
+                    BotFailure::Disconnected,
+                    format!("closed with code {}", frame.code),
+                )),
+                Ok(Message::Close(_)) => Ok(None),
+                Ok(message) => Ok(Some(message.into_data())),
+                Err(Error::Capacity(why)) => Err((BotFailure::InvalidMessage, why.to_string())),
+                Err(why) => Err((BotFailure::Disconnected, format!("connection lost: {why}"))),
+            };
+        }
+    }
+
+    /// Pings a quiet server. The ping queues behind our audio, so it also detects a slow reader.
+    pub(super) async fn keep_alive(&mut self) -> Result<(), Failure> {
+        match self.pinged_at {
+            Some(at) if at.elapsed() >= self.timeout => Err((
+                BotFailure::Timeout,
+                "ping timed out (`timeout_s`)".to_owned(),
+            )),
+            None if self.received_at.elapsed() >= limits::STREAM_PING => {
+                self.pinged_at = Some(Instant::now());
+                self.write(Message::Ping(Bytes::new())).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Closes in the background. Without `stop`, the server keeps its context for the reconnect.
+    pub(super) fn close(mut self, reconnects: bool, failure: Option<Failure>) {
+        let code = match &failure {
+            _ if reconnects => CloseCode::Restart,
+            Some(_) => CloseCode::Policy,
+            None => CloseCode::Normal,
+        };
+        tokio::spawn(timeout(self.timeout, async move {
+            if let Some((_, reason)) = failure {
+                let _ = self.send(|writer| writer.error(&reason)).await;
+            }
+            if !reconnects {
+                let _ = self.send(Writer::stop).await;
+            }
+            let _ = self
+                .write(Message::Close(Some(CloseFrame {
+                    code,
+                    reason: "".into(),
+                })))
+                .await;
+            // Unread input would turn the close into a TCP reset.
+            while let Some(Ok(_)) = self.socket.next().await {}
+        }));
+    }
+}

@@ -1,0 +1,180 @@
+//! Listen-only streams. They get the recorder's sources at the recorder's moments, so notice, opt-out, pause, hold and
+//! secure DTMF capture need no rules here. A failure never affects the call.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_core::ids::RecordingId;
+use strowger_core::recording::Tape;
+use strowger_media::LegKey;
+use strowger_media::stream::{FRAME_TIME, Tap};
+
+use super::connection::{Connection, Failure};
+use super::{Stream, runtime};
+use crate::{Shared, limits};
+
+/// The customer, and everybody else.
+const TRACKS: [&str; 2] = ["inbound", "outbound"];
+
+/// The running streams by recording and epoch, and by integration.
+pub(super) type Taps = Mutex<BTreeMap<(RecordingId, u32), BTreeMap<String, Arc<Mutex<Tap>>>>>;
+
+/// Starts the streams of a recorded conversation, or changes their sources.
+pub(crate) fn follow(shared: &Arc<Shared>, tape: &Tape, channels: [&[LegKey]; 2]) {
+    let wanted = streams_for(shared, tape).unwrap_or_default();
+    let key = (tape.recording, tape.epoch);
+    let mut taps = shared.streams.taps.lock();
+    for (integration, tap) in taps.get(&key).into_iter().flatten() {
+        if !wanted
+            .iter()
+            .any(|stream| stream.integration == *integration)
+        {
+            *tap.lock() = Tap::default();
+        }
+    }
+    for stream in wanted {
+        let tap = taps
+            .entry(key)
+            .or_default()
+            .entry(stream.integration.clone())
+            .or_insert_with(|| {
+                let tap = Arc::new(Mutex::new(Tap::default()));
+                let listener = Listener {
+                    stream,
+                    key,
+                    tap: Arc::clone(&tap),
+                };
+                runtime(shared).spawn(listener.run());
+                tap
+            });
+        // It fails only while the engine stops.
+        let _ = tap.lock().connect(&shared.engine, channels, Instant::now());
+    }
+}
+
+/// Sends silence from now on, which keeps a recogniser's session and timeline intact.
+pub(crate) fn mute(shared: &Shared, tape: &Tape) {
+    let taps = shared.streams.taps.lock();
+    for tap in taps
+        .get(&(tape.recording, tape.epoch))
+        .into_iter()
+        .flat_map(BTreeMap::values)
+    {
+        *tap.lock() = Tap::default();
+    }
+}
+
+fn streams_for(shared: &Arc<Shared>, tape: &Tape) -> Option<Vec<Stream>> {
+    let id = shared
+        .legs
+        .call_of(*tape.customers.first().or(tape.others.first())?)?;
+    let state = shared.state.read();
+    // Voicemail and IVR answers are recordings of their own.
+    let call = state
+        .calls
+        .get(&id)
+        .filter(|call| call.recording.id == Some(tape.recording))?;
+    let streams = state
+        .site(&call.tenant)?
+        .streams_of(call)
+        .map(|(name, spec)| {
+            let mut parameters = call.data.variables.clone();
+            parameters.insert("recording".to_owned(), tape.recording.to_string());
+            parameters.extend(
+                call.visit
+                    .as_ref()
+                    .map(|visit| ("queue".to_owned(), visit.queue.to_string())),
+            );
+            let agent = call.agent.as_ref().or(call.placed_by.as_ref());
+            parameters.extend(agent.map(|agent| ("agent".to_owned(), agent.to_string())));
+            Stream::new(shared, format!("stream:{name}"), spec, call, parameters)
+        });
+    Some(streams.collect())
+}
+
+struct Listener {
+    stream: Stream,
+    key: (RecordingId, u32),
+    tap: Arc<Mutex<Tap>>,
+}
+
+impl Listener {
+    async fn run(self) {
+        let mut backoff = Duration::from_secs(1);
+        while self.is_wanted() {
+            let Err((_, reason)) = self.connect().await else {
+                break;
+            };
+            self.stream.raise_alarm(&reason);
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(limits::STREAM_BACKOFF_MAX);
+        }
+        let mut taps = self.stream.shared.streams.taps.lock();
+        let own = taps.entry(self.key).or_default();
+        own.remove(&self.stream.integration);
+        if own.is_empty() {
+            taps.remove(&self.key);
+        }
+    }
+
+    async fn connect(&self) -> Result<(), Failure> {
+        let mut connection = Connection::open(&self.stream, &TRACKS).await?;
+        let result = self.transmit(&mut connection).await;
+        connection.close(
+            result.is_err() || self.stream.has_moved(),
+            result.clone().err(),
+        );
+        result.inspect(|()| self.stream.clear_alarm())
+    }
+
+    async fn transmit(&self, connection: &mut Connection) -> Result<(), Failure> {
+        let mut checks = tokio::time::interval(limits::STREAM_CHECK);
+        let (mut end, mut index) = (Instant::now(), 0);
+        loop {
+            tokio::select! {
+                message = connection.receive() => if message?.is_none() {
+                    return Ok(());
+                },
+                () = tokio::time::sleep_until((end + Tap::DELAY).into()) => {
+                    let frames = self.tap.lock().read(end, Instant::now());
+                    // Lost frames leave a gap in the chunk numbers.
+                    for (track, frame) in TRACKS.into_iter().zip(frames.map(Vec::from).unwrap_or_default()) {
+                        connection.send(|writer| writer.media(track, index, &frame)).await?;
+                    }
+                    (end, index) = (end + FRAME_TIME, index + 1);
+                }
+                _ = checks.tick() => {
+                    if !self.is_wanted() {
+                        return Ok(());
+                    }
+                    connection.keep_alive().await?;
+                }
+            }
+        }
+    }
+
+    /// False once the call has ended or moved, a party has opted out, or the site no longer sends it to this URL.
+    fn is_wanted(&self) -> bool {
+        let Stream {
+            shared,
+            call,
+            epoch,
+            tenant,
+            spec,
+            ..
+        } = &self.stream;
+        let state = shared.state.read();
+        let Some((call, site)) = state.calls.get(call).zip(state.site(tenant)) else {
+            return false;
+        };
+        let name = self.stream.integration.strip_prefix("stream:");
+        call.epoch == *epoch
+            && call.recording.id == Some(self.key.0)
+            && !(call.recording.is_refused || call.recording.is_over)
+            && site
+                .streams_of(call)
+                .any(|(other, now)| Some(other.as_str()) == name && now.url == spec.url)
+    }
+}
