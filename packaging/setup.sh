@@ -15,6 +15,7 @@
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
 #   packaging/setup.sh kannel        Kannel, an SMS gateway
+#   packaging/setup.sh pipecat       pipecat, a voice bot framework; prints the Python that has it
 #   packaging/setup.sh turn          coturn, a TURN server
 #   packaging/setup.sh imap          Dovecot, an IMAP server
 #   packaging/setup.sh irc           ngIRCd, an IRC server
@@ -502,6 +503,16 @@ smpp)
     ;;
 kannel)
     [ -x /usr/sbin/bearerbox ] || need_idle "an SMS gateway" kannel kannel
+    ;;
+pipecat)
+    prefix=$cache/tools/pipecat-1.15.0
+    if [ ! -e "$prefix/installed" ]; then
+        need_packages "pipecat" python3-venv
+        /usr/bin/python3 -m venv --clear "$prefix"
+        "$prefix/bin/pip" install --quiet --no-compile 'pipecat-ai[websocket]==1.15.0' uvicorn >&2
+        touch "$prefix/installed"
+    fi
+    echo "$prefix/bin/python"
     ;;
 turn)
     command -v turnserver >/dev/null || need_idle "TURN" coturn coturn

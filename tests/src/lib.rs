@@ -12,6 +12,7 @@ pub mod arrival;
 pub mod asterisk;
 pub mod baresip;
 pub mod behind;
+pub mod bot;
 pub mod browser;
 pub mod capture;
 pub mod carrier;

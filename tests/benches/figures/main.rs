@@ -2,6 +2,7 @@
 //!
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
+mod bots;
 mod centre;
 mod chat;
 mod clients;
@@ -29,10 +30,11 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 11] = [
+const PARTS: [Part; 12] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
+    ("bots", bots::measure),
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),

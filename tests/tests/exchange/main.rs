@@ -15,6 +15,7 @@ mod archive;
 mod backup;
 mod bad_input;
 mod beside;
+mod bots;
 mod bridge;
 mod call_controls;
 mod call_data;

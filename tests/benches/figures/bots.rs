@@ -1,0 +1,160 @@
+//! Voice bots under load: the delay and loss between RTP and the WebSocket, in each direction.
+
+use std::fmt::Write as _;
+use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
+use std::sync::LazyLock;
+use std::thread::{sleep, spawn};
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::bot::{Bot, incoming, payload};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Phone;
+use strowger_tests::rtp::Light;
+
+use crate::compare::asked;
+use crate::{extension, write_users};
+
+const CALLERS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 82));
+const PTIME: Duration = Duration::from_millis(20);
+/// Frames of silence in which the node latches to the measuring socket.
+const WARM_UP: u16 = 100;
+/// In each turn of so many frames, the bot speaks for the first `REPLY`.
+const TURN: usize = 125;
+const REPLY: usize = 100;
+const TURNS: usize = 12;
+const SITE: &str = "[[bot]]\nname = 'echo'\nurl = 'ws://127.0.0.1:8765'\nfirst_audio_s = 0\n\
+    [[flow]]\nname = 'bot'\nsteps = [{bot = 'echo', otherwise = 'hang_up'}, {go = 'hang_up'}]\n\
+    [[number]]\nnumber = '4001'\ntarget = 'flow:bot'\n";
+
+static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    let count = (100.0 * asked("SCALE", 1.0)).ceil() as usize;
+    let cluster = Cluster::start_with("figures.toml", |directory| {
+        write_users(directory);
+        let site = include_str!("../../sites/figures.toml").to_owned() + SITE;
+        std::fs::write(directory.join("figures.toml"), site).expect("a temporary directory");
+    });
+    let (server, light) = (
+        TcpListener::bind("127.0.0.1:8765").expect("a free port"),
+        Light::start(),
+    );
+    let (mut calls, mut sockets, mut bots) = (Vec::new(), Vec::new(), Vec::new());
+    for user in (0..).map(extension).take(count) {
+        let phone = Phone::new(CALLERS, &user, &format!("p{user}"), 440).served_by(&light);
+        let call = phone.call(cluster.service(0), "4001");
+        call.audio().set_muted(true);
+        assert!(call.answered(Duration::from_secs(30)), "{:?}", call.view());
+        let bot = Bot::accept(incoming(&server));
+        bots.push(spawn(move || reply(bot)));
+        let socket = UdpSocket::bind((CALLERS, 0)).expect("a free port");
+        socket
+            .connect(call.view().peer_audio.expect("an SDP answer"))
+            .expect("loopback");
+        sockets.push(socket);
+        calls.push((phone, call));
+    }
+    let copies = sockets
+        .iter()
+        .map(|socket| socket.try_clone().expect("a descriptor"));
+    let callers: Vec<_> = copies
+        .map(|socket| spawn(move || listen(&socket)))
+        .collect();
+    let (cpu_ms, began) = (cluster.cpu_ms(), Instant::now());
+    talk(&sockets);
+    let percent = (cluster.cpu_ms() - cpu_ms) / began.elapsed().as_secs_f64() / 10.0;
+    sleep(Duration::from_secs(1));
+    calls.iter().for_each(|(_, call)| call.hang_up());
+    let _ = writeln!(
+        text,
+        "## Voice bots\n\n{count} G.711 calls on one node, for 30 s over `ws`. Callers send continuously; bots send 2 s \
+         of every 2.5 s, in real time. Each 20 ms frame carries its send time, and counts as lost unless every sample \
+         arrives unchanged. Delays include the playout buffer and the load generator's scheduling.\n\n\
+         | Direction | p50, ms | p99, ms | Frames | Lost |\n|---|---|---|---|---|"
+    );
+    for (name, threads, per_turn) in [
+        ("Caller to bot", bots, TURN),
+        ("Bot to caller", callers, REPLY),
+    ] {
+        let ms: Vec<f64> = threads
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("no panic"))
+            .collect();
+        let (sent, p50, p99) = (
+            count * TURNS * per_turn,
+            quantile(&ms, 0.5),
+            quantile(&ms, 0.99),
+        );
+        let _ = writeln!(
+            text,
+            "| {name} | {p50:.1} | {p99:.1} | {sent} | {} |",
+            sent - ms.len()
+        );
+    }
+    let _ = writeln!(text, "\nThe nodes use {percent:.0} % of a core.\n");
+}
+
+/// A frame whose samples spell the time.
+fn stamped() -> Vec<u8> {
+    format!("{:016}", EPOCH.elapsed().as_micros())
+        .repeat(10)
+        .into_bytes()
+}
+
+/// The age of an intact frame.
+fn age_ms(frame: &[u8]) -> Option<f64> {
+    let stamp = frame.get(..16).filter(|stamp| stamp.repeat(10) == frame)?;
+    let micros: f64 = std::str::from_utf8(stamp).ok()?.parse().ok()?;
+    Some(EPOCH.elapsed().as_secs_f64() * 1e3 - micros / 1e3)
+}
+
+/// Sends the RTP of all callers, spread evenly over each 20 ms.
+fn talk(sockets: &[UdpSocket]) {
+    let mut due = Instant::now();
+    for n in 0..WARM_UP + (TURNS * TURN) as u16 {
+        for socket in sockets {
+            due += PTIME / sockets.len() as u32;
+            sleep(due.saturating_duration_since(Instant::now()));
+            let frame = if n < WARM_UP {
+                vec![0xff; 160]
+            } else {
+                stamped()
+            };
+            let packet = [
+                &[0x80, 0][..],
+                &n.to_be_bytes(),
+                &(u32::from(n) * 160).to_be_bytes(),
+                &[7; 4],
+                &frame,
+            ]
+            .concat();
+            socket.send(&packet).expect("the call is up");
+        }
+    }
+}
+
+fn listen(socket: &UdpSocket) -> Vec<f64> {
+    socket
+        .set_read_timeout(Some(Duration::from_secs(3)))
+        .expect("a socket");
+    let (mut packet, mut delays) = ([0; 1_500], Vec::new());
+    while let Ok(length) = socket.recv(&mut packet) {
+        delays.extend(age_ms(&packet[12..length]));
+    }
+    delays
+}
+
+fn reply(mut bot: Bot) -> Vec<f64> {
+    let mut delays = Vec::new();
+    while let Some(message) = bot.receive().filter(|message| message["event"] == "media") {
+        if let Some(ms) = age_ms(&payload(&message["media"])) {
+            if delays.len() % TURN < REPLY {
+                bot.play(&stamped());
+            }
+            delays.push(ms);
+        }
+    }
+    delays
+}
