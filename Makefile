@@ -140,7 +140,7 @@ else
 endif
 
 # Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
-# centre, chat, gap, takeover, queue, clients, pacing, media, idle or import. FROM=COMMIT adds that build to compare and idle.
+# centre, chat, bots, gap, takeover, queue, clients, pacing, media, idle or import. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \

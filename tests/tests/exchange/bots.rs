@@ -245,9 +245,10 @@ fn failing_bot_sends_the_caller_to_otherwise() {
         ("completed", "hang_up"),
         ("queue:main", "queue:main"),
     ] {
-        let walked: Value =
-            serde_json::from_str(&scene.run(&format!("flow test front --bot {result} --json")))
-                .expect("JSON");
+        let walked: Value = serde_json::from_str(
+            &scene.run(&format!("flow test front --bot {result} --output json")),
+        )
+        .expect("JSON");
         assert_eq!(walked["ends"], ends);
     }
     for (event, body, reason) in [

@@ -9,6 +9,7 @@ use crate::call::rules::join::OtherLeg;
 use crate::call::{Cause, Codec};
 use crate::ids::{LegId, RecordingId};
 use crate::ivr::flow::MenuAnswer;
+use crate::ivr::flow::bot::{BotReport, BotStatus};
 use crate::ivr::speech::Key;
 use crate::srtp::MediaKind;
 
@@ -193,7 +194,7 @@ pub enum Observation {
         /// The prompt number of the bot step.
         prompt: u32,
         /// The news.
-        report: crate::ivr::flow::bot::BotReport,
+        report: BotReport,
     },
 }
 
@@ -232,10 +233,13 @@ impl Observation {
             Self::KeyPressed { .. }
             | Self::Introduced { .. }
             | Self::Amd { .. }
-            | Self::Bot { .. }
             | Self::Dialled { .. }
             | Self::PinTyped { .. }
             | Self::LegHeard { .. } => true,
+            // The bot may have closed the old connection because the new owner connected.
+            Self::Bot { report, .. } => {
+                matches!(report.status, BotStatus::Active | BotStatus::Handover(_))
+            }
             // The next owner plays the prompt again, and then waits for a key itself.
             Self::MenuAnswered { answer, .. } => *answer != MenuAnswer::Silence,
             Self::LegAnswered { .. }
