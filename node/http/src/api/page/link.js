@@ -236,7 +236,8 @@ export class Link {
         wasOpen = true;
         this.#changed();
       };
-      socket.onmessage = () => this.#changed();
+      // The inbox follows messages with its own long poll.
+      socket.onmessage = ({ data }) => JSON.parse(data).type === 'interaction.message' || this.#changed();
       socket.onclose = () => done(wasOpen);
       this.#socket = socket;
     });

@@ -1,6 +1,6 @@
 // A conversation's messages with their delivery status, and the reply editor.
 
-import { clock, isToday, moment, say, timeOfDay } from '../say.js';
+import { clock, dayAfter, isToday, moment, say, timeOfDay } from '../say.js';
 import { confirm, openDialog } from './dialog.js';
 import { CHANNEL_ICONS, accept } from './inbox.js';
 import { attempt, now, store } from './store.js';
@@ -34,10 +34,24 @@ async function resend(thread, { seq, status }) {
   if (status === 'failed' || (await confirm(say('resend_unknown'), say('resend')))) await thread.command('retry', { seq });
 }
 
-/** @param {Thread} thread @param {Message} message */
-function Bubble(thread, message) {
-  const { seq, sender, author, at, text, html: markup, attachments, status, error } = message;
-  const from = { customer: thread.name, automatic: say('automatic') }[sender] ?? thread.context?.agent_names[author ?? ''] ?? author;
+/** Preact skips a node that it has rendered before, so a long transcript costs little. @type {WeakMap<Message, {key: string, node: unknown}>} */
+const bubbles = new WeakMap();
+
+/** @param {Thread} thread */
+function Bubbles(thread) {
+  const today = dayAfter(Date.now(), 0);
+  return thread.messages.map((message) => {
+    const { sender, author } = message;
+    const from = { customer: thread.name, automatic: say('automatic') }[sender] ?? thread.context?.agent_names[author ?? ''] ?? author ?? '';
+    const key = `${today} ${from}`;
+    if (bubbles.get(message)?.key !== key) bubbles.set(message, { key, node: Bubble(thread, message, from) });
+    return bubbles.get(message)?.node;
+  });
+}
+
+/** @param {Thread} thread @param {Message} message @param {string} from */
+function Bubble(thread, message, from) {
+  const { seq, sender, at, text, html: markup, attachments, status, error } = message;
   const hasFailed = ['failed', 'unknown'].includes(status);
   return html`
     <div key=${seq} class="bubble ${sender}">
@@ -110,7 +124,7 @@ export function Transcript(desk, thread) {
       </div>
       <div id="transcript" role="log" tabindex="0" aria-label=${say('transcript')}>
         <div class="stack">
-          ${thread.messages.map((message) => Bubble(thread, message))}
+          ${Bubbles(thread)}
           ${thread.local.outbox.map(({ id, text, note }) => html`
             <div key=${id} class="bubble ${note ? 'note' : 'agent'}">
               <p class="prose">${text}</p><small class="delivery">${say('status_sending')}</small>
