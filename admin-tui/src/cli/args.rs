@@ -310,6 +310,16 @@ pub enum Verb {
     /// Real-time and historical statistics by queue, agent, team, client, tier or tenant
     #[command(name = "stats", alias = "figures")]
     Figures(Box<FiguresArgs>),
+    /// Forecast call volume from the statistics or a file
+    Forecast(Box<super::planning::forecast::ForecastArgs>),
+    /// Calculate agents (Erlang C and A) or trunk channels (Erlang B)
+    Staffing(Box<super::planning::staffing::StaffingArgs>),
+    /// Shifts, coverage and schedule adherence
+    Shift {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::planning::shift::ShiftVerb,
+    },
     /// HTML reports and scheduled reports
     Report {
         /// The subcommand.

@@ -6,7 +6,7 @@ use clap::CommandFactory;
 
 use super::args::Args;
 
-const GROUPS: [(&str, &str); 8] = [
+const GROUPS: [(&str, &str); 9] = [
     ("Getting started", "login logout console site"),
     (
         "PBX",
@@ -22,6 +22,7 @@ const GROUPS: [(&str, &str); 8] = [
         "customer record case segment campaign task dnc",
     ),
     ("Reporting", "stats cdr report statement"),
+    ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),
     (
         "Operations",

@@ -42,6 +42,7 @@ mod node;
 mod outage;
 mod passing;
 mod phone;
+mod planning;
 mod record;
 mod recording;
 mod rejected;
@@ -206,6 +207,9 @@ fn carry_out(
         Verb::Cdr { verb } => cdr::run(&session()?, &verb),
         Verb::Report { verb } => report::run(&session()?, verb),
         Verb::Figures(asked) => figures::run(&session()?, &asked),
+        Verb::Forecast(args) => planning::forecast::run(output, &args, session),
+        Verb::Staffing(args) => planning::staffing::run(output, &args),
+        Verb::Shift { verb } => planning::shift::run(&session()?, verb),
     }
 }
 
@@ -267,6 +271,7 @@ fn patience(verb: &Verb) -> Duration {
         } => limits::SOUND_TIMEOUT,
         Verb::Say(_) | Verb::Outage { .. } | Verb::Statement { .. } => limits::APPLY_TIMEOUT,
         Verb::Figures(asked) if asked.file.is_some() => limits::APPLY_TIMEOUT,
+        Verb::Forecast(_) | Verb::Shift { .. } => limits::APPLY_TIMEOUT,
         Verb::Console(_) | Verb::Agent { verb: None } => limits::CONSOLE_TIMEOUT,
         _ => limits::ANSWER_TIMEOUT,
     }

@@ -72,8 +72,13 @@ impl TableArgs {
         };
         let [country, timezone] = ["country", "timezone"]
             .map(|field| cluster[field].as_str().unwrap_or_default().to_owned());
-        Ok(Options {
-            locale: Locale { country, timezone },
+        Ok(self.options_in(Locale { country, timezone }, notation))
+    }
+
+    /// The reader's options with a given locale.
+    pub(super) fn options_in(&self, locale: Locale, notation: &NotationArgs) -> Options {
+        Options {
+            locale,
             encoding: self.encoding.clone(),
             sheet: self.sheet.clone(),
             map: self.map.clone(),
@@ -86,7 +91,7 @@ impl TableArgs {
                 .decimal
                 .as_ref()
                 .map(|mark| if mark == "comma" { ',' } else { '.' }),
-        })
+        }
     }
 
     /// Opens the file.

@@ -65,6 +65,7 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::MessageProblems => Answer::MessageProblems(client.get(path)?),
         Topic::Transcript => Answer::Transcript(Box::new(transcript(client, path)?)),
         Topic::Actors => Answer::Actors(client.get(path)?),
+        Topic::Adherence => Answer::Adherence(client.get(path)?),
         Topic::Hours => Answer::Hours(client.get(path)?),
         Topic::Customers => Answer::Customers(client.get(path)?),
         Topic::Card => Answer::Card(client.get(path)?),

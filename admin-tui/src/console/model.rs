@@ -47,6 +47,8 @@ pub enum Topic {
     Transcript,
     /// Actors.
     Actors,
+    /// Schedule adherence.
+    Adherence,
     /// Opening hours.
     Hours,
     /// Customers that were looked for.
@@ -125,6 +127,7 @@ impl Topic {
             | Self::Conversations
             | Self::Transcript
             | Self::Actors
+            | Self::Adherence
             | Self::Hours
             | Self::Customers
             | Self::Campaigns
@@ -258,6 +261,8 @@ pub enum Answer {
     Transcript(Box<Transcript>),
     /// To [`Topic::Actors`].
     Actors(Vec<api::Actor>),
+    /// To [`Topic::Adherence`].
+    Adherence(Vec<api::Adherence>),
     /// To [`Topic::Hours`].
     Hours(Vec<Hours>),
     /// To [`Topic::Customers`].
@@ -325,6 +330,7 @@ impl Answer {
             Self::MessageProblems(_) => Topic::MessageProblems,
             Self::Transcript(_) => Topic::Transcript,
             Self::Actors(_) => Topic::Actors,
+            Self::Adherence(_) => Topic::Adherence,
             Self::Hours(_) => Topic::Hours,
             Self::Customers(_) => Topic::Customers,
             Self::Card(_) => Topic::Card,
@@ -426,6 +432,8 @@ pub struct Model {
     pub transcript: Box<Transcript>,
     /// Actors.
     pub actors: Vec<api::Actor>,
+    /// Schedule adherence today.
+    pub adherence: Vec<api::Adherence>,
     /// Opening hours.
     pub hours: Vec<Hours>,
     /// Customers that were looked for.
@@ -512,6 +520,7 @@ impl Model {
             Answer::MessageProblems(new) => put(&mut self.message_problems, new),
             Answer::Transcript(new) => put(&mut self.transcript, new),
             Answer::Actors(actors) => put(&mut self.actors, actors),
+            Answer::Adherence(agents) => put(&mut self.adherence, agents),
             Answer::Hours(hours) => put(&mut self.hours, hours),
             Answer::Customers(customers) => put(&mut self.customers, customers),
             Answer::Card(card) => put(&mut self.card, Some(card)),

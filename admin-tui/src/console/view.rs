@@ -51,13 +51,15 @@ pub enum View {
     History,
     /// Actors.
     Actors,
+    /// Real-time schedule adherence.
+    Adherence,
     /// Everybody whose name or number contains what is typed.
     Anyone,
 }
 
 impl View {
     /// All; the first ten have number keys.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::Now,
         Self::Queues,
         Self::Agents,
@@ -81,6 +83,7 @@ impl View {
         Self::Conversations,
         Self::Channels,
         Self::Actors,
+        Self::Adherence,
         Self::Anyone,
     ];
 
@@ -110,6 +113,7 @@ impl View {
             Self::Conversations => "Conversations",
             Self::Channels => "Channels",
             Self::Actors => "Actors",
+            Self::Adherence => "Adherence",
             Self::Anyone => "Search",
         }
     }
@@ -123,6 +127,7 @@ impl View {
             (Self::History, "cdr log"),
             (Self::Conversations, "interactions chat email sms fax"),
             (Self::Alarms, "alerts"),
+            (Self::Adherence, "shifts roster"),
             (Self::Mailboxes, "mailboxes"),
             (Self::Steps, "segments"),
             (Self::Reports, "statements bills invoices"),
@@ -160,6 +165,7 @@ impl View {
             Self::Recordings => Topic::Recordings,
             Self::History => Topic::History,
             Self::Actors => Topic::Actors,
+            Self::Adherence => Topic::Adherence,
             Self::Anyone => Topic::Customers,
         }
     }

@@ -80,7 +80,7 @@ impl App {
             (Some(Kind::Segment), _) => &[Topic::Steps, Topic::Members],
             (Some(Kind::Report), _) => &[Topic::Reports],
             (Some(_), _) => &[],
-            (None, View::Agents) => &[Topic::Agents, Topic::Calls],
+            (None, View::Agents | View::Adherence) => &[Topic::Agents, Topic::Calls],
             // Questions about a customer name campaigns, and those about a case its steps as well.
             (None, View::Anyone) => &[
                 Topic::Agents,
@@ -124,6 +124,7 @@ impl App {
             }
             Topic::Transcript => format!("/v1/interactions/{}", segment(id.split('.').next()?)),
             Topic::Actors => "/v1/actors".to_owned(),
+            Topic::Adherence => "/v1/shifts/adherence".to_owned(),
             Topic::Hours => "/v1/hours".to_owned(),
             Topic::Customers => return self.customers_path(),
             Topic::Card => format!("/v1/customers/{}?limit=50", segment(self.customer_open()?)),

@@ -57,6 +57,38 @@ shapes! {
     /// An actor.
     ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
         csv ["kind" "id" "node" "state" "restarts"];
+    /// A forecast interval.
+    CALL_VOLUME: ["START" "start", "CALLS" "calls"], csv ["start" "calls"];
+    /// An origin of a backtest.
+    BACKTEST: ["ORIGIN" "origin", "WAPE" "wape", "FOUR-WEEK MEAN" "baseline_wape", "RATIO" "ratio"],
+        csv ["origin" "calls" "wape" "baseline_wape" "ratio"];
+    /// An Erlang C or A result.
+    STAFFING: [], csv ["model" "erlangs" "agents" "shrinkage" "available_agents" "service_level" "wait_probability"
+        "mean_wait_ms" "abandoned" "occupancy" "overloaded"];
+    /// The same for a forecast interval.
+    STAFFING_INTERVAL: ["START" "start", "CALLS" "calls", "AGENTS" "agents", "AVAILABLE" "available_agents",
+        "SL" "service_level", "MEAN WAIT" "mean_wait_ms", "ABANDONED" "abandoned", "OCCUPANCY" "occupancy"],
+        csv ["start" "calls" "agents" "available_agents" "service_level" "mean_wait_ms" "abandoned" "occupancy"];
+    /// An Erlang B result.
+    TRUNK_SIZE: [], csv ["model" "erlangs" "channels" "blocking"];
+    /// The same for a forecast interval.
+    TRUNK_INTERVAL: ["START" "start", "CALLS" "calls", "CHANNELS" "channels", "BLOCKING" "blocking"],
+        csv ["start" "calls" "channels" "blocking"];
+    /// A part of a shift.
+    SHIFT: ["AGENT" "agent", "START" "start", "END" "end", "ACTIVITY" "activity"], csv ["agent" "start" "end" "activity"];
+    /// The result of a shift import.
+    SHIFTS_IMPORTED: [], csv ["agents" "agent_days" "work_ms" "other_activities" "dry_run"];
+    /// The result of removing shifts.
+    SHIFTS_REMOVED: [], csv ["removed"];
+    /// A half hour of shift coverage.
+    COVERAGE: ["START" "start", "CALLS" "calls", "NEEDED" "needed", "SCHEDULED" "scheduled", "SURPLUS" "surplus",
+        "SL" "sl_permille", "QUEUES" "queues"],
+        csv ["start" "calls" "needed" "scheduled" "surplus" "sl_permille" "queues"];
+    /// An agent's schedule adherence.
+    ADHERENCE: ["AGENT" "agent", "NAME" "name", "SCHEDULED" "scheduled_ms", "WORKED" "worked_ms",
+        "ADHERENCE" "adherence_permille", "NOW" "status", "SINCE" "since_at"],
+        csv ["agent" "name" "scheduled_ms" "adherent_ms" "worked_ms" "adherence_permille" "state" "activity" "status"
+            "since_at"];
     /// A blocklist entry.
     BLOCKED_CALLER: ["CALLER" "caller", "CALLS" "calls", "ADDED" "added_at", "BY" "added_by", "REASON" "reason"],
         csv ["caller" "calls" "added_at" "added_by" "reason"];

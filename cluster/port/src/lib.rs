@@ -215,6 +215,8 @@ tables! {
     Tombstone = 113, "tombstone";
     /// Daily call counts of predictive campaigns, by tenant, campaign and day.
     Compliance = 135, "compliance";
+    /// Shifts, by day, tenant and agent.
+    Shift = 158, "shift";
     /// The recent callback requests of each web chat.
     WebCallback = 132, "web_callback";
     /// Storage use and retention progress, by tenant and client.

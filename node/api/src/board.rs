@@ -76,6 +76,8 @@ pub struct BoardQueue {
     /// Additional agents needed to meet the goal, based on the last 30 minutes; `null` if it is met or call volume
     /// is too low.
     pub missing_agents: Option<u64>,
+    /// Agents needed at the forecast peak of the next hour; `null` in totals and without a forecast.
+    pub needed_next_hour: Option<u64>,
 }
 
 /// A digital channel of a queue on the dashboard.

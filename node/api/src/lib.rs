@@ -35,6 +35,7 @@ mod nodes;
 mod operators;
 mod outages;
 mod phones;
+mod planning;
 mod quality;
 mod recordings;
 mod records;
@@ -107,6 +108,10 @@ pub use self::nodes::{Cluster, Invitation, Node, NodeUsage, ServiceAddress};
 pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneWish, PhonesImported};
+pub use self::planning::{
+    Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift,
+    ShiftImport, ShiftsImported,
+};
 pub use self::quality::{CallSound, Quality};
 pub use self::recordings::{
     HoldWish, Recording, RecordingGap, RecordingLink, RecordingReview, ReviewWish,

@@ -275,6 +275,10 @@ pub mod code {
     pub const STORAGE_QUOTA: &str = "SW0871";
     /// All inbound channels of a client are in use.
     pub const CHANNEL_QUOTA: &str = "SW0872";
+    /// Too little history for a forecast.
+    pub const SHORT_HISTORY: &str = "SW0890";
+    /// A shift import has an invalid entry.
+    pub const INVALID_SHIFT: &str = "SW0891";
     /// Outage mode is on.
     pub const OUTAGE_MODE: &str = "SW0730";
     /// A message or attachment exceeds a size limit.

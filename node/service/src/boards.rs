@@ -9,6 +9,7 @@ use strowger_core::security::access::Role;
 
 use crate::access_scope::AccessScope;
 use crate::limits;
+use crate::planning::NextHour;
 use crate::principal::Bearer;
 use crate::response_cache::Sharing;
 
@@ -20,6 +21,8 @@ pub struct Boards {
     pub answers: Sharing<Asked, Bytes>,
     /// Lists of agents. Each may need the names of hundreds of customers.
     pub agents: Sharing<Asked, Bytes>,
+    /// The forecast need of each queue.
+    pub next_hour: NextHour,
 }
 
 /// The things on which the answer to a reader depends.
@@ -54,6 +57,7 @@ impl Default for Boards {
             // It adds only the callers of one queue.
             answers: Sharing::new(Duration::ZERO),
             agents: Sharing::new(Duration::ZERO),
+            next_hour: NextHour::default(),
         }
     }
 }

@@ -128,6 +128,8 @@ impl Refused {
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
+            code::SHORT_HISTORY => StatusCode::CONFLICT,
+            code::INVALID_SHIFT => StatusCode::UNPROCESSABLE_ENTITY,
             code::FAX_DOCUMENT => StatusCode::UNPROCESSABLE_ENTITY,
             code::FAX_UNAVAILABLE => StatusCode::CONFLICT,
             code::OUTCOME_UNKNOWN => StatusCode::GATEWAY_TIMEOUT,

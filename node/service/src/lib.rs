@@ -30,6 +30,7 @@ pub mod notes;
 pub mod open_alarms;
 pub mod operations;
 pub mod page_phone;
+pub mod planning;
 pub mod playback_audit;
 pub mod principal;
 pub mod provisioning;

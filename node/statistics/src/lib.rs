@@ -6,7 +6,6 @@
 //! log does not know.
 
 pub mod channels;
-pub mod erlang;
 mod formula_text;
 pub mod limits;
 pub mod mos;
@@ -727,7 +726,10 @@ pub fn intervals(
 }
 
 /// Reads the stored quarters of a subject in a table, at most `left`.
-fn scan<T: DeserializeOwned>(
+///
+/// # Errors
+/// There are more.
+pub fn scan<T: DeserializeOwned>(
     rows: &dyn RowsRead,
     (table, tenant, subject): (Table, &TenantId, &Subject),
     (from, to): (TimeMs, TimeMs),

@@ -18,9 +18,6 @@ pub const ROWS_SETTLE: Duration = Duration::from_millis(50);
 /// that never rests, the figures of the day may then be off by one.
 pub const PAST_TRIES: usize = 5;
 
-/// Most agents that a queue is said to need; if these do not suffice, nothing is said.
-pub const AGENTS_NEEDED_MAX: u32 = 5_000;
-
 /// Stored quarters of an hour that one response may read; a wider range is refused.
 pub const QUARTERS_READ_MAX: usize = 200_000;
 

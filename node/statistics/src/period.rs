@@ -41,6 +41,9 @@ fn days(text: &str, today: Date) -> Option<(Date, Date)> {
     match text.as_str() {
         "today" => single(today),
         "yesterday" => single(shift(today, -1)?),
+        "tomorrow" => single(shift(today, 1)?),
+        "next-week" => week(shift(today, 7)?),
+        "next-month" => month(shift(today.last_of_month(), 1)?),
         "this-week" => week(today),
         "last-week" => week(shift(today, -7)?),
         "this-month" => month(today),

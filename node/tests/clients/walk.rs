@@ -53,6 +53,7 @@ impl Walk {
             ended.to_string(),
         ];
         bench.caller_leaves(bench.call().await).await;
+        let now = bench.context.now();
         for (path, body) in [
             (
                 "/v1/customers/zeta-customer",
@@ -65,6 +66,10 @@ impl Walk {
             (
                 "/v1/tasks",
                 json!({"campaign": "zeta-campaign", "number": "+494099449944"}),
+            ),
+            (
+                "/v1/shifts",
+                json!({"shifts": [{"agent": "zelda", "start": now.rfc3339(), "end": now.plus(3_600_000).rfc3339()}]}),
             ),
             (
                 "/v1/optouts?client=zeta",

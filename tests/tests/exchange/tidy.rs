@@ -12,6 +12,7 @@ const TIERS: &[&[&str]] = &[
     &["types", "port", "supervisor"],
     &["api", "lease"],
     &["table", "document", "fax"],
+    &["planning"],
     &["core", "cluster", "sip", "media", "strowger"],
     &["actors", "dialplan"],
     &["platform"],

@@ -12,6 +12,7 @@ pub mod monitoring;
 pub mod outage;
 pub mod rules;
 pub mod saved_position;
+pub mod shift;
 pub mod skill;
 pub mod stages;
 pub mod survey;

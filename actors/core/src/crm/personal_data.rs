@@ -82,6 +82,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::ClientStorage
         | Table::CaseSum
         | Table::Compliance
+        | Table::Shift
         | Table::Explanation
         | Table::Faq
         | Table::FaxMail

@@ -359,6 +359,8 @@ pub enum Command {
     Block(Vec<BlockRow>),
     /// Removes the blocklist entry with this pattern.
     Unblock(TenantId, String),
+    /// Replaces agents' shifts on these days. A row without entries clears its day.
+    Shifts(Vec<crate::acd::shift::ShiftRow>),
     /// Starts outage mode, or replaces the outage with the same id.
     OutageStart(Box<OutageRow>),
     /// Ends the outage with this id.

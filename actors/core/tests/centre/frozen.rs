@@ -10,6 +10,7 @@ use strowger_core::acd::explanation::Explanation;
 use strowger_core::acd::last_contact::ContactRow;
 use strowger_core::acd::outage::OutageRow;
 use strowger_core::acd::saved_position::PlaceRow;
+use strowger_core::acd::shift::ShiftRow;
 use strowger_core::acd::web_callback::WebCallbackLog;
 use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
@@ -111,6 +112,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Campaign => rows!(CampaignRow),
         Table::Task => rows!(Task),
         Table::Compliance => rows!(ComplianceRow),
+        Table::Shift => rows!(ShiftRow),
         Table::OptOut => rows!(OptOut),
         Table::ClientStorage => rows!(ClientStorageRow),
         Table::Progress => rows!(Duty, ProgressRow),

@@ -42,6 +42,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/queued_guests",
             "acd/rules/queues",
             "acd/rules/redial",
+            "acd/rules/shifts",
             "acd/rules/tiers",
             "call/rules/connected_party",
             "call/rules/ends",

@@ -1,9 +1,11 @@
 //! Call records go when their days are over, the same ones on every node.
 
+use strowger_core::acd::shift::{ShiftEntry, ShiftRow};
 use strowger_core::ids::CallId;
 use strowger_core::limits::{DAY_MS, RECORDS_PRUNED_PER_TICK};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
 
 use crate::harness::{World, site};
 use crate::rows::Copy;
@@ -86,4 +88,32 @@ fn many_old_records_go_in_portions_even_across_a_restart() {
     }
     assert_eq!(copy.words(), world.copy.words());
     assert!(copy.rows == world.copy.rows);
+}
+
+#[test]
+fn shifts_expire_with_the_records() {
+    let mut world = kept_for(2);
+    let today = u32::try_from(world.now / DAY_MS).expect("a day");
+    let shift = |day: u32| {
+        let start = TimeMs(u64::from(day) * DAY_MS);
+        let entries = vec![ShiftEntry {
+            start,
+            end: start.plus(DAY_MS / 3),
+            activity: None,
+        }];
+        ShiftRow {
+            tenant: site().tenant,
+            agent: "amy".into(),
+            day,
+            entries,
+        }
+    };
+    world.propose(Command::Shifts(vec![
+        shift(today - 3),
+        shift(today),
+        shift(today + 9),
+    ]));
+    assert_eq!(count(&world, Table::Shift), 3);
+    world.advance(DAY_MS + DAY_MS / 24);
+    assert_eq!(count(&world, Table::Shift), 2);
 }

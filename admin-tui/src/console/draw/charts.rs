@@ -117,6 +117,8 @@ fn trends(look: &Look<'_>, queue: &BoardQueue) -> [Trend; 3] {
     let mut ready = words.fill("now {now}", &[("now", queue.free.to_string().as_str())]);
     if let Some(missing) = queue.missing_agents {
         ready += &words.fill("; {n} more needed", &[("n", missing.to_string().as_str())]);
+    } else if let Some(needed) = queue.needed_next_hour {
+        ready += &words.fill("; next hr needs {n}", &[("n", needed.to_string().as_str())]);
     }
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
     let [level, goal] =

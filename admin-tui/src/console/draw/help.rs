@@ -51,6 +51,7 @@ fn describe(view: View) -> (Option<Kind>, &'static str) {
         View::Conversations => (Some(Kind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
         View::Channels => (None, english("Service level of each queue's digital channels.")),
         View::Actors => (None, english("Running actors, with their nodes and restarts.")),
+        View::Adherence => (Some(Kind::Agent), english("Agents against their shifts, now and today.")),
         View::Anyone => (None, english("Searches agents, queues, customers, and live and finished calls.")),
     }
 }

@@ -2,6 +2,7 @@
 //! requests.
 
 mod actors;
+mod adherence;
 mod agents;
 mod alarms;
 mod call;
@@ -221,6 +222,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Conversations => conversations::grid(look),
         View::Channels => conversations::channels(look),
         View::Actors => actors::grid(look),
+        View::Adherence => adherence::grid(look),
         View::Hours => machines::hours(look),
         View::Causes => cases::causes(look),
         View::Campaigns => campaigns::grid(look),
@@ -236,7 +238,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn heads() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 27] = [
+    let all: [&'static [super::grid::Column]; 28] = [
         &conversations::COLUMNS,
         &conversations::CHANNELS,
         &alarms::COLUMNS,
@@ -249,6 +251,7 @@ pub fn heads() -> impl Iterator<Item = &'static str> {
         &calls::COLUMNS,
         &machines::PHONES,
         &actors::COLUMNS,
+        &adherence::COLUMNS,
         &machines::HOURS,
         &nodes::COLUMNS,
         &trunks::COLUMNS,

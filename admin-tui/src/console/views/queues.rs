@@ -256,6 +256,12 @@ fn figures(look: &Look<'_>, queue: &BoardQueue) -> Vec<Line> {
         );
         lines.push(field(look.say("agents"), words(&text).tone(Tone::Warn)));
     }
+    if let Some(needed) = queue.needed_next_hour {
+        let text = look
+            .words
+            .fill("{n} agents needed", &[("n", needed.to_string().as_str())]);
+        lines.push(field(look.say("next hour"), words(&text)));
+    }
     for (name, service) in [
         (look.say("Today"), &queue.today),
         (look.say("Last 30 minutes"), &queue.half_hour),

@@ -19,6 +19,7 @@ use strowger_service::commit::defect;
 use strowger_service::customer_names::{People, name_alarms};
 use strowger_service::customers::reading;
 use strowger_service::error::Refused;
+use strowger_service::planning::NextHour;
 use strowger_service::principal::{Bearer, scope};
 use strowger_service::view::board::{self, Watching};
 use strowger_statistics::Of;
@@ -41,6 +42,7 @@ pub async fn show(
     Query(wanted): Query<Wanted>,
 ) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
+    NextHour::refresh(&context);
     let asked = Asked::by(&bearer, wanted.queue.clone());
     let index = || context.state.read().meta.index;
     let making = make(&context, &bearer, wanted.queue.as_deref());
@@ -110,6 +112,10 @@ async fn make(
     };
     let looked = context.boards.looks.get(scope.clone(), index, looking);
     let mut board = (*looked.await?).clone();
+    context
+        .boards
+        .next_hour
+        .fill(&mut board.queues, context.now());
     {
         let by = Watching {
             scope,

@@ -54,6 +54,7 @@ mod outages;
 mod pages;
 mod passwords;
 mod phones;
+mod planning;
 mod reads;
 mod recordings;
 mod records;
@@ -266,6 +267,9 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/overview", get(reads::overview))
         .route("/v1/alarms", get(alarms::list))
         .route("/v1/board", get(board::show))
+        .route("/v1/forecast", get(planning::forecast_calls))
+        .route("/v1/shifts/coverage", get(planning::shift_coverage))
+        .route("/v1/shifts/adherence", get(planning::shift_adherence))
         .route("/v1/unreached", get(board::unreached))
         .route("/v1/nodes", get(reads::nodes))
         .route("/v1/nodes/{id}", get(reads::node))
@@ -400,6 +404,12 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/campaigns/{name}/import", post(campaigns::import))
         .route("/v1/extensions/import", post(imports::import))
         .route("/v1/phones/import", post(phones::import))
+        .route(
+            "/v1/shifts",
+            get(planning::list_shifts)
+                .post(planning::import_shifts)
+                .delete(planning::remove_shifts),
+        )
         .route("/v1/outages", get(outages::list).post(outages::start))
         .layer(DefaultBodyLimit::max(limits::IMPORT_BYTES_MAX));
     let timed = small

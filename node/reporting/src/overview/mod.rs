@@ -3,6 +3,7 @@
 //! It holds aggregates only, never a caller's number or name, so erasure need not rewrite stored copies.
 //! Each count links to its calls, which the server shows after login.
 
+mod adherence;
 mod breakdowns;
 mod cdr_totals;
 mod channels;
@@ -134,6 +135,7 @@ impl<'c> Report<'c> {
         let mut sections = Vec::from(self.timeline()?);
         sections.extend(self.queue_section()?);
         sections.extend(self.agent_section()?);
+        sections.extend(self.adherence_section()?);
         sections.extend(self.channel_section()?);
         sections.extend(self.ivr_section()?);
         let mut warnings = Vec::new();

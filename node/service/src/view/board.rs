@@ -19,7 +19,7 @@ use strowger_core::state::State;
 use strowger_core::statistics::tally::{Formula, Subject};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::party::party;
-use strowger_statistics::erlang::{Load, needed};
+use strowger_planning::erlang::Load;
 use strowger_statistics::rolling::{self, Queue, Rolling, Span, Talks};
 
 use super::{agent_name, count, working};
@@ -279,6 +279,7 @@ fn queue(state: &State, by: &Watching<'_>, key: &Queue, agents: &Agents) -> api:
         sl_target_ms: spec.map(|spec| spec.sl_ms),
         sl_goal_permille: Some(percent.unwrap_or(core_limits::SL_PERCENT) * 10),
         missing_agents: None,
+        needed_next_hour: None,
     };
     queue.missing_agents = missing_agents(&queue);
     queue
@@ -338,13 +339,14 @@ fn missing_agents(queue: &api::BoardQueue) -> Option<u64> {
     let today = queue.today.as_ref().and_then(|today| today.aht_ms);
     let handling_ms = half_hour.aht_ms.or(today).filter(|_| is_judged)?;
     let real = |number: u64| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
-    let needed = needed(Load {
+    let load = Load {
         calls_per_s: real(half_hour.offered) / 1_800.0,
         handling_s: real(handling_ms) / 1_000.0,
         target_s: real(queue.sl_target_ms?) / 1_000.0,
-        goal: real(queue.sl_goal_permille?) / 1_000.0,
-    })?;
-    let missing = needed.saturating_sub(queue.free + queue.busy);
+        patience_s: None,
+    };
+    let needed = load.needed(real(queue.sl_goal_permille?) / 1_000.0)?;
+    let missing = u64::from(needed.agents).saturating_sub(queue.free + queue.busy);
     (missing > 0).then_some(missing)
 }
 
@@ -403,6 +405,7 @@ fn total(
         sl_target_ms: shared(|one| one.sl_target_ms),
         sl_goal_permille: shared(|one| one.sl_goal_permille),
         missing_agents: None,
+        needed_next_hour: None,
     }
 }
 

@@ -17,6 +17,7 @@ pub(crate) mod queued_extensions;
 pub(crate) mod queued_guests;
 pub(crate) mod queues;
 pub(crate) mod redial;
+pub(crate) mod shifts;
 pub(crate) mod silent_guests;
 pub(crate) mod survey;
 pub(crate) mod tiers;

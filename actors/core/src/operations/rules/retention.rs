@@ -69,6 +69,7 @@ impl State {
             limits::EVENTS_PRUNE_EVERY_MS
         };
         let mut old: Vec<_> = events.into_iter().map(|key| (Table::Event, key)).collect();
+        old.extend(self.expired_shifts(rows));
         let more_records = self.find_old_records(rows, &mut old);
         let more_recordings = self.find_old_recordings(rows, &mut old);
         let more_contacts = self.find_old_contacts(rows, &mut old);

@@ -48,6 +48,7 @@ impl Command {
             | Self::DeadLetters(_)
             | Self::Block(_)
             | Self::Unblock(..)
+            | Self::Shifts(_)
             | Self::WebCallback(_)
             | Self::OutageStart(_)
             | Self::OutageEnd(_)

@@ -535,6 +535,7 @@ impl State {
             Command::BanLift { source } => self.lift_ban(source),
             Command::Block(entries) => self.block_callers(entries),
             Command::Unblock(tenant, pattern) => self.unblock_caller(&tenant, &pattern),
+            Command::Shifts(days) => self.replace_shifts(rows, &days),
             Command::OutageStart(row) => self.start_outage(*row),
             Command::WebCallback(request) => self.web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),

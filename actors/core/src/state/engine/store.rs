@@ -193,6 +193,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         // Empty, or a time.
         Table::TaskIndex => matches!(value.len(), 0 | 8),
         Table::Compliance => reads::<crate::outbound::compliance::ComplianceRow>(value),
+        Table::Shift => reads::<crate::acd::shift::ShiftRow>(value),
         Table::OptOut => reads::<crate::outbound::task::OptOut>(value),
         Table::Progress => reads::<ProgressRow>(value),
         Table::CaseSum => reads::<CaseSumRow>(value),

@@ -1,0 +1,172 @@
+//! Self-contained HTML charts of a forecast and of shift coverage.
+
+use std::path::Path;
+
+use strowger_api::{CallVolume, Coverage, CoverageInterval, Forecast};
+use strowger_document::{Cell, Chart, Colour, Document, Mark, Section, Series};
+
+use crate::error::Failure;
+
+/// Weeks of a forecast that are also charted by interval.
+const WEEKS_MAX: usize = 5;
+
+/// Charts the daily totals after their history, each week by interval, and any backtest.
+pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), Failure> {
+    let days: Vec<&[CallVolume]> = forecast
+        .intervals
+        .chunk_by(|one, other| day(&one.start) == day(&other.start))
+        .collect();
+    let dates = forecast
+        .history
+        .iter()
+        .chain(days.iter().filter_map(|day| day.first()));
+    let labels: Vec<String> = dates.map(|one| label(day(&one.start))).collect();
+    let actual = forecast.history.iter().map(|day| Some(day.calls));
+    let totals = days
+        .iter()
+        .map(|day| Some(day.iter().map(|one| one.calls).sum::<f64>()));
+    let series = vec![
+        Series::new("Actual", Mark::Bar, Colour::Grey, actual.clone()),
+        Series::new(
+            "Forecast",
+            Mark::Bar,
+            Colour::Blue,
+            actual.map(|_| None).chain(totals),
+        ),
+    ];
+    let mut sections = vec![section(
+        "Daily volume",
+        vec![Chart::new("Calls per day", &labels, series)],
+    )];
+    if forecast.intervals.len() > days.len() {
+        let weeks = days.chunks(7).take(WEEKS_MAX).map(|week| {
+            let week: Vec<CallVolume> = week.concat();
+            let labels: Vec<String> = week.iter().map(|one| label(&one.start)).collect();
+            let calls = Series::new(
+                "Forecast",
+                Mark::Line,
+                Colour::Blue,
+                week.iter().map(|one| Some(one.calls)),
+            );
+            Chart::new(
+                &format!("Calls per {} minutes", forecast.interval_min),
+                &labels,
+                vec![calls],
+            )
+        });
+        sections.push(section("Intraday volume", weeks.collect()));
+    }
+    if let Some((_total, origins)) = forecast.backtest.split_last() {
+        let labels: Vec<String> = origins.iter().map(|one| label(&one.origin)).collect();
+        let series = vec![
+            Series::new(
+                "Forecast",
+                Mark::Line,
+                Colour::Blue,
+                origins.iter().map(|one| Some(100.0 * one.wape)),
+            ),
+            Series::new(
+                "Four-week mean",
+                Mark::Line,
+                Colour::Orange,
+                origins.iter().map(|one| Some(100.0 * one.baseline_wape)),
+            ),
+        ];
+        sections.push(section(
+            "Backtest",
+            vec![Chart::new("WAPE in % by origin", &labels, series)],
+        ));
+    }
+    write(file, ("Call forecast", subject), sections, &forecast.notes)
+}
+
+/// Charts scheduled and needed agents for each pool and day.
+pub fn coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Failure> {
+    let chart = |intervals: &[CoverageInterval]| {
+        let labels: Vec<String> = intervals
+            .iter()
+            .map(|one| one.start.get(11..).unwrap_or_default().to_owned())
+            .collect();
+        let series = vec![
+            Series::new(
+                "Scheduled",
+                Mark::Bar,
+                Colour::Blue,
+                intervals.iter().map(|one| Some(one.scheduled)),
+            ),
+            Series::new(
+                "Shortfall",
+                Mark::Bar,
+                Colour::Orange,
+                intervals
+                    .iter()
+                    .map(|one| one.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
+            ),
+            Series::new(
+                "Needed",
+                Mark::Line,
+                Colour::Black,
+                intervals.iter().map(|one| one.needed.map(f64::from)),
+            ),
+        ];
+        Chart::new(
+            &format!("Agents on {}", day(&intervals[0].start)),
+            &labels,
+            series,
+        )
+    };
+    let pools = coverage
+        .intervals
+        .chunk_by(|one, other| one.queues == other.queues)
+        .map(|pool| {
+            let days = pool.chunk_by(|one, other| day(&one.start) == day(&other.start));
+            section(&pool[0].queues.join(", "), days.map(chart).collect())
+        });
+    write(
+        file,
+        ("Shift coverage", period),
+        pools.collect(),
+        &coverage.notes,
+    )
+}
+
+fn day(start: &str) -> &str {
+    start.get(..10).unwrap_or(start)
+}
+
+/// A date or time without its year and seconds.
+fn label(start: &str) -> String {
+    start.replace('T', " ").chars().skip(5).take(11).collect()
+}
+
+fn section(title: &str, charts: Vec<Chart>) -> Section {
+    Section {
+        title: title.to_owned(),
+        charts,
+        ..Section::default()
+    }
+}
+
+fn write(
+    file: &Path,
+    (title, subtitle): (&str, &str),
+    sections: Vec<Section>,
+    notes: &[String],
+) -> Result<(), Failure> {
+    let document = Document {
+        language: "en",
+        title: title.to_owned(),
+        subtitle: subtitle.to_owned(),
+        sections,
+        footer: notes.iter().map(Cell::new).collect(),
+        ..Document::default()
+    };
+    let written = document
+        .html()
+        .and_then(|html| std::fs::write(file, html).map_err(|error| error.to_string()));
+    written.map_err(|why| Failure::Unwritten {
+        what: file.display().to_string(),
+        why,
+        next: "choose a writable directory".to_owned(),
+    })
+}

@@ -1,0 +1,34 @@
+//! The limits of this crate, each with its reason.
+
+/// Agents or channels that an Erlang model considers; its work grows with their number.
+pub const SERVERS_MAX: u32 = 100_000;
+
+/// Arrivals within the mean patience. It bounds the queue lengths that Erlang A sums over.
+pub const BACKLOG_MAX: u32 = 1_000_000;
+
+/// Intervals in a history file, which is held in memory: nine years at five minutes.
+pub const INTERVALS_MAX: usize = 1_000_000;
+
+/// Calls in one interval; more is a misread column.
+pub const CALLS_MAX: f64 = 1e8;
+
+/// Days that a history must span, so that it shows each weekday.
+pub const HISTORY_DAYS_MIN: i64 = 7;
+
+/// Of these, days with calls.
+pub const OPEN_DAYS_MIN: usize = 5;
+
+/// Days of history that a forecast uses; older ones would have next to no weight.
+pub const HISTORY_DAYS_MAX: i64 = 364;
+
+/// Days that a forecast covers, and by which it may start after its history.
+pub const HORIZON_DAYS_MAX: u16 = 366;
+
+/// Weekly origins of a backtest; each fits the model again.
+pub const ORIGINS_MAX: i64 = 52;
+
+/// Entries of one shift import, which is a single log entry.
+pub const SHIFTS_MAX: usize = 20_000;
+
+/// Characters in the name of an activity.
+pub const ACTIVITY_CHARS_MAX: usize = 40;
