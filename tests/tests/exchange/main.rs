@@ -83,6 +83,7 @@ mod package;
 mod passing;
 mod pbx_features;
 mod phones;
+mod planning;
 mod power_cut;
 mod prompt_packs;
 mod provisioning;
