@@ -248,6 +248,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "security/rules/access",
             "security/rules/users",
             "state/check",
+            "state/engine/dry_run",
             "state/engine/entry",
             "state/engine/machine",
         ],

@@ -34,6 +34,7 @@ mod dialer;
 mod dispatch;
 mod display;
 mod drafts;
+mod dry_run;
 mod duration;
 mod effort;
 mod emergency;

@@ -212,7 +212,7 @@ impl State {
         let now = self.meta.now;
         let claim = &wish.claim;
         let meant = matches!(search, Search::Agent(_));
-        let suitable: Vec<&AgentId> = if meant {
+        let suitable: Vec<&AgentId> = if meant || self.batch.is_dry_run {
             agents.iter().collect()
         } else {
             self.suitable(pool, wish.seeker).take(CANDIDATES).collect()
@@ -230,7 +230,10 @@ impl State {
         let passed_over = self.passed_over(wish.seeker);
         let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
         let ready = pool.ready.iter().map(|(_, agent)| agent);
-        let passed = ready.filter(|agent| missed(agent)).count();
+        let passed = ready
+            .filter(|agent| missed(agent))
+            .take(passed_over.len())
+            .count();
         let passed = if suitable.iter().any(|agent| missed(agent)) {
             0
         } else {
@@ -275,6 +278,9 @@ impl State {
         suitable: &[&AgentId],
         meant: bool,
     ) -> Vec<(AgentId, Exclusion)> {
+        if self.batch.is_dry_run {
+            return Vec::new();
+        }
         let missed = passed_over
             .iter()
             .map(|passed| &passed.agent)

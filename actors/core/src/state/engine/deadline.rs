@@ -95,7 +95,7 @@ impl State {
     }
 
     /// True for a deadline of a call that is over.
-    fn is_void(&self, deadline: &Deadline) -> bool {
+    pub(super) fn is_void(&self, deadline: &Deadline) -> bool {
         match deadline {
             Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => {
                 !self.calls.contains_key(call)

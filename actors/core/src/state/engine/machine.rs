@@ -283,7 +283,7 @@ impl Machine for ExchangeMachine {
 
 impl State {
     /// Opens an entry.
-    fn begin(&mut self, rows: &mut dyn Rows, meta: Meta) {
+    pub(super) fn begin(&mut self, rows: &mut dyn Rows, meta: Meta) {
         let before = self.meta.now;
         self.meta.index = meta.index;
         self.meta.now = before.max(TimeMs(meta.stamp_ms));
@@ -349,7 +349,7 @@ impl State {
     }
 
     /// Applies one command and whatever follows from it.
-    fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
+    pub(super) fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         self.note_hours();
         let reply = self.carry_out(rows, command);
         self.follow_respondents(rows);

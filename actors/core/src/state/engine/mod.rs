@@ -3,6 +3,7 @@
 
 pub mod compare;
 pub(crate) mod deadline;
+pub mod dry_run;
 pub(crate) mod entry;
 pub mod machine;
 pub(crate) mod rows;

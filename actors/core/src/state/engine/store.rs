@@ -76,6 +76,8 @@ use crate::voicemail::mailbox::MessageRow;
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) minted: u16,
+    /// Nothing is stored, so explanations need not name agents.
+    pub(crate) is_dry_run: bool,
     /// Agents whose state shown may have changed with the command being applied.
     pub(crate) noted: BTreeSet<Of<AgentId>>,
     pub(crate) deadlines: Vec<(TimeMs, Deadline, bool)>,

@@ -44,6 +44,9 @@ pub(crate) trait Stored {
 
     /// Writes what has changed since the last time.
     fn write_changes(&mut self, writer: &mut Writer<'_>);
+
+    /// Ends an entry without writing its changes.
+    fn forget_changes(&mut self);
 }
 
 /// All rows of one kind, by key.
@@ -139,6 +142,13 @@ impl<R: StateRow> Stored for RowTable<R> {
         for_each(rows, R::TABLE, |row: R| {
             self.rows.insert(row.key(), row);
         });
+    }
+
+    fn forget_changes(&mut self) {
+        if !self.changed.is_empty() || !self.fresh.is_empty() {
+            self.changed.clear();
+            self.fresh.clear();
+        }
     }
 
     fn write_changes(&mut self, writer: &mut Writer<'_>) {

@@ -28,13 +28,17 @@ type Quarter = (Of<Subject>, TimeMs);
 /// of these quarters, which are not held in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Intervals {
-    tallies: BTreeMap<Quarter, Tally>,
+    pub(crate) tallies: BTreeMap<Quarter, Tally>,
     /// How many more calls have an outcome, or fewer.
     outcomes: BTreeMap<Quarter, BTreeMap<String, i64>>,
 }
 
 impl Stored for Intervals {
     fn load(&mut self, _rows: &dyn RowsRead) {}
+
+    fn forget_changes(&mut self) {
+        *self = Self::default();
+    }
 
     fn write_changes(&mut self, writer: &mut Writer<'_>) {
         for ((subject, quarter), counted) in std::mem::take(&mut self.tallies) {

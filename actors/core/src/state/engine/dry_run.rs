@@ -1,0 +1,79 @@
+//! Runs `apply` for a rehearsal: the same decisions, without encoding, hashing or storing their results.
+//!
+//! There is no history, so rules find no customers, CDRs or earlier contacts.
+
+use std::collections::BTreeMap;
+
+use crate::call::cdr::CdrRow;
+use crate::ids::CallId;
+use crate::ports::{Meta, Row, Rows, RowsRead, Table};
+use crate::state::command::{Command, Reply};
+use crate::state::{Of, State};
+use crate::statistics::tally::{Subject, Tally};
+use crate::time::TimeMs;
+
+/// What one command did.
+#[derive(Debug)]
+pub struct DryRun {
+    /// Its reply.
+    pub reply: Reply,
+    /// The calls that changed or ended.
+    pub calls: Vec<CallId>,
+    /// The CDRs of those that ended.
+    pub cdrs: Vec<CdrRow>,
+    /// What it added to the statistics, by subject and quarter of an hour.
+    pub intervals: BTreeMap<(Of<Subject>, TimeMs), Tally>,
+}
+
+impl State {
+    /// Applies a command to a state that is not replicated.
+    pub fn dry_run(&mut self, now: TimeMs, command: Command) -> DryRun {
+        let meta = Meta {
+            index: self.meta.index + 1,
+            stamp_ms: now.0,
+        };
+        self.batch.is_dry_run = true;
+        self.begin(&mut NoRows, meta);
+        let reply = self.apply(&mut NoRows, command);
+        let done = DryRun {
+            reply,
+            calls: self.calls.changed().copied().collect(),
+            cdrs: std::mem::take(&mut self.batch.cdrs),
+            intervals: std::mem::take(&mut self.intervals.tallies),
+        };
+        self.batch = Default::default();
+        for table in self.tables() {
+            table.forget_changes();
+        }
+        // Only supervisors act on this list, and every call would scan it.
+        if !self.unreached.is_empty() {
+            self.unreached = Default::default();
+        }
+        while self
+            .deadlines
+            .first()
+            .is_some_and(|(_, deadline)| self.is_void(deadline))
+        {
+            self.deadlines.pop_first();
+        }
+        done
+    }
+}
+
+struct NoRows;
+
+impl RowsRead for NoRows {
+    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+        Vec::new()
+    }
+}
+
+impl Rows for NoRows {
+    fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
+
+    fn delete(&mut self, _: Table, _: &[u8]) {}
+}
