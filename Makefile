@@ -75,15 +75,13 @@ fuzz-api:
 
 # The exchange under simulated faults: SEEDS of them, or one SEED with the end of its trace.
 # HOURS makes it a long run with a kill every five minutes, and CUSTOMERS=1 an hour with campaigns,
-# cases and a kill every minute. SITE and CALLS (a table with the lines hour,number,calls) play a day
-# of yours instead, and print what each queue counted.
+# cases and a kill every minute.
 SEEDS ?= 1000
 sim:
 	@packaging/setup.sh build
 	$(RUN) cargo run --locked --release -p strowger-sim -- --seeds $(SEEDS) \
 	    $(if $(SEED),--seed $(SEED)) $(if $(HOURS),--hours $(HOURS)) \
-	    $(if $(CUSTOMERS),--customers) \
-	    $(if $(SITE),--site "$(SITE)") $(if $(CALLS),--calls "$(CALLS)")
+	    $(if $(CUSTOMERS),--customers)
 
 # Known bugs, put back into a copy of the sources, are found by the simulator.
 sim-bugs:

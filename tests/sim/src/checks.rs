@@ -13,7 +13,6 @@ use strowger_core::call::{CallRow, LegRole, Observed};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{SharedState, State, decode_row};
-use strowger_core::statistics::tally::{FigureRow, Subject, Tally};
 
 use crate::customers::accounts;
 use crate::phones::{Far, Progress, RINGS_MAX};
@@ -136,25 +135,6 @@ impl World {
             self.broken("rows", format!("entry {index}: {why}"));
         }
         self.check_talks(index, state);
-    }
-
-    /// The counts of each queue.
-    pub fn queues_counted(&self) -> Vec<(String, Tally)> {
-        let Some(state) = self.agreed_state() else {
-            return Vec::new();
-        };
-        let state = state.read();
-        let rows = state.figures.iter();
-        let queue = |((_, subject), row): (&(_, Subject), &FigureRow)| match subject {
-            Subject::Queue(name) => Some((name.to_string(), row.tally.clone())),
-            Subject::Agent(_)
-            | Subject::Tier(_)
-            | Subject::Ivr(_)
-            | Subject::Client(_)
-            | Subject::ChannelQueue(..)
-            | Subject::ChannelAgent(..) => None,
-        };
-        rows.filter_map(queue).collect()
     }
 
     /// The leader's state, while there is a majority.
@@ -429,10 +409,6 @@ impl World {
         });
         if let Some(why) = leaked {
             return self.broken("leaked-leg", why);
-        }
-        if self.plan.scenario.is_some() {
-            // Its hours and other rules have deadlines of their own.
-            return;
         }
         // Deadlines that stay: old events, and those of agents.
         let agents = state.read().agents.len();

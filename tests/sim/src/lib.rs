@@ -16,7 +16,6 @@
 //! | `routing` | messages for legs that are not here |
 //! | `admission` | an INVITE becomes a call |
 //! | `phones` | callers, agents, lines, customers |
-//! | `scenario` | a site and a table of calls from files, instead of those of a seed |
 //! | `operators` | sign agents in and out, drain nodes, change the site |
 //! | `customers` | customers with their cases, and calls for campaigns |
 //! | `faults` | the faults |
@@ -55,12 +54,9 @@ mod plan;
 mod promises;
 mod readers;
 mod routing;
-pub mod scenario;
 mod site;
 mod trace;
 mod world;
-
-use strowger_core::statistics::tally::Tally;
 
 use crate::faults::Fault;
 pub use crate::plan::Plan;
@@ -104,8 +100,6 @@ pub struct Outcome {
     pub elections: u64,
     /// The longest duration of each thing that must not last long, in ms.
     pub longest: [(&'static str, u64); 8],
-    /// The counts of each queue.
-    pub queues: Vec<(String, Tally)>,
     /// The log, when it was wanted.
     pub log: decisions::Log,
 }
@@ -152,8 +146,7 @@ async fn play(plan: Plan) -> Outcome {
     sim.play(QUIET_START + plan.busy_ms).await;
     sim.world().calm_down();
     let mut until = QUIET_START + plan.busy_ms;
-    let talk_ms = plan.scenario.as_ref().map_or(0, |own| own.talk_ms);
-    let last = until + REST_MAX + scenario::AROUND_MAX * talk_ms;
+    let last = until + REST_MAX;
     loop {
         until += 5_000;
         sim.play(until).await;
@@ -205,7 +198,6 @@ async fn play(plan: Plan) -> Outcome {
         faults: world.checks.faults,
         elections: world.agreement.elections,
         longest: world.checks.longest(),
-        queues: world.queues_counted(),
         log: std::mem::take(&mut world.log),
     };
     // The nodes' tasks and the world refer to each other: separate them, so that both are freed.

@@ -5,10 +5,6 @@
 //! run, and `--customers` an hour in which agents call customers for campaigns as well. `--first`
 //! stops at the first seed that breaks a property.
 //!
-//! `--site FILE --calls TABLE` plays the callers of a table on a site of yours, and prints what each
-//! queue counted; `--talk S` and `--patience S` are the mean length of a talk, and of a wait before a
-//! caller gives up.
-//!
 //! `--record FOLDER --seeds N` writes what the core decides on the golden log of its tests and on
 //! the logs of seeds; `--compare FOLDER` holds today's core against that.
 
@@ -18,7 +14,6 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use strowger_sim::scenario::Scenario;
 use strowger_sim::{Outcome, Plan, decisions, run};
 
 /// The options of the command line.
@@ -31,10 +26,6 @@ struct Wanted {
     customers: bool,
     trace: bool,
     first: bool,
-    site: Option<PathBuf>,
-    calls: Option<PathBuf>,
-    talk_s: u64,
-    patience_s: u64,
     record: Option<PathBuf>,
     compare: Option<PathBuf>,
 }
@@ -43,8 +34,6 @@ fn wanted() -> Result<Wanted, String> {
     let mut wanted = Wanted {
         seeds: 100,
         from: 1,
-        talk_s: 180,
-        patience_s: 120,
         ..Wanted::default()
     };
     let mut words = std::env::args().skip(1);
@@ -62,8 +51,6 @@ fn wanted() -> Result<Wanted, String> {
         let path = match word.as_str() {
             "--record" => Some(&mut wanted.record),
             "--compare" => Some(&mut wanted.compare),
-            "--site" => Some(&mut wanted.site),
-            "--calls" => Some(&mut wanted.calls),
             _ => None,
         };
         if let Some(path) = path {
@@ -78,8 +65,6 @@ fn wanted() -> Result<Wanted, String> {
             "--from" => wanted.from = number,
             "--seed" => wanted.seed = Some(number),
             "--hours" => wanted.hours = number,
-            "--talk" => wanted.talk_s = number,
-            "--patience" => wanted.patience_s = number,
             _ => return Err(format!("not known: {word}")),
         }
     }
@@ -264,32 +249,6 @@ fn compare(folder: &Path) -> std::io::Result<bool> {
     Ok(differ.is_empty())
 }
 
-/// Plays a site and a table of calls, and prints what each queue counted.
-fn rehearse(wanted: &Wanted, site: &Path, calls: &Path) -> Result<bool, String> {
-    let mut scenario = Scenario::read(site, calls)?;
-    scenario.talk_ms = wanted.talk_s * 1_000;
-    scenario.patience_ms = wanted.patience_s * 1_000;
-    let outcome = run(Plan::of(scenario, wanted.seed.unwrap_or(wanted.from)));
-    println!("{}", describe(&outcome));
-    for (name, tally) in &outcome.queues {
-        let share = |part: u64| part * 100 / tally.entered.max(1);
-        println!(
-            "{name}: {} callers, {} % answered, {} % within the target, {} % gave up, mean wait {} s, \
-             longest {} s",
-            tally.entered,
-            share(tally.answered),
-            share(tally.answered_in_target),
-            share(tally.abandoned),
-            tally.mean_wait_ms().unwrap_or(0) / 1_000,
-            tally.wait_max_ms / 1_000
-        );
-    }
-    if let Some((property, why)) = &outcome.broken {
-        println!("breaks {property}: {why}");
-    }
-    Ok(outcome.broken.is_none())
-}
-
 fn main() -> ExitCode {
     let wanted = match wanted() {
         Ok(wanted) => wanted,
@@ -298,21 +257,6 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let rehearsed = match (&wanted.site, &wanted.calls) {
-        (Some(site), Some(calls)) => Some(rehearse(&wanted, site, calls)),
-        (None, None) => None,
-        _ => Some(Err("--site and --calls go together".to_owned())),
-    };
-    if let Some(rehearsed) = rehearsed {
-        return match rehearsed {
-            Ok(true) => ExitCode::SUCCESS,
-            Ok(false) => ExitCode::FAILURE,
-            Err(why) => {
-                eprintln!("strowger-sim: {why}");
-                ExitCode::from(2)
-            }
-        };
-    }
     let compared = match (&wanted.record, &wanted.compare) {
         (Some(folder), _) => Some(record(&wanted, folder).map(|()| true)),
         (None, Some(folder)) => Some(compare(folder)),

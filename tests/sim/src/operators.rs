@@ -135,11 +135,8 @@ pub async fn establish(sim: Sim) {
     loop {
         let first = {
             let mut world = sim.world();
-            let own = world.plan.scenario.clone();
-            let site = own.as_ref().map(|own| own.site.clone());
-            let site = Arc::new(site.unwrap_or_else(|| site::site(&world.plan, 0)));
-            let times = own.map(|own| own.times.clone());
-            let times = times.unwrap_or_else(|| customers::site::times(&world.plan));
+            let site = Arc::new(site::site(&world.plan, 0));
+            let times = customers::site::times(&world.plan);
             world.any_node().and_then(|(node, life)| {
                 let commands: CommandClient = world.life(node, life)?.commands.clone();
                 Some((commands, site, times))

@@ -3,14 +3,11 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::CallRow;
 use strowger_core::ids::LegId;
 use strowger_core::ivr::speech::Key;
 
-use crate::QUIET_START;
 use crate::customers;
 use crate::exchange::{FromExchange, SOUND, repeat_after};
-use crate::scenario::{Scenario, around};
 use crate::site;
 use crate::world::{Event, World};
 
@@ -84,8 +81,6 @@ pub enum Habit {
     StopRinging,
     /// The user hangs up.
     HangUp,
-    /// The caller hangs up, unless somebody has answered.
-    GiveUp,
     /// The user presses hold.
     Hold(bool),
     /// The user presses a key.
@@ -210,9 +205,6 @@ impl World {
         if self.calm {
             return;
         }
-        if let Some(scenario) = self.plan.scenario.clone() {
-            return self.somebody_calls_by(&scenario);
-        }
         let pause = self.chance.within(1, self.plan.call_every_ms);
         self.after(pause, Event::Call);
         let line = self.chance.once_in(150);
@@ -252,35 +244,6 @@ impl World {
             self.after(at, Event::Habit(far, Habit::Key('2')));
         }
         self.may_hold(far);
-    }
-
-    /// One call of the table, and later another one.
-    fn somebody_calls_by(&mut self, scenario: &Scenario) {
-        let now = self.now().saturating_sub(QUIET_START);
-        let (pause, number) = scenario.next_call(now, &mut self.chance);
-        self.after(pause, Event::Call);
-        let addresses = site::service_addresses();
-        let address = self.chance.pick(&addresses).copied();
-        let Some((number, address)) = number.zip(address) else {
-            return;
-        };
-        let from = format!("0555{:06}", self.last_far + 1);
-        let far = self.add_far(&from, true, address, number);
-        self.send(far, FromPhone::Invite, 0);
-        let patience = around(scenario.patience_ms, &mut self.chance);
-        self.after(patience, Event::Habit(far, Habit::GiveUp));
-    }
-
-    /// True while the party at this far end talks with somebody.
-    fn is_in_talk(&self, number: u64) -> bool {
-        let leg = self.fars.get(&number).and_then(|far| far.leg);
-        let talks = |leg| {
-            let state = self.agreed_state()?;
-            let state = state.read();
-            let mut talking = state.calls.values().flat_map(CallRow::talking);
-            Some(talking.any(|one| one.id == leg))
-        };
-        leg.and_then(talks).unwrap_or(false)
     }
 
     fn may_hold(&mut self, far: u64) {
@@ -523,7 +486,7 @@ impl World {
         }
         self.note(&format!("far end {number} at {name} is rung, busy: {busy}"));
         let agent = name.contains("agent");
-        let draw = if self.calm || self.plan.scenario.is_some() {
+        let draw = if self.calm {
             0
         } else {
             self.chance.within(0, 99)
@@ -553,10 +516,7 @@ impl World {
     /// A called phone talks.
     fn picked_up(&mut self, number: u64) {
         self.after(REFRESH, Event::Habit(number, Habit::Refresh));
-        let own = self.plan.scenario.as_ref().map(|own| own.talk_ms);
-        let talk = if let Some(mean_ms) = own {
-            around(mean_ms, &mut self.chance)
-        } else if self.calm {
+        let talk = if self.calm {
             // An agent who hangs up during the announcement has served no caller.
             SOUND + self.chance.within(500, 3_000)
         } else {
@@ -570,14 +530,8 @@ impl World {
 
     /// A planned action is due.
     pub fn habit(&mut self, number: u64, habit: Habit) {
-        // Without a table of calls, a caller who still waits when the faults have ended goes on
-        // waiting for an agent.
-        let is_patient = self.calm && self.plan.scenario.is_none();
-        let habit = match habit {
-            Habit::GiveUp if self.is_in_talk(number) => return,
-            Habit::GiveUp => Habit::HangUp,
-            habit => habit,
-        };
+        // A caller who still waits when the faults have ended goes on waiting for an agent.
+        let is_patient = self.calm;
         let Some(far) = self.fars.get_mut(&number) else {
             return;
         };

@@ -1,9 +1,6 @@
 //! The parameters of one run: all follow from the seed.
 
-use std::sync::Arc;
-
 use crate::chance::Chance;
-use crate::scenario::Scenario;
 
 /// One run.
 #[derive(Clone, Debug)]
@@ -32,8 +29,6 @@ pub struct Plan {
     pub work_every_ms: u64,
     /// When it begins, ms since 1970.
     pub start_ms: u64,
-    /// A site and calls from files, instead of those of the seed.
-    pub scenario: Option<Arc<Scenario>>,
     /// Keep every line of the trace.
     pub whole_trace: bool,
     /// Keep every entry of the log.
@@ -58,7 +53,6 @@ impl Plan {
             work_every_ms: 800,
             // A Sunday at noon.
             start_ms: 1_790_510_400_000,
-            scenario: None,
             whole_trace: false,
             whole_log: false,
         };
@@ -87,21 +81,6 @@ impl Plan {
             agents: 20,
             customers: 400,
             work_every_ms: 400,
-            ..Self::short(seed)
-        }
-    }
-
-    /// The run of a site and its calls from files, without faults.
-    pub fn of(scenario: Scenario, seed: u64) -> Self {
-        Self {
-            nodes: 3,
-            busy_ms: scenario.lasts_ms,
-            fault_every_ms: u64::MAX,
-            kill_every_ms: Some(u64::from(u32::MAX) * 1_000),
-            lost: 0,
-            start_ms: scenario.start_ms,
-            customers: 0,
-            scenario: Some(Arc::new(scenario)),
             ..Self::short(seed)
         }
     }

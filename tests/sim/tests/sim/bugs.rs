@@ -48,7 +48,7 @@ fn build(copy: &Path, target: &Path) -> PathBuf {
     let mut build = Command::new(env!("CARGO"));
     build.args(["build", "--release", "--locked", "--offline", "--quiet"]);
     // The daemon only reads the site files of others, and takes longer to build than all the rest.
-    build.args(["-p", "strowger-sim", "--no-default-features"]);
+    build.args(["-p", "strowger-sim"]);
     build.current_dir(copy).env("CARGO_TARGET_DIR", target);
     // A bug is found within few seeds, so a fast build matters more than a fast program.
     build.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");

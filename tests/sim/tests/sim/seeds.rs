@@ -5,7 +5,6 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use strowger_sim::scenario::Scenario;
 use strowger_sim::{Outcome, Plan, run};
 
 /// A short run, also for an unoptimised build: less than a minute with faults.
@@ -114,20 +113,6 @@ fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
         0,
         "no phone waits for its ACK in vain"
     );
-}
-
-#[test]
-fn a_site_and_a_table_of_calls_are_played() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("rehearsal");
-    let scenario = Scenario::read(&folder.join("site.toml"), &folder.join("calls.csv"));
-    let outcome = run(Plan::of(scenario.expect("both files are right"), 1));
-    nothing_is_broken(std::slice::from_ref(&outcome));
-    let (name, tally) = outcome.queues.first().expect("the site has a queue");
-    assert_eq!(name, "orders");
-    assert!((60..140).contains(&tally.entered), "{tally:?}");
-    let done = tally.answered + tally.abandoned;
-    assert_eq!(done, tally.entered, "nobody is left: {tally:?}");
-    assert!(tally.answered * 100 > tally.entered * 80, "{tally:?}");
 }
 
 #[test]
