@@ -81,6 +81,8 @@ enum Verb {
         #[arg(long)]
         force: bool,
     },
+    /// Simulate a past day, a forecast or a list of calls on a site file, offline
+    Rehearse(Box<strowger_rehearsal::RehearseOptions>),
     /// Run a three-node demo cluster on this host
     Demo(DemoOptions),
     /// The child process that a node starts for each fax
@@ -107,6 +109,7 @@ fn main() -> ExitCode {
         Verb::Restore(options) => strowger_backup::restore(&options),
         Verb::Migrate(options) => migrate::migrate(&options),
         Verb::Recover { config, force } => recover::run(&config, force),
+        Verb::Rehearse(options) => strowger_rehearsal::run(&options),
         Verb::Demo(options) => demo::run(&options),
         Verb::FaxModem => {
             strowger_fax::child::run();

@@ -42,6 +42,7 @@ pub mod phone;
 pub mod poll;
 pub mod ports;
 pub mod programs;
+pub mod rehearsal;
 pub mod rtp;
 pub mod seaweedfs;
 pub mod single;

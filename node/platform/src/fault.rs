@@ -74,6 +74,10 @@ pub mod code {
     pub const RECORDINGS_UNCOPIED: &str = "SW0643";
     /// The newest backup is old, or the last attempt to take one failed.
     pub const BACKUP_LATE: &str = "SW0128";
+    /// An input of `strowgerd rehearse` is invalid.
+    pub const REHEARSAL_INPUT: &str = "SW0930";
+    /// Its report cannot be written.
+    pub const REHEARSAL_REPORT: &str = "SW0931";
     /// `strowgerd migrate` failed.
     pub const MIGRATION: &str = "SW0129";
     /// The certificate for HTTPS was not renewed.
@@ -466,6 +470,7 @@ fn exit_of(code: &str) -> Exit {
         | code::NODE_FILE_VALUE
         | code::BACKUP_DAMAGED
         | code::BACKUP_FORMAT
+        | code::REHEARSAL_INPUT
         | code::DEMO_SITE => Exit::InvalidFile,
         code::USAGE => Exit::Usage,
         code::NOT_FOUND => Exit::NotFound,

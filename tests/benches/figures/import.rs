@@ -1,7 +1,7 @@
 //! How a customer import scales from 100,000 rows to a million.
 
 use std::fmt::Write as _;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
@@ -35,26 +35,13 @@ fn run(text: &mut String, rows: u64) -> f64 {
     }
     let path = cluster.dir().join("customers.csv");
     std::fs::write(&path, csv).expect("a temporary directory");
-    let (mut command, began, mut peak_kib) = (cluster.client(), Instant::now(), 0_u64);
+    let (mut command, began) = (cluster.client(), Instant::now());
     command
         .args(["customer", "import"])
         .arg(path)
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    let mut cli = command.spawn().expect("the CLI starts");
-    while cli.try_wait().expect("our child").is_none() {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", cli.id())).unwrap_or_default();
-        let peak = status
-            .split_once("VmHWM:")
-            .and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
-        peak_kib = peak.unwrap_or(peak_kib);
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    assert!(
-        cli.wait().expect("our child").success(),
-        "every row is stored"
-    );
+    let peak_kib = peak_kib(&mut command);
     let seconds = began.elapsed().as_secs_f64();
     let per_row = seconds * 1e6 / rows as f64;
     let _ = writeln!(
@@ -63,4 +50,24 @@ fn run(text: &mut String, rows: u64) -> f64 {
         peak_kib / 1_024
     );
     per_row
+}
+
+/// Runs a command, and samples its peak memory.
+pub fn peak_kib(command: &mut Command) -> u64 {
+    let mut peak_kib = 0_u64;
+    let mut child = command.spawn().expect("the program starts");
+    while child.try_wait().expect("our child").is_none() {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
+        let peak = status
+            .split_once("VmHWM:")
+            .and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
+        peak_kib = peak.unwrap_or(peak_kib);
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert!(
+        child.wait().expect("our child").success(),
+        "{command:?} failed"
+    );
+    peak_kib
 }

@@ -12,6 +12,7 @@ mod idle;
 mod import;
 mod pacing;
 mod queue;
+mod rehearse;
 mod takeover;
 
 use std::fmt::Write as _;
@@ -30,7 +31,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 12] = [
+const PARTS: [Part; 13] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -40,6 +41,7 @@ const PARTS: [Part; 12] = [
     ("queue", queue::measure),
     ("clients", clients::measure),
     ("pacing", pacing::measure),
+    ("rehearse", rehearse::measure),
     ("media", media),
     ("idle", idle::measure),
     ("import", import::measure),

@@ -97,6 +97,7 @@ mod reconnect;
 mod recording;
 mod recover;
 mod redial;
+mod rehearse;
 mod remote_agents;
 mod renewal;
 mod reports;

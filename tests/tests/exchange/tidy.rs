@@ -18,7 +18,7 @@ const TIERS: &[&[&str]] = &[
     &["platform"],
     &["lookup", "recording", "speech", "statistics"],
     &["site", "telephony"],
-    &["service", "tools"],
+    &["service", "tools", "rehearsal"],
     &["delivery"],
     &[
         "backup",

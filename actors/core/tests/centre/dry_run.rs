@@ -7,7 +7,7 @@ use strowger_kit::world::World;
 
 #[test]
 fn a_dry_run_of_a_log_gives_the_same_calls_agents_and_statistics() {
-    let mut world = World::at_work(&["a1", "a2"]);
+    let mut world = World::at_work(&["amy", "bob"]);
     let calls: Vec<_> = (0..6)
         .map(|n| world.call(&format!("555{n}"), "4008"))
         .collect();

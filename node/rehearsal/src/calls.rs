@@ -1,0 +1,226 @@
+//! Reads a CDR export or another table with one row per call. Each row is played, counted as skipped, or refused.
+
+use std::collections::BTreeMap;
+
+use jiff::SignedDuration;
+use jiff::civil::Date;
+use strowger_site::walk::are_keys;
+use strowger_table::cell::{boolean, excerpt, is_placeholder};
+use strowger_table::{Error, Field, Form, Row, Schema, Table, fold};
+
+use crate::limits;
+use crate::time::{self, Clock};
+
+/// Where a caller wants to go, in the file's words. Absent values are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Profile {
+    pub number: String,
+    pub queue: String,
+    pub dtmf: String,
+    pub priority: String,
+    pub trunk: String,
+}
+
+/// One call of the file.
+#[derive(Clone, Debug, Default)]
+pub struct Record {
+    pub at: u64,
+    /// An index into [`CallList::profiles`].
+    pub profile: usize,
+    pub talk_ms: Option<u64>,
+    pub wait_ms: Option<u64>,
+    pub patience_ms: Option<u64>,
+    pub is_abandoned: bool,
+    /// The length of a call that reached no queue.
+    pub unqueued_ms: Option<u64>,
+}
+
+#[derive(Default)]
+pub struct CallList {
+    /// In order of arrival.
+    pub records: Vec<Record>,
+    pub profiles: Vec<Profile>,
+    /// Rows that are not inbound traffic, by reason.
+    pub skipped: BTreeMap<&'static str, usize>,
+}
+
+pub fn schema() -> Schema {
+    let number = |name: &str, synonyms: &str| Field::new(name, synonyms).of_form(Form::Number);
+    let start = "started_at started start_time arrival arrived arrival_time calldate timestamp datetime time at 开始时间 时间";
+    let fields = [
+        Field::new("start", start).of_form(Form::Date),
+        Field::new("date", "day 日期").of_form(Form::Date),
+        Field::new("ended_at", "ended").of_form(Form::Date),
+        number("second", "start_s arrival_s at_s time_s offset_s seconds"),
+        number(
+            "talk_s",
+            "talked_s talk talk_time talk_seconds service_s handle_s billsec duration_s duration 通话时长",
+        ),
+        number("wait_s", "waited_s wait wait_time wait_seconds 等待时长"),
+        number("patience_s", "patience"),
+        number("talk_ms", ""),
+        number("wait_ms", ""),
+        Field::new("to", "number did dnis dst called 被叫"),
+        Field::new("queue", "type call_type 队列"),
+        Field::new("disposition", "result answered status 结果"),
+        Field::new("dtmf", "keys"),
+        Field::new("priority", "tier"),
+        Field::new("trunk", ""),
+        Field::new("direction", ""),
+        Field::new("answered_by", ""),
+        Field::new("callback", "callback_of"),
+    ];
+    // This column marks a forecast, which has a reader of its own.
+    Schema::new(
+        fields
+            .into_iter()
+            .chain(strowger_planning::series::schema().find("calls").cloned()),
+    )
+}
+
+/// Reads all rows. Times without a date count from `day`.
+pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> {
+    table.require(&["start", "second", "date"])?;
+    if table.row_count > limits::CALLS as u64 {
+        return Err(Error::new(
+            format!("more than {} rows", limits::CALLS),
+            "split the file",
+        ));
+    }
+    let (mut list, mut known) = (CallList::default(), BTreeMap::new());
+    for row in table.rows() {
+        let row = row?;
+        if let Some(error) = &row.error {
+            return Err(Error::new(error.as_str(), "correct or remove the row").at(row.line));
+        }
+        let cells = Cells { table, row: &row };
+        if let Some(reason) = cells.skip_reason() {
+            *list.skipped.entry(reason).or_default() += 1;
+            continue;
+        }
+        let profile = *known
+            .entry(cells.profile()?)
+            .or_insert_with_key(|profile: &Profile| {
+                list.profiles.push(profile.clone());
+                list.profiles.len() - 1
+            });
+        list.records.push(cells.record(profile, clock, day)?);
+    }
+    list.records.sort_by_key(|record| record.at);
+    Ok(list)
+}
+
+struct Cells<'t> {
+    table: &'t Table,
+    row: &'t Row,
+}
+
+impl Cells<'_> {
+    fn text(&self, field: &str) -> &str {
+        self.table.value(self.row, field).unwrap_or_default()
+    }
+
+    fn invalid(&self, field: &str, next: &str) -> Error {
+        Error::new(
+            format!("invalid {field} \"{}\"", excerpt(self.text(field))),
+            next,
+        )
+        .at(self.row.line)
+    }
+
+    fn skip_reason(&self) -> Option<&'static str> {
+        let callback = self.text("callback");
+        match fold(self.text("direction")).as_str() {
+            _ if !is_placeholder(callback) && boolean(callback) != Some(false) => Some("callback"),
+            "out" | "outbound" | "outgoing" => Some("outbound"),
+            "internal" if self.text("queue").is_empty() => Some("internal"),
+            _ => None,
+        }
+    }
+
+    fn profile(&self) -> Result<Profile, Error> {
+        let [number, queue, dtmf, priority, mut trunk] =
+            ["to", "queue", "dtmf", "priority", "trunk"].map(|field| self.text(field).to_owned());
+        if !are_keys(&dtmf) {
+            return Err(self.invalid("dtmf", "use digits, * and #, with a space between answers"));
+        }
+        if self.text("direction") == "through" {
+            // The CDR names the outbound trunk.
+            trunk.clear();
+        }
+        Ok(Profile {
+            number,
+            queue,
+            dtmf,
+            priority,
+            trunk,
+        })
+    }
+
+    fn record(&self, profile: usize, clock: &Clock, day: Date) -> Result<Record, Error> {
+        let at = self.arrival(clock, day)?;
+        let disposition = fold(self.text("disposition"));
+        let is_abandoned =
+            disposition.starts_with("abandon") || boolean(&disposition) == Some(false);
+        let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
+        let has_talked = |ms: &u64| {
+            *ms > 0 || boolean(&disposition) == Some(true) || self.text("answered_by") == "person"
+        };
+        // Closed and blocked calls may have wanted a queue, and voicemail may be a queue's overflow.
+        let is_unqueued = self.table.has("queue")
+            && self.text("queue").is_empty()
+            && self.text("answered_by") != "mailbox"
+            && ["selfservice", "abandoned", "answered"].contains(&disposition.as_str());
+        let ended = is_unqueued
+            .then(|| clock.parse(self.text("ended_at"), day))
+            .flatten();
+        Ok(Record {
+            at,
+            profile,
+            talk_ms: talk_ms.filter(has_talked),
+            wait_ms: self.duration("wait_ms")?.or(self.duration("wait_s")?),
+            patience_ms: self.duration("patience_s")?,
+            is_abandoned,
+            unqueued_ms: ended.map(|ended| ended.saturating_sub(at).min(limits::DURATION_MS)),
+        })
+    }
+
+    fn arrival(&self, clock: &Clock, mut day: Date) -> Result<u64, Error> {
+        let field = ["start", "second"]
+            .into_iter()
+            .find(|field| self.table.has(field))
+            .unwrap_or("date");
+        if field != "date" && self.table.has("date") {
+            day = self
+                .text("date")
+                .parse()
+                .map_err(|_| self.invalid("date", "use a date such as 2027-03-01"))?;
+        }
+        let at = match self.text(field).parse::<f64>() {
+            Ok(unix) if (5e8..1e10).contains(&unix) => Some((unix * 1e3).round() as u64),
+            Ok(seconds) if (0.0..5e8).contains(&seconds) => {
+                let offset = SignedDuration::from_millis((seconds * 1e3).round() as i64);
+                clock.instant(day.at(0, 0, 0, 0).saturating_add(offset))
+            }
+            _ => clock.parse(self.text(field), day),
+        };
+        at.ok_or_else(|| {
+            self.invalid(
+                field,
+                "use a time such as 2027-03-01 09:00:15, or seconds since the first midnight",
+            )
+        })
+    }
+
+    fn duration(&self, field: &str) -> Result<Option<u64>, Error> {
+        let text = self.text(field);
+        if text.is_empty() {
+            return Ok(None);
+        }
+        match time::duration(text, if field.ends_with("_ms") { 1.0 } else { 1_000.0 }) {
+            Ok(ms) => Ok(Some(ms)),
+            Err(_) if is_placeholder(text) => Ok(None),
+            Err(next) => Err(self.invalid(field, next)),
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! One run: a discrete-event loop around the state machine. Only live calls and running totals are kept.
+
+mod failures;
+mod parties;
+mod totals;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strowger_core::call::{self, Cause};
+use strowger_core::ids::{CallId, LegId, TrunkName};
+use strowger_core::number::E164;
+use strowger_core::site::Site;
+use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply, SiteApply};
+use strowger_core::state::{FEATURE_LEVEL, State};
+use strowger_core::time::TimeMs;
+use strowger_dialplan::business_hours;
+use strowger_platform::fault::{Fault, code};
+
+use self::parties::{LiveCall, Party};
+pub use self::totals::{Outcome, Run};
+use crate::failure::Component;
+use crate::scenario::{Centre, Rehearsal, Scenario};
+use crate::time::DAY;
+use crate::traffic::Caller;
+
+/// Business hours are computed 15 days ahead.
+const HOURS_REFRESH_MS: u64 = 7 * DAY;
+/// A run ends this long after its last arrival, even if calls remain.
+const DRAIN_MS: u64 = 3 * DAY;
+
+enum Event<'r> {
+    Act(Action),
+    /// A phone answers.
+    Answer(CallId, LegId),
+    /// Holds only while the call's phase has this serial number.
+    Observe(CallId, u32, Observation),
+    /// Likewise.
+    HangUp(CallId, u32),
+    Fail(&'r Component),
+    Recover(&'r Component),
+    RefreshHours,
+}
+
+/// Pending events, by time and then in the order in which they were added.
+#[derive(Default)]
+struct Agenda<'r> {
+    events: BTreeMap<(u64, u64), Box<Event<'r>>>,
+    added: u64,
+}
+
+impl<'r> Agenda<'r> {
+    fn add(&mut self, at: u64, event: Event<'r>) {
+        self.added += 1;
+        self.events.insert((at, self.added), Box::new(event));
+    }
+}
+
+pub struct Engine<'r> {
+    rehearsal: &'r Rehearsal<'r>,
+    centre: &'r Centre,
+    site: &'r Site,
+    state: State,
+    now: u64,
+    agenda: Agenda<'r>,
+    live: BTreeMap<CallId, LiveCall<'r>>,
+    /// Callers who wait for a callback, by their original call.
+    callbacks: BTreeMap<CallId, Party<'r>>,
+    /// Calls whose parties have yet to react to a change.
+    changed: Vec<CallId>,
+    /// A component is here once for each of its current failures.
+    down: Vec<&'r Component>,
+    run: Run,
+}
+
+impl<'r> Engine<'r> {
+    pub fn play(
+        rehearsal: &'r Rehearsal<'r>,
+        scenario: &'r Scenario,
+        callers: &'r [Caller],
+    ) -> Result<Run, Fault> {
+        let mut engine = Self {
+            rehearsal,
+            centre: &scenario.centre,
+            site: &scenario.centre.model.site,
+            state: State::default(),
+            now: rehearsal.traffic.start,
+            agenda: Agenda::default(),
+            live: BTreeMap::new(),
+            callbacks: BTreeMap::new(),
+            changed: Vec::new(),
+            down: Vec::new(),
+            run: Run::new(rehearsal.intervals.len()),
+        };
+        engine.start(scenario)?;
+        for (index, caller) in callers.iter().enumerate() {
+            while engine.step(caller.at) {}
+            engine.arrive(index, caller);
+        }
+        while engine.step(rehearsal.traffic.end) {}
+        engine.run.count_agents(&engine.state, TimeMs(engine.now));
+        while !(engine.state.calls.is_empty() && engine.state.callbacks.is_empty())
+            && engine.step(rehearsal.traffic.end + DRAIN_MS)
+        {}
+        for _ in engine.live.values().filter(|call| !call.is_counted) {
+            engine.run.count(Outcome::Unfinished);
+        }
+        engine.run.count_queues(&engine.state);
+        Ok(engine.run)
+    }
+
+    fn start(&mut self, scenario: &'r Scenario) -> Result<(), Fault> {
+        for node in 1..=self.rehearsal.options.nodes {
+            self.start_node(node);
+        }
+        self.apply(Command::Raise {
+            level: FEATURE_LEVEL,
+        });
+        let times = business_hours::times(self.site, TimeMs(self.now));
+        let site = SiteApply {
+            site: Arc::new(self.site.clone()),
+            text: String::new(),
+            base: 0,
+            secrets: Vec::new(),
+            times,
+        };
+        if let Reply::Refused(why) = self.apply(Command::SiteApply(site)) {
+            return Err(Fault::new(
+                code::REHEARSAL_INPUT,
+                format!("cannot apply the site: {why}"),
+                "run `strowger site check`",
+            )
+            .at(self.centre.name.as_str()));
+        }
+        self.agenda
+            .add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+        for (agent, from, to) in &scenario.centre.work {
+            self.agenda.add(
+                *from,
+                Event::Act(Action::SignIn {
+                    agent: agent.clone(),
+                    extension: None,
+                }),
+            );
+            self.agenda.add(
+                *to,
+                Event::Act(Action::SignOut {
+                    agent: agent.clone(),
+                }),
+            );
+        }
+        for failure in &scenario.failures {
+            self.agenda
+                .add(failure.from, Event::Fail(&failure.component));
+            self.agenda.add(
+                failure.until.unwrap_or(u64::MAX),
+                Event::Recover(&failure.component),
+            );
+        }
+        Ok(())
+    }
+
+    /// Handles the next change, deadline or event. If none is due by `until`, moves the clock there and returns false.
+    fn step(&mut self, until: u64) -> bool {
+        if let Some(call) = self.changed.pop() {
+            self.react(call);
+            return true;
+        }
+        let deadline = self.state.next_deadline().map_or(u64::MAX, |due| due.0);
+        let event = self
+            .agenda
+            .events
+            .first_key_value()
+            .map_or(u64::MAX, |(key, _)| key.0);
+        self.now = self.now.max(deadline.min(event).min(until));
+        if deadline.min(event) > until {
+            return false;
+        }
+        if deadline <= event {
+            self.apply(Command::Tick);
+        } else if let Some((_, event)) = self.agenda.events.pop_first() {
+            self.handle(*event);
+        }
+        true
+    }
+
+    fn handle(&mut self, event: Event<'r>) {
+        match event {
+            Event::Observe(call, serial, _) | Event::HangUp(call, serial)
+                if self
+                    .live
+                    .get(&call)
+                    .is_none_or(|live| live.serial != serial) => {}
+            Event::Observe(call, _, observation) => self.observe(call, vec![observation]),
+            Event::HangUp(call, _) => self.hang_up(call),
+            Event::Answer(call, leg) => self.answer(call, leg),
+            Event::Fail(component) => self.fail(component),
+            Event::Recover(component) => self.recover(component),
+            Event::Act(action) => {
+                self.apply(Command::Act {
+                    id: String::new(),
+                    tenant: self.site.tenant.clone(),
+                    action,
+                });
+            }
+            Event::RefreshHours => {
+                let times = business_hours::times(self.site, TimeMs(self.now));
+                self.apply(Command::HoursSet {
+                    tenant: self.site.tenant.clone(),
+                    site_version: 1,
+                    times,
+                });
+                self.agenda
+                    .add(self.now + HOURS_REFRESH_MS, Event::RefreshHours);
+            }
+        }
+    }
+
+    /// The carrier tries the call's own trunk, and then hunts through the others.
+    fn arrive(&mut self, index: usize, caller: &'r Caller) {
+        let (centre, rehearsal) = (self.centre, self.rehearsal);
+        let profile = &rehearsal.traffic.list.profiles[caller.profile];
+        let (route, priority) = centre.routes.of(caller.profile, caller.route_draw);
+        let mut trunks: Vec<&TrunkName> = centre
+            .model
+            .inbound_trunks
+            .iter()
+            .filter(|trunk| self.is_reachable(trunk))
+            .collect();
+        trunks.sort_by_key(|trunk| trunk.as_str() != profile.trunk);
+        for trunk in trunks {
+            let invite = self.invite(index, trunk, &route.number);
+            match self.apply(Command::CallArrived(invite)) {
+                Reply::Call { call, .. } => {
+                    let party = Party {
+                        caller,
+                        route,
+                        priority,
+                        dtmf: &profile.dtmf,
+                    };
+                    self.live.insert(call, LiveCall::new(party, false));
+                    return;
+                }
+                Reply::CallRefused(cause)
+                    if cause == Cause::CONGESTION || cause == Cause::CLIENT_QUOTA => {}
+                Reply::CallRefused(Cause::CLOSED) => return self.run.count(Outcome::Closed),
+                _ => return self.run.count(Outcome::Rejected),
+            }
+        }
+        self.run.count(Outcome::Blocked);
+        self.run.lost[totals::interval(&rehearsal.intervals, self.now)] += 1;
+    }
+
+    fn invite(&self, index: usize, trunk: &TrunkName, to: &str) -> CallArrived {
+        let address = self.site.service_addresses[index % self.site.service_addresses.len()];
+        let row = &self.state.addresses[&address];
+        // Each caller has a domestic number of their own, which a callback can dial.
+        let number = format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
+        let e164 = number.parse::<E164>().ok();
+        CallArrived {
+            tenant: self.site.tenant.clone(),
+            address,
+            node: row.holder.unwrap_or_default(),
+            epoch: row.epoch,
+            from: call::Caller {
+                number,
+                display: String::new(),
+                extension: None,
+                trunk: Some(trunk.clone()),
+                e164,
+                hidden: false,
+            },
+            to: to.to_owned(),
+            sip_call_id: String::new(),
+            remote: None,
+            called: None,
+            checkpoint: Some(Vec::new()),
+            replaces: None,
+            known_as: Vec::new(),
+            data: Default::default(),
+            is_stranger: false,
+            source: None,
+            ack: Default::default(),
+        }
+    }
+
+    fn observe(&mut self, call: CallId, observations: Vec<Observation>) {
+        if let Some(epoch) = self.state.calls.get(&call).map(|row| row.epoch) {
+            self.apply(Command::CallObserved {
+                call,
+                epoch,
+                observations,
+            });
+        }
+    }
+
+    fn apply(&mut self, command: Command) -> Reply {
+        let done = self.state.dry_run(TimeMs(self.now), command);
+        self.changed.extend(done.calls);
+        for (((_, subject), quarter), tally) in &done.intervals {
+            self.run.count_interval(
+                totals::interval(&self.rehearsal.intervals, quarter.0),
+                subject,
+                tally,
+            );
+        }
+        for cdr in &done.cdrs {
+            let Some(call) = self.live.get_mut(&cdr.call).filter(|call| !call.is_counted) else {
+                continue;
+            };
+            call.is_counted = true;
+            self.run.count_cdr(cdr);
+        }
+        done.reply
+    }
+}

@@ -1,0 +1,372 @@
+//! The modelled callers and phones: what they do when the state machine changes their call.
+
+use strowger_core::call::{CallRow, Cause, Codec, Desired, LegRole, LegRow, Observed};
+use strowger_core::call_state::CallState;
+use strowger_core::ids::{CallId, LegId, QueueName};
+use strowger_core::ivr::flow::{Expects, MenuAnswer};
+use strowger_core::state::command::{Action, Observation};
+
+use super::{Agenda, Engine, Event};
+use crate::RehearseOptions;
+use crate::ivr::take_dtmf;
+use crate::routes::Route;
+use crate::site::ModelSite;
+use crate::traffic::Caller;
+
+/// Modelled durations. `report::MODELLED` states them.
+const DIGIT_MS: u64 = 500;
+const LOOKUP_MS: u64 = 200;
+const ANNOUNCEMENT_MS: u64 = 3_000;
+const VOICEMAIL_MS: u64 = 30_000;
+const BOT_MS: u64 = 30_000;
+const EXTERNAL_RING_MS: u64 = 10_000;
+const CALLBACK_DECISION_MS: u64 = 10_000;
+
+#[derive(Clone, Copy)]
+pub struct Party<'r> {
+    pub caller: &'r Caller,
+    pub route: &'r Route,
+    pub priority: i64,
+    pub dtmf: &'r str,
+}
+
+/// What the caller experiences.
+#[derive(PartialEq)]
+enum Phase {
+    Idle,
+    Prompt(u32),
+    /// A spoken IVR answer is being stored.
+    Saving,
+    /// In a queue, or ringing elsewhere.
+    Waiting(Option<QueueName>),
+    /// The agent on this leg hears the queue's announcement.
+    Whisper(LegId),
+    Talking,
+    Voicemail,
+    Announcement,
+}
+
+impl Phase {
+    fn of(row: &CallRow) -> Self {
+        match row.state() {
+            _ if row.mailbox().is_some() => Self::Voicemail,
+            _ if row.calls_back() => Self::Idle,
+            _ if row.saves().is_some() => Self::Saving,
+            CallState::Clearing | CallState::Dialling => Self::Idle,
+            CallState::Menu if row.guided().is_some() => Self::Prompt(row.prompts),
+            CallState::Queued | CallState::Offered | CallState::Ringing => {
+                Self::Waiting(row.visit.as_ref().map(|visit| visit.queue.clone()))
+            }
+            CallState::Announcing => Self::Announcement,
+            _ => row.introducing().map_or(Self::Talking, Self::Whisper),
+        }
+    }
+}
+
+pub struct LiveCall<'r> {
+    party: Party<'r>,
+    /// Its outcome is counted, or it is a callback and so not an input call.
+    pub is_counted: bool,
+    phase: Phase,
+    /// Rises with each phase.
+    pub serial: u32,
+    /// The newest leg whose answer is scheduled.
+    rung: LegId,
+    /// Patience runs from the first wait, across overflows.
+    abandons_at: Option<u64>,
+    dtmf_left: &'r str,
+}
+
+impl<'r> LiveCall<'r> {
+    pub fn new(party: Party<'r>, is_callback: bool) -> Self {
+        Self {
+            party,
+            is_counted: is_callback,
+            phase: Phase::Idle,
+            serial: 0,
+            rung: LegId::default(),
+            abandons_at: None,
+            dtmf_left: party.dtmf,
+        }
+    }
+
+    /// Schedules the caller's next action, if the call has entered another phase.
+    fn plan(
+        &mut self,
+        row: &CallRow,
+        now: u64,
+        model: &ModelSite,
+        options: &RehearseOptions,
+        agenda: &mut Agenda<'r>,
+    ) {
+        let phase = Phase::of(row);
+        let Some(leg) = row
+            .caller()
+            .map(|leg| leg.id)
+            .filter(|_| phase != self.phase)
+        else {
+            return;
+        };
+        (self.phase, self.serial) = (phase, self.serial + 1);
+        let (caller, serial) = (self.party.caller, self.serial);
+        let hang_up = Event::HangUp(row.id, serial);
+        let observe = |observation| Event::Observe(row.id, serial, observation);
+        match self.phase {
+            Phase::Idle => {}
+            Phase::Talking => agenda.add(now + caller.talk_ms, hang_up),
+            Phase::Voicemail => agenda.add(now + VOICEMAIL_MS, hang_up),
+            Phase::Announcement => agenda.add(now + ANNOUNCEMENT_MS, hang_up),
+            Phase::Whisper(leg) => {
+                let length = row
+                    .announcement
+                    .and_then(|id| model.audio_ms.get(&id).copied());
+                agenda.add(
+                    now + length.unwrap_or(ANNOUNCEMENT_MS),
+                    observe(Observation::Introduced { leg }),
+                );
+            }
+            Phase::Saving => {
+                let recording = row
+                    .saves()
+                    .map(|spoken| spoken.recording)
+                    .unwrap_or_default();
+                agenda.add(
+                    now,
+                    observe(Observation::SoundKept {
+                        leg,
+                        recording,
+                        is_safe: true,
+                        is_silent: false,
+                    }),
+                );
+            }
+            Phase::Prompt(prompt) => match self.respond(row, (leg, prompt), now, model) {
+                (at, Some(response)) => agenda.add(at, observe(response)),
+                (at, None) => agenda.add(at, hang_up),
+            },
+            Phase::Waiting(_) => {
+                agenda.add(
+                    now.max(*self.abandons_at.get_or_insert(now + caller.patience_ms)),
+                    hang_up,
+                );
+                let Some(visit) = row.visit.as_ref().filter(|_| row.callback.is_none()) else {
+                    return;
+                };
+                if self.party.priority != 0 {
+                    let weight = visit.priority.saturating_add(self.party.priority);
+                    agenda.add(
+                        now,
+                        Event::Act(Action::Prioritize {
+                            call: row.id,
+                            weight,
+                        }),
+                    );
+                }
+                if caller.callback_draw * 100.0 < f64::from(options.callback_percent)
+                    && let Some(offer) = model
+                        .site
+                        .queues
+                        .get(&visit.queue)
+                        .and_then(|queue| queue.treatment.callback.as_ref())
+                    && !offer.messages_only
+                {
+                    agenda.add(
+                        now + offer.after_ms + CALLBACK_DECISION_MS,
+                        observe(Observation::KeyPressed {
+                            leg,
+                            key: offer.key,
+                        }),
+                    );
+                }
+            }
+        }
+    }
+
+    /// When and how the caller responds to the present IVR step; `None` is a hangup.
+    fn respond(
+        &mut self,
+        row: &CallRow,
+        (leg, prompt): (LegId, u32),
+        now: u64,
+        model: &ModelSite,
+    ) -> (u64, Option<Observation>) {
+        let Some(ivr) = row.guided() else {
+            return (now, None);
+        };
+        let Party {
+            caller,
+            route,
+            dtmf,
+            ..
+        } = self.party;
+        let expects = ivr.run.expects(&model.site);
+        let heard = now
+            + model
+                .audio_ms
+                .get(&ivr.sound)
+                .copied()
+                .unwrap_or(ANNOUNCEMENT_MS);
+        let is_question = matches!(expects, Expects::Key | Expects::Digits(_));
+        let answer = match (take_dtmf(&mut self.dtmf_left, &expects), caller.unqueued_ms) {
+            (Some(answer), _) => answer,
+            (None, Some(length)) if is_question || ivr.bot.is_some() => {
+                return (now.max(caller.at + length), None);
+            }
+            (None, _) if ivr.bot.is_some() => {
+                let report = route.navigator.bot_report(&model.site, &ivr.run);
+                return (
+                    now + BOT_MS,
+                    Some(Observation::Bot {
+                        leg,
+                        prompt,
+                        report,
+                    }),
+                );
+            }
+            (None, _) if is_question && !dtmf.is_empty() && route.navigator.queue.is_none() => {
+                return (heard, None);
+            }
+            (None, _) => route.navigator.answer(&model.site, &ivr.run),
+        };
+        let at = match &answer {
+            _ if expects == Expects::LookUp => now + LOOKUP_MS,
+            MenuAnswer::Key(_) => heard + DIGIT_MS,
+            MenuAnswer::Digits(digits) => heard + DIGIT_MS * digits.len() as u64,
+            MenuAnswer::Code { .. } => heard + 4 * DIGIT_MS,
+            _ if is_question => heard + ivr.wait_ms,
+            _ => heard,
+        };
+        (
+            at,
+            Some(Observation::MenuAnswered {
+                leg,
+                prompt,
+                answer,
+            }),
+        )
+    }
+}
+
+impl Engine<'_> {
+    /// Brings the legs of a changed call into their desired state, as the call actor and the phones would.
+    pub(super) fn react(&mut self, id: CallId) {
+        let Some(row) = self.state.calls.get(&id) else {
+            self.live.remove(&id);
+            return;
+        };
+        if let Some(party) = row.callback.and_then(|origin| self.callbacks.get(&origin)) {
+            self.live
+                .entry(id)
+                .or_insert_with(|| LiveCall::new(*party, true));
+        }
+        let Some(rung) = self.live.get(&id).map(|call| call.rung) else {
+            return self.hang_up(id);
+        };
+        let (mut observations, mut is_picked_up) = (Vec::new(), false);
+        for leg in row.legs.iter().filter(|leg| leg.is_live()) {
+            match (leg.want, &leg.role) {
+                (Desired::End(cause), _) => observations.push(ended(leg.id, cause)),
+                _ if leg.seen != Observed::Fresh => {}
+                (Desired::Answer, LegRole::Caller) => observations.push(answered(leg.id)),
+                (_, LegRole::Caller) => {}
+                (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
+                    observations.push(ended(leg.id, Cause::FAILURE))
+                }
+                _ => match self.ring_ms(leg) {
+                    0 if !std::mem::replace(&mut is_picked_up, true) => {
+                        observations.push(answered(leg.id))
+                    }
+                    ms if leg.id > rung => {
+                        self.agenda.add(self.now + ms, Event::Answer(id, leg.id))
+                    }
+                    _ => {}
+                },
+            }
+        }
+        let Some(call) = self.live.get_mut(&id) else {
+            return;
+        };
+        call.rung = row.legs.iter().map(|leg| leg.id).fold(rung, LegId::max);
+        if self.state.callbacks.contains_key(&id) {
+            self.callbacks.insert(id, call.party);
+        }
+        if observations.is_empty() {
+            call.plan(
+                row,
+                self.now,
+                &self.centre.model,
+                self.rehearsal.options,
+                &mut self.agenda,
+            );
+        } else {
+            self.observe(id, observations);
+        }
+    }
+
+    fn ring_ms(&self, leg: &LegRow) -> u64 {
+        match &leg.role {
+            LegRole::Trunk(..) => EXTERNAL_RING_MS,
+            LegRole::Agent(agent)
+                if self
+                    .site
+                    .agents
+                    .get(agent)
+                    .is_some_and(|agent| agent.auto_answer) =>
+            {
+                0
+            }
+            _ => self.rehearsal.options.ring,
+        }
+    }
+
+    pub(super) fn answer(&mut self, id: CallId, leg: LegId) {
+        let row = self.state.calls.get(&id).and_then(|row| row.leg(leg));
+        if row.is_some_and(|row| row.seen == Observed::Fresh) {
+            self.observe(id, vec![answered(leg)]);
+        }
+    }
+
+    /// The caller hangs up, and the other legs are released in the same command.
+    pub(super) fn hang_up(&mut self, id: CallId) {
+        let legs = self
+            .state
+            .calls
+            .get(&id)
+            .into_iter()
+            .flat_map(|row| &row.legs);
+        let cause = |leg: &LegRow| {
+            if leg.answered_at.is_some() {
+                Cause::NORMAL
+            } else {
+                Cause::CANCELLED
+            }
+        };
+        let observations: Vec<_> = legs
+            .filter(|leg| leg.is_live())
+            .map(|leg| ended(leg.id, cause(leg)))
+            .collect();
+        self.observe(id, observations);
+    }
+}
+
+fn answered(leg: LegId) -> Observation {
+    Observation::LegAnswered {
+        leg,
+        sip_call_id: String::new(),
+        remote: None,
+        codec: Codec::Pcma,
+        checkpoint: Vec::new(),
+        is_secure: false,
+    }
+}
+
+fn ended(leg: LegId, cause: Cause) -> Observation {
+    Observation::LegEnded {
+        leg,
+        sip_call_id: String::new(),
+        cause,
+        forward: Vec::new(),
+        other_than: None,
+        quality: None,
+    }
+}

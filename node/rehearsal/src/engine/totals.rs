@@ -1,0 +1,156 @@
+//! What one run counts: the state machine's own statistics, and one outcome for each input call.
+
+use std::collections::BTreeMap;
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{Cause, Disposition};
+use strowger_core::ids::QueueName;
+use strowger_core::state::State;
+use strowger_core::statistics::rules::count::uncounted;
+use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::time::TimeMs;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    Answered,
+    AnsweredElsewhere,
+    Abandoned,
+    Callback,
+    Voicemail,
+    Ivr,
+    Closed,
+    Blocked,
+    Rejected,
+    Dropped,
+    Unfinished,
+}
+
+impl Outcome {
+    /// Each with its JSON key and its label.
+    pub const ALL: [(Self, &'static str, &'static str); 11] = [
+        (Self::Answered, "answered", "Answered in a queue"),
+        (
+            Self::AnsweredElsewhere,
+            "answered_elsewhere",
+            "Answered elsewhere",
+        ),
+        (Self::Abandoned, "abandoned", "Abandoned"),
+        (Self::Callback, "callback", "Callback accepted"),
+        (Self::Voicemail, "voicemail", "Voicemail"),
+        (Self::Ivr, "ivr", "Ended in the IVR"),
+        (Self::Closed, "closed", "Outside business hours"),
+        (Self::Blocked, "blocked", "Blocked: no channel"),
+        (Self::Rejected, "rejected", "Rejected or not answered"),
+        (Self::Dropped, "dropped", "Dropped by a failure"),
+        (Self::Unfinished, "unfinished", "Unfinished"),
+    ];
+
+    fn of(cdr: &CdrRow) -> Self {
+        let last_script = cdr
+            .menus
+            .last()
+            .filter(|visit| visit.to == Some(cdr.ended_at) && cdr.queue.is_none());
+        match cdr.disposition {
+            Disposition::NodeLost => Self::Dropped,
+            Disposition::CallbackTaken => Self::Callback,
+            _ if cdr.answered_at.is_some() && cdr.queue.is_some() => Self::Answered,
+            _ if cdr.answered_at.is_some() => Self::AnsweredElsewhere,
+            _ if last_script.is_some_and(|visit| visit.script.mailbox().is_some()) => {
+                Self::Voicemail
+            }
+            _ if cdr.cause == Cause::CLOSED => Self::Closed,
+            Disposition::Busy
+            | Disposition::NoAnswer
+            | Disposition::Rejected
+            | Disposition::Failed
+            | Disposition::Overflowed => Self::Rejected,
+            Disposition::SelfService => Self::Ivr,
+            _ if last_script.is_some() => Self::Ivr,
+            Disposition::Abandoned => Self::Abandoned,
+            Disposition::Answered => Self::AnsweredElsewhere,
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Run {
+    /// Indexed by [`Outcome`].
+    pub outcomes: [u64; 11],
+    pub queues: BTreeMap<QueueName, Tally>,
+    /// The sum of all queues.
+    pub total: Tally,
+    /// The same by report interval.
+    pub intervals: Vec<Tally>,
+    /// Blocked and dropped calls by report interval.
+    pub lost: Vec<u64>,
+    /// The sum of all agents, up to the end of the arrivals.
+    pub agents: Tally,
+    /// Calls that entered a queue, those of them that had to wait, and their total wait.
+    pub queued: u64,
+    pub delayed: u64,
+    pub wait_ms: u64,
+    /// Calls that survived their node.
+    pub failed_over: u64,
+}
+
+impl Run {
+    pub(super) fn new(intervals: usize) -> Self {
+        Self {
+            intervals: vec![Tally::default(); intervals],
+            lost: vec![0; intervals],
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn count(&mut self, outcome: Outcome) {
+        self.outcomes[outcome as usize] += 1;
+    }
+
+    pub(super) fn count_cdr(&mut self, cdr: &CdrRow) {
+        self.count(Outcome::of(cdr));
+        if cdr.queues().next().is_some() {
+            self.queued += 1;
+            self.delayed += u64::from(cdr.hindrance.is_some() || !cdr.exits.is_empty());
+            self.wait_ms += cdr.total_wait_ms();
+        }
+    }
+
+    pub(super) fn count_interval(&mut self, interval: usize, subject: &Subject, tally: &Tally) {
+        if matches!(subject, Subject::Queue(_)) {
+            self.intervals[interval].add(tally);
+        }
+    }
+
+    pub(super) fn count_agents(&mut self, state: &State, now: TimeMs) {
+        for row in state
+            .figures
+            .values()
+            .filter(|row| matches!(row.subject, Subject::Agent(_)))
+        {
+            self.agents.add(&row.tally);
+        }
+        for (_, tally) in state
+            .agents
+            .values()
+            .flat_map(|agent| uncounted(agent, now))
+        {
+            self.agents.add(&tally);
+        }
+    }
+
+    pub(super) fn count_queues(&mut self, state: &State) {
+        for row in state.figures.values() {
+            if let Subject::Queue(name) = &row.subject {
+                self.total.add(&row.tally);
+                self.queues.insert(name.clone(), row.tally.clone());
+            }
+        }
+    }
+}
+
+/// The report interval that contains `at`. The last one includes the time in which the remaining calls end.
+pub(super) fn interval(starts: &[u64], at: u64) -> usize {
+    starts
+        .partition_point(|start| *start <= at)
+        .saturating_sub(1)
+}

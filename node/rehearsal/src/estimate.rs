@@ -1,0 +1,85 @@
+//! Estimates with 95 % confidence intervals, from the values of a metric in each run.
+
+use serde::Serialize;
+
+/// The 97.5 % quantiles of Student's t distribution with 1 to 10 degrees of freedom.
+const STUDENT: [f64; 10] = [
+    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228,
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Estimate {
+    pub value: f64,
+    /// Half the width of the interval; `None` with too few runs.
+    pub margin: Option<f64>,
+}
+
+impl Estimate {
+    /// The mean of independent runs.
+    pub fn of_runs(values: &[Option<f64>]) -> Option<Self> {
+        let values: Vec<f64> = values.iter().flatten().copied().collect();
+        let margin = spread(&values).map(|spread| spread / (values.len() as f64).sqrt());
+        (!values.is_empty()).then(|| Self::rounded(mean(&values), margin))
+    }
+
+    /// The first run, with the standard error of the bootstrap samples that follow it.
+    pub fn of_replay(values: &[Option<f64>]) -> Option<Self> {
+        let (replay, samples) = values.split_first()?;
+        let samples: Vec<f64> = samples.iter().flatten().copied().collect();
+        Some(Self::rounded((*replay)?, spread(&samples)))
+    }
+
+    pub fn excludes_zero(self) -> bool {
+        self.margin.is_some_and(|margin| self.value.abs() > margin)
+    }
+
+    fn rounded(value: f64, margin: Option<f64>) -> Self {
+        let round = |number: f64| (number * 1e6).round() / 1e6;
+        Self {
+            value: round(value),
+            margin: margin.map(round),
+        }
+    }
+}
+
+fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len() as f64
+}
+
+/// The sample standard deviation times the t quantile.
+fn spread(values: &[f64]) -> Option<f64> {
+    let tabulated = STUDENT.get(values.len().checked_sub(2)?).copied();
+    let (freedom, mean) = (values.len() as f64 - 1.0, mean(values));
+    // The Cornish-Fisher expansion is within 0.1 % beyond the table.
+    let quantile = tabulated.unwrap_or(1.96 + (2.372 + 2.823 / freedom) / freedom);
+    let squares: f64 = values
+        .iter()
+        .map(|value| (value - mean) * (value - mean))
+        .sum();
+    Some(quantile * (squares / freedom).sqrt())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn intervals_follow_the_t_distribution() {
+        let mean = Estimate::of_runs(&[Some(1.0), None, Some(3.0)]);
+        assert_eq!(
+            mean,
+            Some(Estimate {
+                value: 2.0,
+                margin: Some(12.706)
+            })
+        );
+        let replay = Estimate::of_replay(&[7.0, 1.0, 2.0, 3.0].map(Some));
+        assert_eq!(
+            replay,
+            Some(Estimate {
+                value: 7.0,
+                margin: Some(4.303)
+            })
+        );
+    }
+}

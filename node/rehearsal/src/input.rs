@@ -1,0 +1,52 @@
+//! Opens input tables, and words their errors and warnings.
+
+use std::path::Path;
+
+use strowger_core::site::Site;
+use strowger_platform::fault::{Fault, code};
+use strowger_table::cell::excerpt;
+use strowger_table::date::DateOrder;
+use strowger_table::{Error, Locale, Options};
+
+use crate::{RehearseOptions, limits};
+
+/// The reader options that apply to every table.
+pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
+    Options {
+        locale: Locale {
+            country: site.numbering.country.clone(),
+            timezone: site.timezone.clone(),
+        },
+        encoding: options.encoding.clone(),
+        date_order: options.date_order.as_deref().map(|order| match order {
+            "dmy" => DateOrder::DayFirst,
+            "mdy" => DateOrder::MonthFirst,
+            _ => DateOrder::YearFirst,
+        }),
+        decimal_mark: options
+            .decimal
+            .as_deref()
+            .map(|mark| if mark == "comma" { ',' } else { '.' }),
+        ..Options::default()
+    }
+}
+
+pub fn fault(file: &Path, error: Error) -> Fault {
+    let place = error.place(file.display());
+    Fault::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
+}
+
+/// The first few names, and the number of the others.
+pub fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names
+        .by_ref()
+        .take(limits::NAMES_SHOWN)
+        .map(excerpt)
+        .collect();
+    match names.count() {
+        _ if shown.is_empty() => "none".to_owned(),
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}

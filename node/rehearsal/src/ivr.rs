@@ -1,0 +1,227 @@
+//! What a modelled caller answers in the IVR: the file's DTMF digits, else the shortest way to the wanted queue.
+
+use std::collections::BTreeMap;
+
+use strowger_core::ids::QueueName;
+use strowger_core::ivr::flow::bot::{BotReport, BotStatus};
+use strowger_core::ivr::flow::{Expects, MenuAnswer, ScriptRun};
+use strowger_core::ivr::speech::Key;
+use strowger_core::site::{AskedDigits, FlowStep, Onward, Script, Site, Target};
+
+/// Path costs. One menu or flow costs 1, so a caller prefers any path by DTMF to a timeout.
+const TIMEOUT: u32 = 100;
+const OTHER_QUEUE: u32 = 100_000;
+const NO_QUEUE: u32 = 200_000;
+const DEAD_END: u32 = 300_000;
+
+/// Shortest paths through the IVR to one queue, or to any.
+pub struct Navigator {
+    pub queue: Option<QueueName>,
+    costs: BTreeMap<Script, u32>,
+}
+
+/// A way out of a menu or flow.
+enum Choice<'s> {
+    Key(Key),
+    /// A variable has this value.
+    Value(&'s str, &'s str),
+    /// The step with this index gets no input.
+    Timeout(usize),
+    /// The lookup with this index finds nothing.
+    Unknown(usize),
+    /// The bot at this index hands over.
+    Handover(usize, &'s Onward),
+    Unconditional,
+}
+
+impl Navigator {
+    pub fn new(site: &Site, queue: Option<QueueName>) -> Self {
+        let mut navigator = Self {
+            queue,
+            costs: BTreeMap::new(),
+        };
+        let mut is_changed = true;
+        while std::mem::take(&mut is_changed) {
+            for script in site.scripts() {
+                let cost = navigator
+                    .best(site, &script, 0)
+                    .map_or(DEAD_END, |(cost, _)| (cost + 1).min(DEAD_END));
+                is_changed |= navigator.costs.insert(script, cost) != Some(cost);
+            }
+        }
+        navigator
+    }
+
+    /// The site's number with the shortest path, if any leads to the queue.
+    pub fn entry(&self, site: &Site) -> Option<String> {
+        let numbers = site
+            .numbers
+            .iter()
+            .map(|(number, spec)| (self.cost(&spec.target), number));
+        numbers
+            .filter(|(cost, _)| *cost < OTHER_QUEUE)
+            .min()
+            .map(|(_, number)| number.clone())
+    }
+
+    /// The answer to the present prompt or lookup.
+    pub fn answer(&self, site: &Site, run: &ScriptRun) -> MenuAnswer {
+        let value = match self
+            .best(site, &run.script, run.step)
+            .map(|(_, choice)| choice)
+        {
+            Some(Choice::Key(key)) => return MenuAnswer::Key(key),
+            Some(Choice::Timeout(step)) if step == run.step => return MenuAnswer::Silence,
+            Some(Choice::Unknown(step)) if step == run.step => return MenuAnswer::Unknown,
+            Some(Choice::Value(name, value)) => Some((name, value)),
+            _ => None,
+        };
+        let steps = steps(site, &run.script);
+        // Any other input must not take a branch by accident.
+        let input = |variable: &str, length: usize| {
+            let branches = |digits: &String| {
+                steps.iter().any(|step| matches!(step, FlowStep::When { name, is, .. } if name == variable && is == digits))
+            };
+            let neutral = || {
+                (1..=9)
+                    .map(|digit: u8| digit.to_string().repeat(length))
+                    .find(|digits| !branches(digits))
+            };
+            let wanted = value
+                .filter(|(name, _)| *name == variable)
+                .map(|(_, value)| value.to_owned());
+            wanted
+                .or_else(neutral)
+                .unwrap_or_else(|| "0".repeat(length))
+        };
+        match steps.get(run.step) {
+            Some(FlowStep::Ask(ask)) => match &ask.digits {
+                AskedDigits::Any { least, into, .. } => {
+                    MenuAnswer::Digits(input(into, (*least).max(1)))
+                }
+                AskedDigits::Code(_) | AskedDigits::Checked(_) => {
+                    MenuAnswer::Code { is_right: true }
+                }
+            },
+            Some(FlowStep::LookUp(step)) => {
+                let fields = site
+                    .look_ups
+                    .get(&step.look_up)
+                    .into_iter()
+                    .flat_map(|spec| &spec.fields);
+                MenuAnswer::Found(
+                    fields
+                        .map(|field| (field.clone(), input(field, 1)))
+                        .collect(),
+                )
+            }
+            _ => MenuAnswer::Silence,
+        }
+    }
+
+    /// How the present voice bot session ends.
+    pub fn bot_report(&self, site: &Site, run: &ScriptRun) -> BotReport {
+        let mut report = BotReport::default();
+        match self
+            .best(site, &run.script, run.step)
+            .map(|(_, choice)| choice)
+        {
+            Some(Choice::Handover(step, way)) if step == run.step => {
+                report.status = BotStatus::Handover(way.to_string())
+            }
+            Some(Choice::Value(name, value)) => {
+                report.data.extend([(name.to_owned(), value.to_owned())])
+            }
+            _ => {}
+        }
+        report
+    }
+
+    fn best<'s>(&self, site: &'s Site, script: &Script, from: usize) -> Option<(u32, Choice<'s>)> {
+        let mut ways: Vec<(u32, &Onward, Choice<'s>)> = Vec::new();
+        if let Script::Menu(name) = script {
+            let menu = site.menus.get(name)?;
+            ways.extend(
+                menu.keys
+                    .iter()
+                    .map(|(key, way)| (0, way, Choice::Key(*key))),
+            );
+            ways.push((TIMEOUT, &menu.otherwise, Choice::Timeout(0)));
+        }
+        for (index, step) in steps(site, script).iter().enumerate().skip(from) {
+            match step {
+                FlowStep::When { name, is, go } => ways.push((0, go, Choice::Value(name, is))),
+                FlowStep::During { go, .. } | FlowStep::Go(go) => {
+                    ways.push((0, go, Choice::Unconditional))
+                }
+                FlowStep::Ask(ask) => ways.push((TIMEOUT, &ask.otherwise, Choice::Timeout(index))),
+                FlowStep::LookUp(step) => {
+                    ways.push((TIMEOUT, step.if_unknown(), Choice::Unknown(index)))
+                }
+                FlowStep::Bot(step) => {
+                    ways.extend(
+                        step.handover
+                            .iter()
+                            .chain([&step.otherwise])
+                            .map(|way| (0, way, Choice::Handover(index, way))),
+                    );
+                }
+                _ => {}
+            }
+        }
+        let costs = ways.into_iter().map(|(penalty, way, choice)| match way {
+            Onward::To(target) => (penalty + self.cost(target), choice),
+            Onward::HangUp => (penalty + NO_QUEUE + TIMEOUT, choice),
+            Onward::Repeat | Onward::Back => (DEAD_END, choice),
+        });
+        costs.min_by_key(|(cost, _)| *cost)
+    }
+
+    fn cost(&self, target: &Target) -> u32 {
+        match target {
+            Target::Queue(queue) if self.queue.as_ref().is_none_or(|wanted| wanted == queue) => 0,
+            Target::Queue(_) => OTHER_QUEUE,
+            Target::Script(script) if script.is_ivr() => {
+                self.costs.get(script).copied().unwrap_or(DEAD_END)
+            }
+            _ => NO_QUEUE,
+        }
+    }
+}
+
+/// Takes the next answer from the file's digits; `None` if they are used up, or the prompt takes none.
+pub fn take_dtmf(dtmf: &mut &str, expects: &Expects) -> Option<MenuAnswer> {
+    let most = match expects {
+        Expects::Key => 1,
+        Expects::Digits(most) => *most,
+        _ => return None,
+    };
+    let rest = (*dtmf).trim_start_matches([' ', ',']);
+    let first = Key::parse(rest.chars().next()?)?;
+    let length = rest
+        .bytes()
+        .take(most)
+        .take_while(u8::is_ascii_digit)
+        .count();
+    let (digits, rest) = rest.split_at(length.max(1));
+    if *expects == Expects::Key {
+        *dtmf = rest;
+        return Some(MenuAnswer::Key(first));
+    }
+    *dtmf = rest.strip_prefix('#').unwrap_or(rest);
+    Some(if length == 0 {
+        MenuAnswer::Silence
+    } else {
+        MenuAnswer::Digits(digits.to_owned())
+    })
+}
+
+fn steps<'s>(site: &'s Site, script: &Script) -> &'s [FlowStep] {
+    let Script::Flow(name) = script else {
+        return &[];
+    };
+    site.flows
+        .get(name)
+        .map(|flow| flow.steps.as_slice())
+        .unwrap_or_default()
+}

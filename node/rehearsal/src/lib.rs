@@ -1,0 +1,93 @@
+//! `strowgerd rehearse`: plays calls through a site on virtual time.
+//!
+//! The real state machine makes every routing decision. Callers, agents and carriers are modelled in `engine`.
+//! A result depends only on the input files, the options and the seed.
+
+mod calls;
+mod engine;
+mod estimate;
+mod failure;
+mod html;
+mod input;
+mod ivr;
+mod limits;
+mod options;
+mod report;
+mod routes;
+mod scenario;
+mod site;
+mod text;
+mod time;
+mod traffic;
+
+use std::io::{ErrorKind, Write};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use strowger_platform::doctor::Output;
+use strowger_platform::fault::{Fault, code};
+
+use self::engine::{Engine, Run};
+pub use self::options::RehearseOptions;
+use self::report::Report;
+use self::scenario::Rehearsal;
+
+/// Runs the rehearsal, prints its summary and writes the HTML report.
+///
+/// # Errors
+/// An input file or option is invalid, or the report cannot be written.
+pub fn run(options: &RehearseOptions) -> Result<(), Fault> {
+    options.check_report_path()?;
+    let rehearsal = Rehearsal::read(options)?;
+    let runs = play(&rehearsal)?;
+    let report = Report::new(&rehearsal, &runs);
+    let failed = |error: String| {
+        Fault::new(
+            code::REHEARSAL_REPORT,
+            format!("cannot write the report: {error}"),
+            "choose a writable file with --html",
+        )
+    };
+    let summary = match options.output {
+        Output::Table => text::summary(&report),
+        Output::Json => {
+            serde_json::to_string_pretty(&report).map_err(|error| failed(error.to_string()))?
+        }
+    };
+    if let Err(error) = writeln!(std::io::stdout(), "{summary}")
+        && error.kind() != ErrorKind::BrokenPipe
+    {
+        return Err(failed(error.to_string()).at("standard output"));
+    }
+    let page = html::document(&report).html().map_err(failed)?;
+    let file = options.html.display();
+    std::fs::write(&options.html, page)
+        .map_err(|error| failed(error.to_string()).at(file.to_string()))?;
+    eprintln!("report written to {file}");
+    Ok(())
+}
+
+/// All runs, ordered by scenario and run number whatever the number of threads.
+fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, Fault> {
+    let jobs = rehearsal
+        .scenarios
+        .iter()
+        .flat_map(|scenario| (0..rehearsal.runs).map(move |run| (scenario, run, OnceLock::new())));
+    let (jobs, next) = (jobs.collect::<Vec<_>>(), AtomicUsize::new(0));
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| {
+        for _ in 0..threads.min(limits::THREADS) {
+            scope.spawn(|| {
+                while let Some((scenario, run, result)) =
+                    jobs.get(next.fetch_add(1, Ordering::Relaxed))
+                {
+                    let callers = rehearsal.traffic.draw(rehearsal.options.seed, *run);
+                    result.get_or_init(|| Engine::play(rehearsal, scenario, &callers));
+                }
+            });
+        }
+    });
+    jobs.into_iter()
+        .filter_map(|(_, _, result)| result.into_inner())
+        .collect()
+}

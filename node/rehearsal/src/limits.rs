@@ -1,0 +1,14 @@
+//! Limits on a rehearsal. Input beyond them is refused before the first run.
+
+/// Calls of one run, which are held in memory.
+pub const CALLS: usize = 2_000_000;
+/// Days from the first call to the last. A longer period is usually a mistyped date.
+pub const DAYS: u64 = 400;
+/// Any duration in a file or an option.
+pub const DURATION_MS: u64 = 86_400_000;
+/// Runs of one scenario.
+pub const RUNS: i64 = 200;
+/// Each thread holds the calls of one run.
+pub const THREADS: usize = 8;
+/// Names in one warning; the rest are counted.
+pub const NAMES_SHOWN: usize = 10;

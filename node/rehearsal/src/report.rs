@@ -1,0 +1,378 @@
+//! The result of a rehearsal: the JSON output, and the source of the text and HTML reports.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Serialize, Serializer};
+use strowger_core::statistics::tally::{Formula, Tally};
+
+use crate::engine::{Outcome, Run};
+use crate::estimate::Estimate;
+use crate::scenario::{Rehearsal, Scenario};
+use crate::time::HOUR;
+
+const REAL: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
+    wrap-up, trunk channel limits, call failover and statistics.";
+const MODELLED: [&str; 6] = [
+    "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest way to their queue. They are \
+     unknown to the CRM, do not redial and skip surveys.",
+    "A lookup takes 0.2 s and a voice bot 30 s; both lead to the caller's queue. PINs are correct. TTS length is estimated from the \
+     text. An announcement takes 3 s; voicemail takes 30 s and stores no message.",
+    "Agents keep to their shifts, use the full wrap-up time, and neither hold nor transfer. Extensions always answer; \
+     external numbers answer after 10 s.",
+    "The carrier hunts through all inbound trunks. A site without trunks has unlimited channels.",
+    "Failures are detected instantly. A trunk failure drops its calls. Loss of quorum drops and blocks all calls, although \
+     a real cluster keeps established audio.",
+    "Not included: SIP, audio, Raft, disks, server load, outbound calls, campaigns, digital channels, and \
+     run-time settings such as call forwarding and the blocklist.",
+];
+
+#[derive(Clone, Copy)]
+pub enum Unit {
+    Count,
+    /// From 0 to 1.
+    Share,
+    Seconds,
+}
+
+#[derive(Serialize)]
+pub struct Metric {
+    #[serde(skip)]
+    pub key: &'static str,
+    #[serde(skip)]
+    pub label: &'static str,
+    #[serde(skip)]
+    pub unit: Unit,
+    #[serde(flatten)]
+    pub estimate: Option<Estimate>,
+    /// From the baseline, paired by run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub difference: Option<Estimate>,
+}
+
+/// In display order; an object in JSON.
+pub struct Metrics(pub Vec<Metric>);
+
+impl Metrics {
+    pub fn find(&self, key: &str) -> Option<&Metric> {
+        self.0.iter().find(|metric| metric.key == key)
+    }
+}
+
+impl Serialize for Metrics {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|metric| (metric.key, metric)))
+    }
+}
+
+#[derive(Serialize)]
+pub struct Interval {
+    pub start: String,
+    pub answered: Option<f64>,
+    pub abandoned: Option<f64>,
+    /// Overflows and callbacks.
+    pub diverted: Option<f64>,
+    /// Blocked or dropped.
+    pub lost: Option<f64>,
+    pub service_level: Option<f64>,
+}
+
+#[derive(Serialize)]
+pub struct ScenarioReport {
+    pub name: String,
+    /// The formula and targets behind `service_level`.
+    pub service_level_basis: String,
+    pub totals: Metrics,
+    /// They add up to the calls played.
+    pub outcomes: Metrics,
+    pub queues: BTreeMap<String, Metrics>,
+    pub intervals: Vec<Interval>,
+}
+
+#[derive(Serialize)]
+pub struct Input {
+    pub file: String,
+    pub is_forecast: bool,
+    pub rows: u64,
+    pub calls: usize,
+    pub skipped: BTreeMap<&'static str, usize>,
+    pub ignored_columns: Vec<String>,
+    pub from: String,
+    pub to: String,
+    pub timezone: String,
+    pub recorded_abandon_rate: Option<f64>,
+    pub recorded_mean_wait_s: Option<f64>,
+}
+
+#[derive(Serialize)]
+pub struct Report {
+    pub input: Input,
+    pub seed: u64,
+    pub runs: usize,
+    /// Of all figures, without file names.
+    pub hash: String,
+    pub warnings: Vec<String>,
+    pub scenarios: Vec<ScenarioReport>,
+    pub assumptions: Vec<String>,
+    pub real: &'static str,
+    pub modelled: [&'static str; 6],
+}
+
+impl Report {
+    pub fn new(rehearsal: &Rehearsal<'_>, runs: &[Run]) -> Self {
+        let (traffic, options) = (&rehearsal.traffic, rehearsal.options);
+        let all: Vec<Sample<'_>> = rehearsal
+            .scenarios
+            .iter()
+            .zip(runs.chunks(rehearsal.runs))
+            .collect();
+        let reports = all.iter().enumerate().map(|(index, own)| {
+            Analysis {
+                rehearsal,
+                own: *own,
+                baseline: (index > 0).then(|| all[0]),
+            }
+            .report()
+        });
+        let scenarios: Vec<ScenarioReport> = reports.collect();
+        let figures: Vec<_> = scenarios
+            .iter()
+            .map(|one| (&one.totals, &one.outcomes, &one.queues, &one.intervals))
+            .collect();
+        let hash = blake3::hash(&serde_json::to_vec(&figures).unwrap_or_default()).to_hex()[..16]
+            .to_owned();
+        let (waited, abandoned, wait_ms) = traffic.recorded_waits();
+        let mut assumptions = traffic.assumptions().to_vec();
+        assumptions.push(format!(
+            "Agents answer after {} s of ringing. {} % of callers accept a callback, 10 s after the offer.",
+            options.ring as f64 / 1e3,
+            options.callback_percent
+        ));
+        let input = Input {
+            file: options.calls.display().to_string(),
+            is_forecast: traffic.is_forecast(),
+            rows: traffic.rows,
+            calls: traffic.calls,
+            skipped: traffic.list.skipped.clone(),
+            ignored_columns: traffic.ignored_columns.clone(),
+            from: rehearsal.clock.text(traffic.start),
+            to: rehearsal.clock.text(traffic.end),
+            timezone: rehearsal.scenarios[0].centre.model.site.timezone.clone(),
+            recorded_abandon_rate: ratio(abandoned, waited),
+            recorded_mean_wait_s: ratio(wait_ms, waited * 1_000),
+        };
+        let mut warnings = rehearsal.warnings.clone();
+        for (scenario, runs) in all
+            .iter()
+            .filter(|(scenario, _)| scenario.failures.is_empty())
+        {
+            if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
+                warnings.push(format!(
+                    "{}: channel limits block calls, which the service level does not count",
+                    scenario.centre.name
+                ));
+            }
+        }
+        Self {
+            input,
+            seed: options.seed,
+            runs: rehearsal.runs,
+            hash,
+            warnings,
+            scenarios,
+            assumptions,
+            real: REAL,
+            modelled: MODELLED,
+        }
+    }
+}
+
+type Sample<'a> = (&'a Scenario, &'a [Run]);
+/// A metric's JSON key, label and unit.
+type Name = (&'static str, &'static str, Unit);
+type OfQueue = fn(&Tally, Formula) -> Option<f64>;
+type OfRun = fn(&Run) -> Option<f64>;
+
+const QUEUE_METRICS: [(Name, OfQueue); 7] = [
+    (("offered", "Offered", Unit::Count), |tally, _| {
+        Some(tally.entered as f64)
+    }),
+    (
+        ("service_level", "Service level", Unit::Share),
+        service_level,
+    ),
+    (("abandon_rate", "Abandon rate", Unit::Share), |tally, _| {
+        ratio(tally.abandoned, tally.entered)
+    }),
+    (("asa_s", "ASA", Unit::Seconds), |tally, _| {
+        ratio(tally.answered_wait_ms, tally.answered * 1_000)
+    }),
+    (
+        ("wait_max_s", "Longest wait to answer", Unit::Seconds),
+        |tally, _| ratio(tally.wait_max_ms, 1_000).filter(|_| tally.answered > 0),
+    ),
+    (("aht_s", "AHT", Unit::Seconds), |tally, _| {
+        ratio(tally.handling_ms(), tally.answered * 1_000)
+    }),
+    (("overflowed", "Overflowed", Unit::Count), |tally, _| {
+        Some(tally.overflowed as f64)
+    }),
+];
+
+const RUN_METRICS: [(Name, OfRun); 6] = [
+    (
+        ("wait_probability", "Callers who waited", Unit::Share),
+        |run| ratio(run.delayed, run.queued),
+    ),
+    (
+        ("mean_wait_s", "Mean wait of all callers", Unit::Seconds),
+        |run| ratio(run.wait_ms, run.queued * 1_000),
+    ),
+    (("occupancy", "Occupancy", Unit::Share), |run| {
+        ratio(run.agents.busy_ms, run.agents.staffed_ms)
+    }),
+    (("agent_hours", "Agent hours", Unit::Count), |run| {
+        ratio(run.agents.staffed_ms, HOUR)
+    }),
+    (("lost", "Blocked or dropped", Unit::Count), |run| {
+        Some(
+            (run.outcomes[Outcome::Blocked as usize] + run.outcomes[Outcome::Dropped as usize])
+                as f64,
+        )
+    }),
+    (
+        ("failed_over", "Calls kept by failover", Unit::Count),
+        |run| Some(run.failed_over as f64),
+    ),
+];
+
+struct Analysis<'a> {
+    rehearsal: &'a Rehearsal<'a>,
+    own: Sample<'a>,
+    baseline: Option<Sample<'a>>,
+}
+
+impl Analysis<'_> {
+    fn report(&self) -> ScenarioReport {
+        let (scenario, runs) = self.own;
+        let failures = scenario
+            .failures
+            .iter()
+            .map(|failure| failure.describe(&self.rehearsal.clock));
+        let name: Vec<String> = std::iter::once(scenario.centre.name.clone())
+            .chain(failures)
+            .collect();
+        let of_queues = QUEUE_METRICS.map(|(name, value)| {
+            self.metric(name, |scenario, run| value(&run.total, formula(scenario)))
+        });
+        let of_run = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
+        let outcomes = Outcome::ALL.map(|(outcome, key, label)| {
+            self.metric((key, label, Unit::Count), |_, run| {
+                Some(run.outcomes[outcome as usize] as f64)
+            })
+        });
+        let (mut queues, mut targets) = (BTreeMap::new(), BTreeSet::new());
+        for (queue, spec) in &scenario.centre.model.site.queues {
+            let metrics = QUEUE_METRICS.map(|(name, value)| {
+                self.metric(name, |scenario, run| {
+                    value(
+                        run.queues.get(queue)?,
+                        scenario.centre.model.site.queues.get(queue)?.sl_formula,
+                    )
+                })
+            });
+            queues.insert(queue.to_string(), Metrics(metrics.into()));
+            targets.insert(spec.sl_ms / 1_000);
+        }
+        let target = targets.first().filter(|_| targets.len() == 1).map_or_else(
+            || "each queue's target".to_owned(),
+            |target| format!("{target} s"),
+        );
+        let intervals = self
+            .rehearsal
+            .intervals
+            .iter()
+            .enumerate()
+            .map(|(index, start)| {
+                let mean = |value: &dyn Fn(&Run) -> Option<f64>| {
+                    Some(self.estimate(runs.iter().map(value))?.value)
+                };
+                Interval {
+                    start: self.rehearsal.clock.text(*start),
+                    answered: mean(&|run| Some(run.intervals[index].answered as f64)),
+                    abandoned: mean(&|run| Some(run.intervals[index].abandoned as f64)),
+                    diverted: mean(&|run| {
+                        Some(
+                            (run.intervals[index].overflowed + run.intervals[index].callback_taken)
+                                as f64,
+                        )
+                    }),
+                    lost: mean(&|run| Some(run.lost[index] as f64)),
+                    service_level: mean(&|run| {
+                        service_level(&run.intervals[index], formula(scenario))
+                    }),
+                }
+            });
+        ScenarioReport {
+            name: name.join(", "),
+            service_level_basis: format!("{} within {target}", formula(scenario).as_str()),
+            totals: Metrics(of_queues.into_iter().chain(of_run).collect()),
+            outcomes: Metrics(outcomes.into()),
+            queues,
+            intervals: intervals.collect(),
+        }
+    }
+
+    fn metric(
+        &self,
+        (key, label, unit): Name,
+        value: impl Fn(&Scenario, &Run) -> Option<f64>,
+    ) -> Metric {
+        let (scenario, runs) = self.own;
+        let difference = self.baseline.and_then(|(baseline, paired)| {
+            self.estimate(
+                runs.iter()
+                    .zip(paired)
+                    .map(|(run, other)| Some(value(scenario, run)? - value(baseline, other)?)),
+            )
+        });
+        Metric {
+            key,
+            label,
+            unit,
+            estimate: self.estimate(runs.iter().map(|run| value(scenario, run))),
+            difference,
+        }
+    }
+
+    fn estimate(&self, values: impl Iterator<Item = Option<f64>>) -> Option<Estimate> {
+        let values: Vec<Option<f64>> = values.collect();
+        if self.rehearsal.traffic.is_forecast() {
+            Estimate::of_runs(&values)
+        } else {
+            Estimate::of_replay(&values)
+        }
+    }
+}
+
+/// The queues' common service-level formula, or the default if they differ.
+fn formula(scenario: &Scenario) -> Formula {
+    let mut formulas = scenario
+        .centre
+        .model
+        .site
+        .queues
+        .values()
+        .map(|queue| queue.sl_formula);
+    formulas
+        .next()
+        .filter(|first| formulas.all(|other| other == *first))
+        .unwrap_or_default()
+}
+
+fn service_level(tally: &Tally, formula: Formula) -> Option<f64> {
+    ratio(tally.service_level(formula, tally.left())?, 1_000)
+}
+
+fn ratio(part: u64, whole: u64) -> Option<f64> {
+    (whole > 0).then(|| part as f64 / whole as f64)
+}

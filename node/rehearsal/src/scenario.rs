@@ -1,0 +1,311 @@
+//! Turns the options into scenarios: a site, a shift plan and failures each. The first is the baseline.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use jiff::civil::{Date, date};
+use jiff::tz::TimeZone;
+use strowger_core::ids::AgentId;
+use strowger_planning::shifts::{self, Shift};
+use strowger_platform::fault::{Fault, code};
+use strowger_table::{Error, Options, Source, Table};
+
+use crate::failure::{Component, Failure};
+use crate::routes::Routes;
+use crate::site::{ModelSite, UNLIMITED_TRUNK};
+use crate::time::{Clock, MINUTE};
+use crate::traffic::Traffic;
+use crate::{RehearseOptions, input};
+
+/// The first day of calls without dates or shifts: a Monday, fixed so that results repeat.
+const DEFAULT_DAY: Date = date(2027, 2, 1);
+const CHAOS_MS: u64 = 30 * MINUTE;
+/// By default, small inputs get more runs, up to about this many calls in total.
+const DEFAULT_CALLS: usize = 50_000;
+
+pub struct Rehearsal<'o> {
+    pub options: &'o RehearseOptions,
+    pub clock: Clock,
+    pub traffic: Traffic,
+    pub scenarios: Vec<Scenario>,
+    pub runs: usize,
+    /// The starts of the report's intervals.
+    pub intervals: Vec<u64>,
+    pub warnings: Vec<String>,
+}
+
+pub struct Scenario {
+    pub centre: Arc<Centre>,
+    pub failures: Vec<Failure>,
+}
+
+/// A site with its staff.
+pub struct Centre {
+    pub name: String,
+    pub model: ModelSite,
+    pub routes: Routes,
+    /// When agents sign in and out.
+    pub work: Vec<(AgentId, u64, u64)>,
+}
+
+struct ShiftPlan<'p> {
+    file: &'p Path,
+    shifts: Vec<Shift>,
+    notes: Vec<String>,
+}
+
+impl<'o> Rehearsal<'o> {
+    pub fn read(options: &'o RehearseOptions) -> Result<Self, Fault> {
+        let (other_plans, other_sites): (Vec<&PathBuf>, Vec<&PathBuf>) =
+            options.compare.iter().partition(|file| is_table(file));
+        if other_plans.len() > 1 || other_sites.len() > 1 {
+            return Err(Fault::new(
+                code::USAGE,
+                "too many files for --compare",
+                "give at most one site file and one shift plan",
+            ));
+        }
+        let model = ModelSite::read(&options.site, options.nodes)?;
+        let clock = Clock(TimeZone::get(&model.site.timezone).unwrap_or(TimeZone::UTC));
+        let reader = input::table_options(options, &model.site);
+        let plan = options
+            .shifts
+            .as_ref()
+            .map(|file| ShiftPlan::read(file, &reader, &clock))
+            .transpose()?;
+        let other_plan = other_plans
+            .first()
+            .map(|file| ShiftPlan::read(file, &reader, &clock))
+            .transpose()?;
+        let first_shift = plan
+            .iter()
+            .chain(&other_plan)
+            .flat_map(|plan| &plan.shifts)
+            .map(|shift| shift.day)
+            .min();
+        let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
+        let traffic = Traffic::read(options, reader, &clock, day)
+            .map_err(|error| input::fault(&options.calls, error))?;
+        let mut rehearsal = Self {
+            options,
+            runs: options
+                .runs
+                .map_or((DEFAULT_CALLS / traffic.calls).clamp(6, 20), usize::from),
+            intervals: clock.intervals(traffic.start, traffic.end),
+            warnings: traffic
+                .notes
+                .iter()
+                .map(|note| format!("{}: {note}", options.calls.display()))
+                .collect(),
+            clock,
+            traffic,
+            scenarios: Vec::new(),
+        };
+        rehearsal.add_centre(&options.site, model, plan.as_ref())?;
+        if !options.compare.is_empty() {
+            let file = other_sites.first().copied().unwrap_or(&options.site);
+            rehearsal.add_centre(
+                file,
+                ModelSite::read(file, options.nodes)?,
+                other_plan.as_ref().or(plan.as_ref()),
+            )?;
+        }
+        rehearsal.add_failures()?;
+        Ok(rehearsal)
+    }
+
+    fn warn(&mut self, file: &Path, what: &str) {
+        let warning = format!("{}: {what}", file.display());
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    fn add_centre(
+        &mut self,
+        file: &Path,
+        mut model: ModelSite,
+        plan: Option<&ShiftPlan<'_>>,
+    ) -> Result<(), Fault> {
+        let name = file.display().to_string();
+        let routes = Routes::new(&mut model.site, &self.traffic.list.profiles, self.options)
+            .map_err(|fault| fault.at(name.as_str()))?;
+        for warning in &routes.warnings {
+            self.warn(file, warning);
+        }
+        let mut callbacks = model
+            .site
+            .queues
+            .values()
+            .filter_map(|queue| queue.treatment.callback.as_ref());
+        if self.options.callback_percent == 0 && callbacks.any(|callback| !callback.messages_only) {
+            self.warn(
+                file,
+                "no caller accepts a callback without --callback-percent",
+            );
+        }
+        let (name, work) = match plan {
+            Some(plan) => (
+                format!("{name}, shifts from {}", plan.file.display()),
+                self.work(plan, file, &model)?,
+            ),
+            None => (
+                format!(
+                    "{name}, all agents ({}) working throughout",
+                    model.site.agents.len()
+                ),
+                model
+                    .site
+                    .agents
+                    .keys()
+                    .map(|agent| (agent.clone(), 0, u64::MAX))
+                    .collect(),
+            ),
+        };
+        self.scenarios.push(Scenario {
+            centre: Arc::new(Centre {
+                name,
+                model,
+                routes,
+                work,
+            }),
+            failures: Vec::new(),
+        });
+        Ok(())
+    }
+
+    fn work(
+        &mut self,
+        plan: &ShiftPlan<'_>,
+        site_file: &Path,
+        model: &ModelSite,
+    ) -> Result<Vec<(AgentId, u64, u64)>, Fault> {
+        let mut work: Vec<(AgentId, u64, u64)> = Vec::new();
+        let mut unknown = BTreeSet::new();
+        let agents = &model.site.agents;
+        for shift in plan.shifts.iter().filter(|shift| shift.activity.is_none()) {
+            let by_name = || {
+                agents
+                    .iter()
+                    .find(|(_, spec)| spec.name.as_ref() == Some(&shift.agent))
+            };
+            let Some((agent, _)) = agents
+                .get_key_value(&AgentId::from(shift.agent.as_str()))
+                .or_else(by_name)
+            else {
+                unknown.insert(shift.agent.as_str());
+                continue;
+            };
+            let [from, to] =
+                [shift.start, shift.end].map(|time| self.clock.instant(time).unwrap_or(0));
+            match work.last_mut() {
+                Some(last) if last.0 == *agent && last.2 == from => last.2 = to,
+                _ if to > from.max(self.traffic.start) => work.push((agent.clone(), from, to)),
+                _ => {}
+            }
+        }
+        if !work.iter().any(|(_, from, _)| *from < self.traffic.end) {
+            let [from, to] = [self.traffic.start, self.traffic.end].map(|at| self.clock.text(at));
+            let what = format!(
+                "no agent of {} has a shift between {from} and {to}",
+                site_file.display()
+            );
+            return Err(input::fault(
+                plan.file,
+                Error::new(what, "check the agent ids, or move the calls with --date"),
+            ));
+        }
+        if !unknown.is_empty() {
+            self.warn(
+                plan.file,
+                &format!(
+                    "agents that {} lacks take no calls: {}",
+                    site_file.display(),
+                    input::list(unknown)
+                ),
+            );
+        }
+        for note in &plan.notes {
+            self.warn(plan.file, note);
+        }
+        Ok(work)
+    }
+
+    fn add_failures(&mut self) -> Result<(), Fault> {
+        let centres: Vec<Arc<Centre>> = self
+            .scenarios
+            .iter()
+            .map(|scenario| Arc::clone(&scenario.centre))
+            .collect();
+        let known = components(&centres, self.options.nodes);
+        let failures = self
+            .options
+            .fail
+            .iter()
+            .map(|text| Failure::parse(text, &known, &self.traffic, &self.clock));
+        let failures = failures.collect::<Result<Vec<_>, _>>()?;
+        let peak = self.options.chaos.then(|| self.traffic.peak());
+        for centre in centres {
+            if !failures.is_empty() {
+                self.scenarios.push(Scenario {
+                    centre: Arc::clone(&centre),
+                    failures: failures.clone(),
+                });
+            }
+            let Some(from) = peak else { continue };
+            for component in components(std::slice::from_ref(&centre), self.options.nodes) {
+                let failures = vec![Failure {
+                    component,
+                    from,
+                    until: Some(from + CHAOS_MS),
+                }];
+                self.scenarios.push(Scenario {
+                    centre: Arc::clone(&centre),
+                    failures,
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<'p> ShiftPlan<'p> {
+    fn read(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, Fault> {
+        let failed = |error: Error| input::fault(file, error);
+        let table = Table::open(
+            &Source::open(file).map_err(failed)?,
+            &shifts::schema(),
+            reader,
+        )
+        .map_err(failed)?;
+        let shifts = shifts::read(&table, Some(&clock.0)).map_err(failed)?;
+        Ok(Self {
+            file,
+            shifts,
+            notes: table.notes,
+        })
+    }
+}
+
+fn components(centres: &[Arc<Centre>], nodes: u8) -> Vec<Component> {
+    let trunks: BTreeSet<_> = centres
+        .iter()
+        .flat_map(|centre| centre.model.site.trunks.keys())
+        .collect();
+    let trunks = trunks
+        .into_iter()
+        .filter(|name| name.as_str() != UNLIMITED_TRUNK)
+        .cloned();
+    (1..=nodes)
+        .map(Component::Node)
+        .chain(trunks.map(Component::Trunk))
+        .collect()
+}
+
+fn is_table(file: &Path) -> bool {
+    let extension = file.extension().unwrap_or_default();
+    ["csv", "tsv", "txt", "xlsx", "xls"]
+        .iter()
+        .any(|known| extension.eq_ignore_ascii_case(known))
+}

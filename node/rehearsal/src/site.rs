@@ -1,0 +1,132 @@
+//! Reads a site file, and replaces its phones, addresses and external systems with modelled ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Read;
+use std::net::IpAddr;
+use std::path::Path;
+
+use strowger_core::ids::{BlobId, TrunkName};
+use strowger_core::site::{OutcomeRule, Site, TakeoverMode, TrunkSpec};
+use strowger_platform::fault::Fault;
+use strowger_site::limits::SITE_TEXT_BYTES_MAX;
+use strowger_site::{SiteRead, files, sound};
+
+use crate::input;
+
+/// The speed of TTS: about 14 letters, or 4 CJK characters, per second.
+const LETTER_MS: u64 = 70;
+const CJK_MS: u64 = 250;
+/// The inbound trunk of a site that has none. The name is not valid in a site file.
+pub const UNLIMITED_TRUNK: &str = "(unlimited trunk)";
+
+pub struct ModelSite {
+    pub site: Site,
+    /// The lengths of IVR prompts and agent announcements.
+    pub audio_ms: BTreeMap<BlobId, u64>,
+    /// In hunting order; never empty.
+    pub inbound_trunks: Vec<TrunkName>,
+}
+
+impl ModelSite {
+    pub fn read(file: &Path, nodes: u8) -> Result<Self, Fault> {
+        let mut text = String::new();
+        File::open(file)
+            .and_then(|opened| {
+                opened
+                    .take(SITE_TEXT_BYTES_MAX as u64 + 1)
+                    .read_to_string(&mut text)
+            })
+            .map_err(|error| input::fault(file, error.into()))?;
+        let attachments = files::beside(file.parent().unwrap_or(Path::new("")), &text);
+        let read = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
+        let audio_ms = audio_lengths(&read);
+        let mut site = read.site;
+        site.service_addresses = (1..=nodes)
+            .map(|node| IpAddr::from([127, 0, 1, node]))
+            .collect();
+        site.takeover = TakeoverMode::Address;
+        site.crms.clear();
+        for queue in site.queues.values_mut() {
+            // Agents choose a required outcome within the wrap-up time.
+            queue.outcome = OutcomeRule::Asked;
+        }
+        connect_phones(&mut site);
+        let inbound = site
+            .trunks
+            .iter()
+            .filter(|(_, trunk)| !trunk.sources.is_empty() || trunk.registrar().is_some());
+        let mut inbound_trunks: Vec<TrunkName> = inbound.map(|(name, _)| name.clone()).collect();
+        if inbound_trunks.is_empty() {
+            inbound_trunks.extend(site.trunks.keys().cloned());
+        }
+        if inbound_trunks.is_empty() {
+            inbound_trunks.push(UNLIMITED_TRUNK.into());
+            site.trunks.insert(
+                UNLIMITED_TRUNK.into(),
+                TrunkSpec {
+                    channels: u32::MAX,
+                    ..TrunkSpec::default()
+                },
+            );
+        }
+        Ok(Self {
+            site,
+            audio_ms,
+            inbound_trunks,
+        })
+    }
+}
+
+/// Gives every extension and agent one phone that needs no registration.
+fn connect_phones(site: &mut Site) {
+    for (number, extension) in &mut site.extensions {
+        extension.contact = Some(format!("sip:{number}@phone.invalid"));
+    }
+    let mut taken = BTreeSet::new();
+    for (id, agent) in &mut site.agents {
+        agent
+            .extension
+            .take_if(|extension| !taken.insert(extension.clone()));
+        agent.contact = agent
+            .extension
+            .is_none()
+            .then(|| format!("sip:{id}@agent.invalid"));
+        agent.devices.clear();
+        agent.signed_in = false;
+    }
+}
+
+fn audio_lengths(read: &SiteRead) -> BTreeMap<BlobId, u64> {
+    let recorded = |id: BlobId| {
+        let bytes = read
+            .blobs
+            .get(&id)
+            .filter(|_| !read.site.spoken.values().any(|spoken| *spoken == id))?;
+        Some((id, sound::decode("prompt.wav", bytes).ok()?.duration_ms()))
+    };
+    let spoken = |text: &str| {
+        text.chars()
+            .map(|letter| {
+                if letter < '\u{2e80}' {
+                    LETTER_MS
+                } else {
+                    CJK_MS
+                }
+            })
+            .sum::<u64>()
+    };
+    let prompts = read
+        .site
+        .prompts()
+        .filter_map(|(_, prompt)| match prompt.text {
+            Some(_) => Some((prompt.sound, spoken(&prompt.file))),
+            None => recorded(prompt.sound),
+        });
+    let announcements = read
+        .site
+        .queues
+        .values()
+        .filter_map(|queue| recorded(queue.agent_announcement?));
+    prompts.chain(announcements).collect()
+}
