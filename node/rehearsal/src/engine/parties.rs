@@ -144,41 +144,46 @@ impl<'r> LiveCall<'r> {
                 (at, Some(response)) => agenda.add(at, observe(response)),
                 (at, None) => agenda.add(at, hang_up),
             },
-            Phase::Waiting(_) => {
-                agenda.add(
-                    now.max(*self.abandons_at.get_or_insert(now + caller.patience_ms)),
-                    hang_up,
-                );
-                let Some(visit) = row.visit.as_ref().filter(|_| row.callback.is_none()) else {
-                    return;
-                };
-                if self.party.priority != 0 {
-                    let weight = visit.priority.saturating_add(self.party.priority);
-                    agenda.add(
-                        now,
-                        Event::Act(Action::Prioritize {
-                            call: row.id,
-                            weight,
-                        }),
-                    );
-                }
-                if caller.callback_draw * 100.0 < f64::from(options.callback_percent)
-                    && let Some(offer) = model
-                        .site
-                        .queues
-                        .get(&visit.queue)
-                        .and_then(|queue| queue.treatment.callback.as_ref())
-                    && !offer.messages_only
-                {
-                    agenda.add(
-                        now + offer.after_ms + CALLBACK_DECISION_MS,
-                        observe(Observation::KeyPressed {
-                            leg,
-                            key: offer.key,
-                        }),
-                    );
-                }
-            }
+            Phase::Waiting(_) => self.plan_wait(row, now, model, options, agenda),
+        }
+    }
+
+    fn plan_wait(
+        &mut self,
+        row: &CallRow,
+        now: u64,
+        model: &ModelSite,
+        options: &RehearseOptions,
+        agenda: &mut Agenda<'r>,
+    ) {
+        let caller = self.party.caller;
+        let abandons_at = *self.abandons_at.get_or_insert(now + caller.patience_ms);
+        agenda.add(now.max(abandons_at), Event::HangUp(row.id, self.serial));
+        let Some(visit) = row.visit.as_ref().filter(|_| row.callback.is_none()) else {
+            return;
+        };
+        if self.party.priority != 0 {
+            let weight = visit.priority.saturating_add(self.party.priority);
+            agenda.add(
+                now,
+                Event::Act(Action::Prioritize {
+                    call: row.id,
+                    weight,
+                }),
+            );
+        }
+        if caller.callback_draw * 100.0 < f64::from(options.callback_percent)
+            && let Some(queue) = model.site.queues.get(&visit.queue)
+            && let Some(offer) = &queue.treatment.callback
+            && !offer.messages_only
+            && let Some(leg) = row.caller()
+        {
+            let press = Observation::KeyPressed {
+                leg: leg.id,
+                key: offer.key,
+            };
+            let at = now + offer.after_ms + CALLBACK_DECISION_MS;
+            agenda.add(at, Event::Observe(row.id, self.serial, press));
         }
     }
 
