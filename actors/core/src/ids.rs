@@ -169,6 +169,12 @@ minted_id!(
     "The recording of a call, or a message or greeting in a mailbox."
 );
 minted_id!(
+    ReviewId,
+    "rev_",
+    "a review id such as rev_0000000001A46",
+    "A quality review."
+);
+minted_id!(
     CaseId,
     "case_",
     "a case id such as case_0000000001A46",

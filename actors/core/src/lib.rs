@@ -23,6 +23,7 @@ pub mod number;
 pub mod operations;
 pub mod outbound;
 pub mod pbx;
+pub mod quality;
 pub mod recording;
 pub mod security;
 pub mod site;

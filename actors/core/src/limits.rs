@@ -7,6 +7,7 @@ mod crm;
 mod erasure;
 mod fax;
 mod pbx;
+mod quality;
 
 pub use self::campaigns::*;
 pub use self::clients::*;
@@ -15,6 +16,7 @@ pub use self::crm::*;
 pub use self::erasure::*;
 pub use self::fax::*;
 pub use self::pbx::*;
+pub use self::quality::*;
 
 /// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
 pub const PAUSE_REASONS_COUNTED: usize = 32;

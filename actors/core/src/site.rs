@@ -681,6 +681,9 @@ pub struct Site {
     /// Parking places by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub parking: BTreeMap<String, ParkSpec>,
+    /// Scorecards and sampling rules.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub quality: crate::quality::scorecard::QualitySpec,
     /// Paging groups by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pages: BTreeMap<String, PageSpec>,
@@ -815,6 +818,7 @@ impl Default for Site {
             codes: Codes::default(),
             ring_groups: BTreeMap::new(),
             parking: BTreeMap::new(),
+            quality: Default::default(),
             pages: BTreeMap::new(),
             faxes: BTreeMap::new(),
             bots: BTreeMap::new(),

@@ -189,6 +189,14 @@ tables! {
     Contact = 85, "contact";
     /// Monthly statements as client companies got them: tenant, client, beginning of the month.
     Statement = 87, "statement";
+    /// Quality reviews, newest first.
+    Review = 144, "review";
+    /// Reviews by contact, agent and state: empty rows, the id ends the key.
+    ReviewIndex = 145, "review_index";
+    /// Quality scores, by the time of scoring.
+    QualityScore = 146, "quality_score";
+    /// Recent draws, by tenant, sampling rule and agent.
+    SamplingQuota = 147, "sampling_quota";
     /// Cases, by tenant and id.
     Case = 89, "case";
     /// Why callers were offered to which agents, by call and leg.

@@ -61,6 +61,8 @@ pub struct Desk {
     pub messages: Vec<DeskMessage>,
     /// The agent's recordings scored in the last seven days, most recently scored first.
     pub reviews: Vec<super::Recording>,
+    /// Quality reviews that await the agent's reply, up to 99; `null` if the site has no scorecards.
+    pub unread_reviews: Option<u64>,
     /// The agent's pending help request.
     pub help: Option<DeskHelp>,
     /// The agent's open cases that are overdue or due within a day.

@@ -111,6 +111,12 @@ pub struct Figures {
     pub called_again: u64,
     /// First-call resolution: share of answered callers who did not call again.
     pub resolved_permille: Option<u64>,
+    /// Quality reviews scored in the interval; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reviews: Option<u64>,
+    /// Their mean score.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quality_permille: Option<u64>,
     /// Outbound calls placed by agents.
     pub outbound: u64,
     /// Of these, answered.

@@ -39,6 +39,7 @@ mod planning;
 mod quality;
 mod recordings;
 mod records;
+mod reviews;
 mod rights;
 mod routes;
 mod say;
@@ -119,6 +120,11 @@ pub use self::recordings::{
 pub use self::records::{
     Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordUpload,
     RecordWish, record_doubt,
+};
+pub use self::reviews::{
+    CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext,
+    QualityScores, ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary,
+    Scorecard, ScorecardCriterion,
 };
 pub use self::rights::{Erasure, ErasureBackup, ErasureNode, ErasureWish};
 pub use self::routes::{FlowTest, FlowTestStep, LookUpTest, RouteTest, RouteTrunk};

@@ -23,7 +23,7 @@ pub(super) struct Named {
     /// Skills of `[[skill]]`. Without any, the skills of agents count as defined.
     skills: BTreeSet<SkillName>,
     /// Teams of `[[team]]`. Without any, the teams of agents count as defined.
-    teams: BTreeSet<TeamName>,
+    pub(super) teams: BTreeSet<TeamName>,
     /// Skills in the rules of queues.
     rules: Vec<At<String>>,
     /// Queues and teams in the steps of queues.

@@ -96,6 +96,20 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "paging group", &before.pages, &new.pages, |spec| {
         fields(&[super::paging::PAGE], spec)
     });
+    map(
+        all,
+        "scorecard",
+        &before.quality.scorecards,
+        &new.quality.scorecards,
+        |spec| fields(&[super::quality::SCORECARD], spec),
+    );
+    map(
+        all,
+        "sampling rule",
+        &before.quality.sampling,
+        &new.quality.sampling,
+        |spec| fields(&[super::quality::SAMPLING], spec),
+    );
     map(all, "parking slot", &before.parking, &new.parking, |spec| {
         fields(&[parking::PARK], spec)
     });

@@ -52,6 +52,7 @@ mod price;
 mod privacy;
 mod provisioning;
 mod public;
+mod quality;
 pub mod range;
 mod read;
 pub mod record_kind;

@@ -321,6 +321,7 @@ pub(super) fn site(
     let (menus, flows, look_ups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
     let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
     let languages = parts("language")?;
+    let (scorecards, sampling) = (parts("scorecard")?, parts("sampling")?);
     let chats = parts("chat")?;
     let faxes = parts("fax")?;
     let (bots, streams) = (parts("bot")?, parts("stream")?);
@@ -420,6 +421,8 @@ pub(super) fn site(
     reading.each("number", numbers, Reading::number);
     reading.each("number", ranges, Reading::number);
     reading.each("agent", agents, Reading::agent);
+    reading.each("scorecard", scorecards, Reading::scorecard);
+    reading.each("sampling", sampling, Reading::sampling);
     reading.each("email", emails, Reading::email_account);
     reading.each("connector", connectors, Reading::connector_account);
     reading.each("report", reports, Reading::report);

@@ -508,6 +508,22 @@ fn workplace(into: &mut Reference) {
     table(into, &[workplace::GUIDE_STEP], &GuideStep::default());
     section(
         into,
+        "[[scorecard]]",
+        "Evaluation forms for [quality reviews](../supervisors/quality.md).",
+        &[super::quality::SCORECARD],
+        &Default::default(),
+    );
+    into.push_str("\nEach entry in `criteria`:\n");
+    table(into, &[super::quality::CRITERION], &Default::default());
+    section(
+        into,
+        "[[sampling]]",
+        "Rules that [select contacts for review](../supervisors/quality.md#sampling).",
+        &[super::quality::SAMPLING],
+        &Default::default(),
+    );
+    section(
+        into,
         "[[faq]]",
         "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.",
         &[workplace::FAQ],

@@ -445,7 +445,7 @@ impl CdrRow {
     }
 
     /// The queue for which an agent last answered the call, directly or by taking over from a colleague.
-    fn queue_of(&self, agent: &AgentId) -> Option<&QueueName> {
+    pub(crate) fn queue_of(&self, agent: &AgentId) -> Option<&QueueName> {
         let answers = self
             .counted
             .iter()

@@ -79,6 +79,8 @@ pub fn holds(table: Table) -> Holds {
         | Table::Interval
         | Table::IntervalOutcome
         | Table::Statement
+        | Table::QualityScore
+        | Table::SamplingQuota
         | Table::ClientStorage
         | Table::CaseSum
         | Table::Compliance
@@ -117,6 +119,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::HistoryByAge
         | Table::CustomerBySegment
         | Table::CaseIndex
+        | Table::ReviewIndex
         | Table::ConversationIndex
         | Table::Attachment
         | Table::AttachmentChunk
@@ -136,6 +139,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Case
         | Table::Task
         | Table::Standing
+        | Table::Review
         | Table::CustomerImport
         | Table::Audit
         | Table::Event => Holds::Texts,

@@ -344,6 +344,8 @@ pub enum Command {
     },
     /// Keeps a statement as its client company gets it. The first one of a month stays.
     Statement(StatementRow),
+    /// Opens or changes a quality review.
+    Review(crate::quality::ReviewChange),
     /// Takes nothing from an address or network for a while.
     BanAdd(NewBan),
     /// Like [`Command::SiteReturned`], and restores the data of objects that were removed since.
@@ -750,6 +752,8 @@ pub enum Reply {
     },
     /// A conversation was changed.
     Conversation(ConversationReply),
+    /// A review was opened or changed.
+    Review(crate::ids::ReviewId),
 }
 
 /// Why a command was refused.

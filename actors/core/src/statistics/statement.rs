@@ -18,6 +18,7 @@ use crate::call::{LegRole, LegRow};
 use crate::conversation::Medium;
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
+use crate::quality::score::ScoreSum;
 use crate::site::{Agreed, ClientSpec, Numbering, PricedUnit, Site, Tariff};
 use crate::statistics::counted::Counted;
 use crate::statistics::tally::{Fact, Tally};
@@ -387,6 +388,9 @@ pub struct Statement {
     /// The conversations in its queues.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub channels: BTreeMap<Medium, Tally>,
+    /// The quality reviews scored in the month.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub quality: ScoreSum,
 }
 
 impl Statement {
@@ -572,6 +576,7 @@ impl Reckoning {
             calls: names.into_iter().zip(self.counts).collect(),
             outcomes: self.outcomes,
             channels: self.channels,
+            quality: ScoreSum::default(),
             waited_ms: self.waited_ms,
             talk_ms: self.talk_ms,
             wrap_ms: self.wrap_ms,

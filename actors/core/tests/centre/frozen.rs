@@ -47,6 +47,9 @@ use strowger_core::pbx::provisioning::PhoneRow;
 use strowger_core::pbx::registration::{Binding, Register, RegistrationRow};
 use strowger_core::pbx::subscription::SubscriptionRow;
 use strowger_core::ports::Table;
+use strowger_core::quality::ReviewRow;
+use strowger_core::quality::score::ScoreRow;
+use strowger_core::quality::store::SamplingQuotaRow;
 use strowger_core::recording::RecordingRow;
 use strowger_core::recording::archive::TombstoneRow;
 use strowger_core::security::access::{AuditRow, TokenRow};
@@ -119,6 +122,9 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Erasure => rows!(ErasureRow),
         Table::Contact => rows!(ContactRow),
         Table::Statement => rows!(StatementRow),
+        Table::Review => rows!(ReviewRow),
+        Table::QualityScore => rows!(ScoreRow),
+        Table::SamplingQuota => rows!(SamplingQuotaRow),
         Table::Audit => rows!(AuditRow),
         Table::Recording => rows!(RecordingRow),
         Table::Cdr => rows!(CdrRow),
@@ -155,6 +161,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         | Table::CustomerByName
         | Table::RecordByCustomer
         | Table::CaseIndex
+        | Table::ReviewIndex
         | Table::TaskIndex
         | Table::HistoryByAge
         | Table::CustomerBySegment => listing,

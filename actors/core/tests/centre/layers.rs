@@ -123,6 +123,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/rules/parking",
             "pbx/rules/ring_phones",
             "pbx/rules/transfer",
+            "quality/rules/actions",
+            "quality/rules/intake",
             "security/rules/bans",
             "security/rules/call_limits",
             "security/rules/spending",

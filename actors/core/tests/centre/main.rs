@@ -86,6 +86,7 @@ mod registration;
 mod rehearsal;
 mod removed;
 mod retention;
+mod reviews;
 mod ring_group;
 mod room;
 mod say;

@@ -189,6 +189,10 @@ impl State {
         ];
         self.event("call.ended", cdr.call, fields);
         self.count_outcome(&cdr, &[]);
+        self.batch
+            .reviews
+            .finished
+            .insert(crate::quality::Contact::Call(cdr.call));
         self.batch.cdrs.push(cdr);
     }
 

@@ -55,7 +55,7 @@ impl State {
             .then(|| list.clone())
     }
 
-    fn ended_call(&self, rows: &(impl RowsRead + ?Sized), id: CallId) -> Option<CdrRow> {
+    pub(crate) fn ended_call(&self, rows: &(impl RowsRead + ?Sized), id: CallId) -> Option<CdrRow> {
         let pending = self.batch.cdrs.iter().find(|cdr| cdr.call == id);
         pending.cloned().or_else(|| record_of(rows, id))
     }

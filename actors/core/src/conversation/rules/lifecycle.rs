@@ -10,6 +10,7 @@ use crate::crm::{Channel, Customer, Interaction, keys};
 use crate::ids::{AgentId, QueueName};
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
+use crate::quality::Contact;
 use crate::site::Target;
 use crate::state::State;
 use crate::statistics::tally::Fact;
@@ -241,6 +242,10 @@ impl State {
         row.outcome = outcome.or(row.outcome.take());
         (row.phase, row.unanswered_since) = (Phase::Closed(now, reason), None);
         self.discard_draft(rows, row);
+        self.batch
+            .reviews
+            .finished
+            .insert(Contact::Conversation(row.id));
         self.write_timeline(rows, row);
         let fields = [
             ("reason", Value::from(reason.as_str())),
@@ -266,6 +271,10 @@ impl State {
         score: u8,
     ) {
         (row.score, row.survey_pending) = (Some(score), false);
+        self.batch
+            .reviews
+            .finished
+            .insert(Contact::Conversation(row.id));
         self.count_conversation(row, row.agent.as_ref(), |tally| {
             tally.note(Fact::Surveyed {
                 satisfied: score >= SATISFIED,

@@ -67,6 +67,7 @@ impl State {
         self.replace_conversation(rows, id, None);
         // An erasure also has to wipe the former versions of rows that are already gone.
         let mut writer = self.writer(rows);
+        writer.delete_reviews_of(crate::quality::Contact::Conversation(id));
         writer.delete(Table::ConversationDraft, &key);
         writer.delete(Table::Conversation, &key);
         writer.delete(Table::ClosedConversation, &keys::closed(id));

@@ -314,6 +314,8 @@ impl State {
                         continue;
                     };
                     counts.calls += 1;
+                    self.writer(rows)
+                        .delete_reviews_of(crate::quality::Contact::Call(record.call));
                     let recording = record.recording;
                     let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
                     counts.recordings += u64::from(is_gone == Some(true));

@@ -136,6 +136,10 @@ impl State {
                 self.complete_contact(rows, &record);
                 self.contact_written(&record, answer);
                 self.follow_outcome(rows, &record);
+                self.batch
+                    .reviews
+                    .finished
+                    .insert(crate::quality::Contact::Call(id));
             }
         }
     }

@@ -47,6 +47,7 @@ impl Command {
             | Self::Acknowledge(_)
             | Self::DeadLetters(_)
             | Self::Block(_)
+            | Self::Review(_)
             | Self::Unblock(..)
             | Self::Shifts(_)
             | Self::WebCallback(_)
@@ -152,6 +153,9 @@ impl Site {
             .any(|spec| !crate::encoding::is_default(&spec.content))
         {
             return Some("an agentless campaign, `amd`, `variants` or `conversion`");
+        }
+        if !self.quality.scorecards.is_empty() {
+            return Some("`[[scorecard]]`");
         }
         if self.uses_prompt_pack() {
             return Some("`language` with a prompt pack");

@@ -390,6 +390,7 @@ impl State {
         self.note_agents();
         self.complete_wrap_ups(rows);
         self.owe_calls(rows);
+        self.take_in_reviews(rows);
         self.confirm_erasures(rows);
         self.batch.author = None;
         self.batch.role = None;
@@ -543,6 +544,7 @@ impl State {
                 .change_fax(rows, tenant, change)
                 .unwrap_or_else(Reply::Refused),
             Command::Statement(row) => self.keep_statement(rows, &row),
+            Command::Review(change) => self.change_review(rows, change),
             Command::RecordingArchived { recording, object } => {
                 self.archive_recording(rows, recording, object)
             }
@@ -770,6 +772,7 @@ pub(crate) fn made(reply: &Reply) -> String {
         Reply::Token { token, .. } => token.to_string(),
         Reply::Conversation(reply) => reply.message.conversation.to_string(),
         Reply::Erasure { id } => id.to_string(),
+        Reply::Review(id) => id.to_string(),
         Reply::Phones { added, changed } => format!("{added} added, {changed} changed"),
         Reply::Task(TaskReply::Made { task, .. } | TaskReply::Begun { task, .. }) => {
             task.to_string()

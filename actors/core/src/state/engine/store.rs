@@ -55,6 +55,9 @@ use crate::pbx::provisioning::PhoneRow;
 use crate::pbx::registration::RegistrationRow;
 use crate::pbx::subscription::SubscriptionRow;
 use crate::ports::{Rows, RowsRead, Table};
+use crate::quality::score::ScoreRow;
+use crate::quality::store::{SamplingQuotaRow, reviews_of};
+use crate::quality::{self, ReviewRow};
 use crate::recording::RecordingRow;
 use crate::recording::archive::TombstoneRow;
 use crate::security::access::{AuditRow, Role, TokenRow};
@@ -122,6 +125,8 @@ pub(crate) struct Batch {
     pub(crate) wrapped: Vec<(CallId, Counted)>,
     /// Calls whose customers stay in a company's own system.
     pub(crate) own_crm: Noted,
+    /// Contacts to sample, and reviews to open.
+    pub(crate) reviews: quality::review::ReviewIntake,
     /// Customers whom flows have named for calls.
     pub(crate) identified: Vec<(CallId, CustomerId)>,
     /// Cases that the command being applied has to look at.
@@ -202,6 +207,10 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Erasure | Table::Erased => reads::<ErasureRow>(value),
         Table::Contact => reads::<ContactRow>(value),
         Table::Statement => reads::<StatementRow>(value),
+        Table::Review => reads::<ReviewRow>(value),
+        Table::ReviewIndex => value.is_empty(),
+        Table::QualityScore => reads::<ScoreRow>(value),
+        Table::SamplingQuota => reads::<SamplingQuotaRow>(value),
         Table::ClientStorage => reads::<ClientStorageRow>(value),
         Table::Cdr => reads::<CdrRow>(value),
         Table::CdrByCall => value.len() == 8,
@@ -343,12 +352,28 @@ impl Writer<'_> {
                 self.tombstone(object.name);
             }
         }
+        if let Some(contact) = quality::Contact::stored_at(table, key) {
+            self.delete_reviews_of(contact);
+        }
         self.note(0, table, key);
         if self.erases {
             self.rows.wipe_later(table, key);
         }
         self.wake(table, key, None);
         self.rows.delete(table, key);
+    }
+
+    /// Deletes a contact's reviews, but not their scores.
+    pub(crate) fn delete_reviews_of(&mut self, contact: quality::Contact) {
+        for review in reviews_of(&*self.rows, contact) {
+            self.delete_review(&review);
+        }
+    }
+
+    pub(crate) fn delete_review(&mut self, review: &ReviewRow) {
+        for (table, key) in review.stored_rows() {
+            self.delete(table, &key);
+        }
     }
 
     /// Adds a recording to its client's storage use, or subtracts it.

@@ -13,7 +13,11 @@ use crate::edit::{Draft, Files, Objects, Values, schema, string};
 use crate::limits;
 
 /// The sections and their editable keys. Without `inside`, a webhook cannot reach the provider's network.
-const OWNED: [(&str, &[&str]); 4] = [
+const OWNED: [(&str, &[&str]); 5] = [
+    (
+        "scorecard",
+        &["title", "pass_percent", "agent_playback", "criteria"],
+    ),
     ("outcome", &["case"]),
     ("script", &["steps"]),
     ("faq", &["file"]),

@@ -1,0 +1,4 @@
+//! Rules of quality reviews.
+
+pub(crate) mod actions;
+pub(crate) mod intake;

@@ -1,0 +1,125 @@
+//! Quality scores for statistics, by the time of scoring. Calibrations and training calls have none.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::review::{Contact, ReviewRow};
+use super::scorecard::Grade;
+use super::store::scan_all;
+use crate::encoding::decode_row;
+use crate::ids::{AgentId, ClientName, QueueName, ReviewId};
+use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
+
+/// A review's result. It outlives the review.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScoreRow {
+    /// The review.
+    pub review: ReviewId,
+    /// When it was first scored.
+    pub at: TimeMs,
+    /// The agent.
+    pub agent: AgentId,
+    /// The queue.
+    pub queue: Option<QueueName>,
+    /// The client.
+    pub client: Option<ClientName>,
+    /// `voice` or a digital channel.
+    pub channel: String,
+    /// The scorecard's name.
+    pub scorecard: String,
+    /// Who gave the score in force.
+    pub reviewer: String,
+    /// The result.
+    pub grade: Grade,
+    /// The results of the criteria that applied.
+    pub criteria: BTreeMap<String, Grade>,
+}
+
+impl ScoreRow {
+    /// The score of a review, if it counts.
+    pub fn of(review: &ReviewRow) -> Option<Self> {
+        let work = &review.work;
+        let evaluation = review
+            .current()
+            .filter(|_| !matches!(work.contact, Contact::Training(_)))?;
+        let criteria = review.form.criteria.iter();
+        Some(Self {
+            review: review.id,
+            at: review.scored_at()?,
+            agent: work.agent.clone(),
+            queue: work.queue.clone(),
+            client: work.client.clone(),
+            channel: work.channel.clone(),
+            scorecard: review.scorecard.clone(),
+            reviewer: evaluation.by.clone(),
+            grade: evaluation.grade,
+            criteria: criteria
+                .filter_map(|one| Some((one.name.clone(), one.result(&evaluation.answers)?)))
+                .collect(),
+        })
+    }
+
+    /// Its key in [`Table::QualityScore`].
+    pub fn key(&self) -> Vec<u8> {
+        [self.at.0.to_be_bytes(), self.review.0.to_be_bytes()].concat()
+    }
+}
+
+/// The scores given from `from` up to, but excluding, `to`.
+pub fn scores<R: RowsRead + ?Sized>(
+    rows: &R,
+    from: TimeMs,
+    to: TimeMs,
+) -> impl Iterator<Item = ScoreRow> {
+    scan_all(
+        rows,
+        Table::QualityScore,
+        Vec::new(),
+        Some(from.0.to_be_bytes().to_vec()),
+    )
+    .filter_map(|(_, value)| decode_row::<ScoreRow>(&value))
+    .take_while(move |score| score.at < to)
+}
+
+/// The totals of some scores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScoreSum {
+    /// Their number.
+    pub reviews: u64,
+    /// Their sum.
+    pub permille: u64,
+    /// Those that passed.
+    pub passed: u64,
+    /// Those with a critical error.
+    pub critical: u64,
+}
+
+impl ScoreSum {
+    /// Counts a score.
+    pub fn count(&mut self, grade: Grade) {
+        self.reviews += 1;
+        self.permille += grade.permille;
+        self.passed += u64::from(grade.passed);
+        self.critical += u64::from(grade.critical);
+    }
+
+    /// The mean score, in thousandths.
+    pub fn mean(&self) -> Option<u64> {
+        self.permille.checked_div(self.reviews)
+    }
+
+    /// The share that passed, in thousandths.
+    pub fn pass_rate(&self) -> Option<u64> {
+        (self.passed * 1_000).checked_div(self.reviews)
+    }
+}
+
+impl FromIterator<ScoreRow> for ScoreSum {
+    fn from_iter<I: IntoIterator<Item = ScoreRow>>(rows: I) -> Self {
+        let mut sum = Self::default();
+        rows.into_iter().for_each(|row| sum.count(row.grade));
+        sum
+    }
+}

@@ -1,0 +1,228 @@
+//! Scorecards and sampling rules, and the arithmetic of a score.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::crm::Direction;
+use crate::ids::{AgentId, ClientName, QueueName, TeamName};
+
+/// Divisible by every scale, so that only the final score is rounded.
+const COMMON_SCALE: u64 = 2_520;
+
+/// Ratings by criterion; `None` is N/A.
+pub type Answers = BTreeMap<String, Option<u8>>;
+
+/// A site's quality settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QualitySpec {
+    /// Scorecards by name.
+    pub scorecards: BTreeMap<String, Scorecard>,
+    /// Sampling rules by name.
+    pub sampling: BTreeMap<String, SamplingRule>,
+}
+
+/// An evaluation form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scorecard {
+    /// Display name; may be empty.
+    pub title: String,
+    /// The only client whose contacts it may score.
+    pub client: Option<ClientName>,
+    /// The lowest passing score.
+    pub pass_percent: u64,
+    /// Agents may play their reviewed calls.
+    pub agent_playback: bool,
+    /// In display order.
+    pub criteria: Vec<Criterion>,
+}
+
+impl Default for Scorecard {
+    fn default() -> Self {
+        Self {
+            title: String::new(),
+            client: None,
+            pass_percent: 80,
+            agent_playback: true,
+            criteria: Vec::new(),
+        }
+    }
+}
+
+/// A question on a scorecard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Criterion {
+    /// Unique within the scorecard.
+    pub name: String,
+    /// The question; may be empty.
+    pub title: String,
+    /// Guidance for reviewers.
+    pub help: String,
+    /// Relative weight.
+    pub weight: u16,
+    /// The highest rating; 1 is yes or no.
+    pub scale: u16,
+    /// A rating of 0 is a critical error.
+    pub critical: bool,
+    /// N/A is allowed.
+    pub optional: bool,
+}
+
+impl Default for Criterion {
+    fn default() -> Self {
+        Self {
+            name: String::new(),
+            title: String::new(),
+            help: String::new(),
+            weight: 1,
+            scale: 1,
+            critical: false,
+            optional: false,
+        }
+    }
+}
+
+/// The result of a completed scorecard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grade {
+    /// The score, rounded down; 0 after a critical error.
+    pub permille: u64,
+    /// It reaches the pass mark.
+    pub passed: bool,
+    /// There was a critical error.
+    pub critical: bool,
+}
+
+impl Scorecard {
+    /// True if it may score this client's contacts.
+    pub fn serves(&self, client: Option<&ClientName>) -> bool {
+        self.client.is_none() || self.client.as_ref() == client
+    }
+
+    /// The weighted mean of the ratings that apply.
+    ///
+    /// # Errors
+    /// An answer is unknown, missing or out of range, or no weighted criterion applies.
+    pub fn grade(&self, answers: &Answers) -> Result<Grade, String> {
+        let mut names: Vec<&str> = self.criteria.iter().map(|one| one.name.as_str()).collect();
+        if let Some(unknown) = answers.keys().find(|name| !names.contains(&name.as_str())) {
+            return Err(format!(
+                "unknown criterion `{unknown:.64}`: the scorecard has {}",
+                names.join(", ")
+            ));
+        }
+        names.retain(|name| !answers.contains_key(*name));
+        if !names.is_empty() {
+            return Err(format!("no rating for {}", names.join(", ")));
+        }
+        let (mut earned, mut possible, mut critical) = (0_u64, 0_u64, false);
+        for criterion in &self.criteria {
+            let (weight, scale) = (
+                u64::from(criterion.weight),
+                u64::from(criterion.scale.max(1)),
+            );
+            match criterion.rating(answers) {
+                None if criterion.optional => {}
+                Some(rating) if rating <= scale => {
+                    earned += weight * rating * COMMON_SCALE / scale;
+                    possible += weight * COMMON_SCALE;
+                    critical |= criterion.critical && rating == 0;
+                }
+                _ => {
+                    return Err(format!(
+                        "`{}` needs a rating from 0 to {scale}",
+                        criterion.name
+                    ));
+                }
+            }
+        }
+        let permille = if critical {
+            Some(0)
+        } else {
+            (earned * 1_000).checked_div(possible)
+        };
+        let permille = permille.ok_or("every weighted criterion is N/A")?;
+        Ok(Grade {
+            permille,
+            passed: !critical && permille >= self.pass_percent * 10,
+            critical,
+        })
+    }
+}
+
+impl Criterion {
+    /// Its rating, unless it is N/A.
+    pub fn rating(&self, answers: &Answers) -> Option<u64> {
+        answers.get(&self.name).copied().flatten().map(u64::from)
+    }
+
+    /// Its own result, which passes with any rating above 0.
+    pub fn result(&self, answers: &Answers) -> Option<Grade> {
+        let rating = self.rating(answers)?;
+        Some(Grade {
+            permille: (rating * 1_000).checked_div(u64::from(self.scale))?,
+            passed: rating > 0,
+            critical: self.critical && rating == 0,
+        })
+    }
+}
+
+/// Selects finished contacts for review. An empty filter matches everything.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SamplingRule {
+    /// The scorecard of its reviews.
+    pub scorecard: String,
+    /// The share of matching contacts.
+    pub percent: u64,
+    /// Reviews per agent within `days`.
+    pub max_per_agent: Option<usize>,
+    /// The rolling window of that quota.
+    pub days: u64,
+    /// Queue filter.
+    pub queues: BTreeSet<QueueName>,
+    /// Agent filter.
+    pub agents: BTreeSet<AgentId>,
+    /// Team filter.
+    pub teams: BTreeSet<TeamName>,
+    /// Channel filter: `voice` or a digital channel.
+    pub channels: BTreeSet<String>,
+    /// Outcome filter; a group matches its outcomes.
+    pub outcomes: BTreeSet<String>,
+    /// Direction filter.
+    pub direction: Option<Direction>,
+    /// The shortest talk or handle time.
+    pub min_duration_ms: u64,
+    /// The highest survey score.
+    pub max_survey_score: Option<u16>,
+    /// Calls without a recording match too.
+    pub unrecorded: bool,
+}
+
+impl Default for SamplingRule {
+    fn default() -> Self {
+        Self {
+            scorecard: String::new(),
+            percent: 100,
+            max_per_agent: None,
+            days: 7,
+            queues: BTreeSet::new(),
+            agents: BTreeSet::new(),
+            teams: BTreeSet::new(),
+            channels: BTreeSet::new(),
+            outcomes: BTreeSet::new(),
+            direction: None,
+            min_duration_ms: 0,
+            max_survey_score: None,
+            unrecorded: false,
+        }
+    }
+}
+
+impl SamplingRule {
+    /// True if a contact is in the sample. The hash includes the rule's name, so that rules draw independently.
+    pub fn draws(&self, name: &str, contact: u64) -> bool {
+        let hash = blake3::hash(&[name.as_bytes(), &contact.to_be_bytes()[..]].concat());
+        let [a, b, c, d, ..] = *hash.as_bytes();
+        u64::from(u32::from_be_bytes([a, b, c, d])) % 100 < self.percent
+    }
+}

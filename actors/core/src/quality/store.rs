@@ -1,0 +1,138 @@
+//! Keys, indexes and readers of reviews. Every key ends in the inverted id, so scans return the newest first.
+
+use serde::{Deserialize, Serialize};
+
+use super::review::{Contact, ReviewRow, ReviewState};
+use crate::encoding::decode_row;
+use crate::ids::{AgentId, CallId, RecordingId, ReviewId};
+use crate::ports::{Row, RowsRead, Table};
+use crate::time::TimeMs;
+
+const PAGE: usize = 128;
+
+/// When a sampling rule has recently drawn an agent's contacts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SamplingQuotaRow {
+    /// Oldest first.
+    pub drawn_at: Vec<TimeMs>,
+}
+
+/// A list in [`Table::ReviewIndex`].
+#[derive(Clone, Copy, Debug)]
+pub enum Index<'a> {
+    /// Every review.
+    All,
+    /// Those of a contact.
+    Contact(Contact),
+    /// Those in a state.
+    State(ReviewState),
+    /// Those of an agent.
+    Agent(&'a AgentId),
+    /// Those of an agent in a state.
+    AgentState(&'a AgentId, ReviewState),
+}
+
+impl Index<'_> {
+    /// The prefix of its keys.
+    pub fn prefix(self) -> Vec<u8> {
+        let text = match self {
+            Self::All => "*".to_owned(),
+            Self::Contact(contact) => format!("c{contact}"),
+            Self::State(state) => format!("s{}\0", state.as_str()),
+            Self::Agent(agent) => format!("a{agent}\0"),
+            Self::AgentState(agent, state) => format!("b{agent}\0{}\0", state.as_str()),
+        };
+        text.into_bytes()
+    }
+
+    fn entry(self, id: ReviewId) -> Vec<u8> {
+        [self.prefix(), review_key(id).to_vec()].concat()
+    }
+}
+
+/// A review's key in [`Table::Review`].
+pub fn review_key(id: ReviewId) -> [u8; 8] {
+    (!id.0).to_be_bytes()
+}
+
+impl ReviewRow {
+    pub(crate) fn index_keys(&self) -> [Vec<u8>; 5] {
+        let (work, state) = (&self.work, self.state);
+        [
+            Index::All,
+            Index::Contact(work.contact),
+            Index::State(state),
+            Index::Agent(&work.agent),
+            Index::AgentState(&work.agent, state),
+        ]
+        .map(|index| index.entry(self.id))
+    }
+
+    /// Its own row and its index entries.
+    pub(crate) fn stored_rows(&self) -> Vec<(Table, Vec<u8>)> {
+        let index = self.index_keys().map(|key| (Table::ReviewIndex, key));
+        index
+            .into_iter()
+            .chain([(Table::Review, review_key(self.id).to_vec())])
+            .collect()
+    }
+}
+
+impl Contact {
+    /// The call whose reviews are deleted together with this row.
+    pub(crate) fn stored_at(table: Table, key: &[u8]) -> Option<Self> {
+        let id = u64::from_be_bytes(key.try_into().ok()?);
+        match table {
+            Table::CdrByCall => Some(Self::Call(CallId(id))),
+            Table::Recording => Some(Self::Training(RecordingId(id))),
+            _ => None,
+        }
+    }
+}
+
+/// A review by its id.
+pub fn read_review(rows: &(impl RowsRead + ?Sized), id: ReviewId) -> Option<ReviewRow> {
+    decode_row(&rows.get(Table::Review, &review_key(id))?)
+}
+
+/// The reviews of an index that are older than `after`.
+pub fn indexed<R: RowsRead + ?Sized>(
+    rows: &R,
+    index: Index<'_>,
+    after: Option<ReviewId>,
+) -> impl Iterator<Item = ReviewRow> {
+    scan_all(
+        rows,
+        Table::ReviewIndex,
+        index.prefix(),
+        after.map(|id| index.entry(id)),
+    )
+    .filter_map(move |(key, _)| {
+        read_review(rows, ReviewId(!u64::from_be_bytes(*key.last_chunk::<8>()?)))
+    })
+}
+
+/// The reviews of a contact.
+pub fn reviews_of(rows: &(impl RowsRead + ?Sized), contact: Contact) -> Vec<ReviewRow> {
+    indexed(rows, Index::Contact(contact), None).collect()
+}
+
+/// Reads a key range lazily, a page at a time.
+pub(super) fn scan_all<R: RowsRead + ?Sized>(
+    rows: &R,
+    table: Table,
+    prefix: Vec<u8>,
+    mut after: Option<Vec<u8>>,
+) -> impl Iterator<Item = Row> {
+    let mut is_done = false;
+    let pages = std::iter::from_fn(move || {
+        if is_done {
+            return None;
+        }
+        let page = rows.scan(table, &prefix, after.as_deref(), PAGE);
+        is_done = page.len() < PAGE;
+        after = page.last().map(|(key, _)| key.clone());
+        Some(page)
+    });
+    pages.flatten()
+}

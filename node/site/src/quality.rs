@@ -1,0 +1,384 @@
+//! Scorecards and sampling rules in a site file.
+
+use std::collections::BTreeSet;
+
+use strowger_core::conversation::Medium;
+use strowger_core::crm::Direction;
+use strowger_core::ids::{AgentId, QueueName, TeamName};
+use strowger_core::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
+use strowger_core::quality::review::VOICE;
+use strowger_core::quality::scorecard::{Criterion, SamplingRule, Scorecard};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::At;
+
+use super::keys::{SiteKey, fill, one_of, told};
+use super::naming::{checked, duplicate, referred};
+use super::read::{Part, Reading};
+use super::words;
+
+type CardKey = SiteKey<Scorecard>;
+type CriterionKey = SiteKey<Criterion>;
+type RuleKey = SiteKey<SamplingRule>;
+
+/// Characters of a title or help text. Each review stores a copy.
+const TEXT_CHARS_MAX: usize = 300;
+
+pub(super) const SCORECARD: &[CardKey] = &[
+    CardKey::apart("name", "\"service\"", "name of the scorecard").needed(),
+    CardKey::text(
+        "title",
+        "\"Customer service\"",
+        "display name",
+        |_, card, text| {
+            card.title = short(text)?;
+            Ok(())
+        },
+    )
+    .shown(|card| card.title.clone()),
+    CardKey::text(
+        "client",
+        "\"acme\"",
+        "the only client whose contacts it scores; shared by default",
+        |reading, card, text| {
+            card.client = Some(reading.client_named(&text)?);
+            Ok(())
+        },
+    )
+    .shown(|card| words::optional(card.client.as_ref())),
+    CardKey::number(
+        "pass_percent",
+        "85",
+        0..=100,
+        "lowest passing score",
+        |card| &mut card.pass_percent,
+    ),
+    CardKey::flag(
+        "agent_playback",
+        "false",
+        "whether agents may play their reviewed calls",
+        |card| &mut card.agent_playback,
+    ),
+    CardKey::own(
+        "criteria",
+        "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
+        "1 to 50 questions; see below",
+        |reading, card, part| {
+            card.criteria = reading.criteria(part)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|card| {
+        words::list(
+            card.criteria
+                .iter()
+                .map(|one| format!("{} ({})", one.name, told(CRITERION, one).join(", "))),
+        )
+    }),
+];
+
+pub(super) const CRITERION: &[CriterionKey] = &[
+    CriterionKey::apart("name", "\"solution\"", "unique within the scorecard").needed(),
+    CriterionKey::text(
+        "title",
+        "\"Solves the problem\"",
+        "the question; defaults to the name",
+        |_, criterion, text| {
+            criterion.title = short(text)?;
+            Ok(())
+        },
+    )
+    .shown(|criterion| criterion.title.clone()),
+    CriterionKey::text(
+        "help",
+        "\"5 = solved and confirmed\"",
+        "guidance for reviewers",
+        |_, criterion, text| {
+            criterion.help = short(text)?;
+            Ok(())
+        },
+    )
+    .shown(|criterion| criterion.help.clone()),
+    CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| {
+        &mut criterion.weight
+    }),
+    CriterionKey::number(
+        "scale",
+        "5",
+        1..=SCORECARD_SCALE as u64,
+        "highest rating, from 0; 1 = yes or no",
+        |criterion| &mut criterion.scale,
+    ),
+    CriterionKey::flag(
+        "critical",
+        "true",
+        "a rating of 0 fails the review with a score of 0",
+        |criterion| &mut criterion.critical,
+    ),
+    CriterionKey::flag(
+        "optional",
+        "true",
+        "allows N/A, which removes its weight",
+        |criterion| &mut criterion.optional,
+    ),
+];
+
+pub(super) const SAMPLING: &[RuleKey] = &[
+    RuleKey::apart("name", "\"weekly\"", "name of the rule").needed(),
+    RuleKey::text(
+        "scorecard",
+        "\"service\"",
+        "scorecard of its reviews",
+        |reading, rule, text| {
+            rule.scorecard = reading.scorecard_named(&text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|rule| rule.scorecard.clone()),
+    RuleKey::number(
+        "percent",
+        "5",
+        1..=100,
+        "share of the matching contacts",
+        |rule| &mut rule.percent,
+    ),
+    RuleKey::number(
+        "max_per_agent",
+        "3",
+        1..=1_000,
+        "most reviews per agent within `days`",
+        |rule| &mut rule.max_per_agent,
+    ),
+    RuleKey::number(
+        "days",
+        "30",
+        1..=366,
+        "rolling window of `max_per_agent`",
+        |rule| &mut rule.days,
+    )
+    .needs("max_per_agent"),
+    RuleKey::texts(
+        "queues",
+        "[\"main\"]",
+        "only these queues",
+        |reading, rule, texts| {
+            rule.queues = known(
+                "queue",
+                texts,
+                reading.read.site.queues.keys().map(QueueName::as_str),
+            )?;
+            Ok(())
+        },
+    )
+    .shown(|rule| words::list(&rule.queues)),
+    RuleKey::texts(
+        "agents",
+        "[\"a1\"]",
+        "only these agents",
+        |reading, rule, texts| {
+            rule.agents = known(
+                "agent",
+                texts,
+                reading.read.site.agents.keys().map(AgentId::as_str),
+            )?;
+            Ok(())
+        },
+    )
+    .shown(|rule| words::list(&rule.agents)),
+    RuleKey::texts(
+        "teams",
+        "[\"night\"]",
+        "only these teams",
+        |reading, rule, texts| {
+            let used = reading
+                .read
+                .site
+                .agents
+                .values()
+                .filter_map(|agent| agent.team.as_ref());
+            rule.teams = known(
+                "team",
+                texts,
+                used.chain(&reading.named.teams).map(TeamName::as_str),
+            )?;
+            Ok(())
+        },
+    )
+    .shown(|rule| words::list(&rule.teams)),
+    RuleKey::texts(
+        "channels",
+        "[\"voice\", \"chat\"]",
+        "only these of `voice`, `chat`, `sms`, `connector`, `email` and `fax`",
+        |_, rule, texts| {
+            let all: Vec<&'static str> = [VOICE]
+                .into_iter()
+                .chain(Medium::ALL.map(Medium::as_str))
+                .collect();
+            for text in texts {
+                rule.channels
+                    .insert(one_of(&text, "a channel", &all, |name| name)?.to_owned());
+            }
+            Ok(())
+        },
+    )
+    .shown(|rule| words::list(&rule.channels)),
+    RuleKey::text(
+        "direction",
+        "\"in\"",
+        "only inbound (`in`) or outbound (`out`) contacts",
+        |_, rule, text| {
+            rule.direction = Some(one_of(
+                &text,
+                "a direction",
+                &[Direction::In, Direction::Out],
+                Direction::as_str,
+            )?);
+            Ok(())
+        },
+    )
+    .shown(|rule| words::optional(rule.direction.map(Direction::as_str))),
+    RuleKey::texts(
+        "outcomes",
+        "[\"complaint\"]",
+        "only these outcomes or outcome groups",
+        |reading, rule, texts| {
+            let names = reading.read.site.all_outcomes().map(String::as_str);
+            let groups = names
+                .clone()
+                .filter_map(|name| name.split_once('/').map(|(group, _)| group));
+            rule.outcomes = known("outcome", texts, names.chain(groups))?;
+            Ok(())
+        },
+    )
+    .shown(|rule| words::list(&rule.outcomes)),
+    RuleKey::seconds(
+        "min_duration_s",
+        "30",
+        0..=86_400,
+        "shortest talk or handle time",
+        |rule| &mut rule.min_duration_ms,
+    ),
+    RuleKey::number(
+        "max_survey_score",
+        "2",
+        1..=5,
+        "only contacts with a survey score up to this",
+        |rule| &mut rule.max_survey_score,
+    ),
+    RuleKey::flag(
+        "unrecorded",
+        "true",
+        "also samples calls without a recording",
+        |rule| &mut rule.unrecorded,
+    ),
+];
+
+fn short(text: At<String>) -> Result<String, Fault> {
+    let length = text.value.chars().count();
+    if length > TEXT_CHARS_MAX {
+        let what = format!("the text has {length} characters");
+        return Err(Fault::new(
+            code::SITE_VALUE,
+            what,
+            format!("use at most {TEXT_CHARS_MAX}"),
+        )
+        .at(text.place));
+    }
+    Ok(text.value)
+}
+
+/// Names that refer to objects of a section.
+fn known<'k, T: Ord + From<String>>(
+    section: &str,
+    texts: Vec<At<String>>,
+    names: impl Iterator<Item = &'k str> + Clone,
+) -> Result<BTreeSet<T>, Fault> {
+    for text in &texts {
+        referred(section, &text.value, &text.place, names.clone())?;
+    }
+    Ok(texts.into_iter().map(|text| T::from(text.value)).collect())
+}
+
+impl Reading<'_> {
+    /// Reads `[[scorecard]]`.
+    pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut card = Scorecard::default();
+        fill(&[SCORECARD], self, &mut part, &mut card)?;
+        let name = part.required("name")?;
+        checked(&name)?;
+        let replaced = self
+            .read
+            .site
+            .quality
+            .scorecards
+            .insert(name.value.clone(), card);
+        replaced.map_or(Ok(()), |_| Err(duplicate("scorecard", &name)))
+    }
+
+    fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, Fault> {
+        let mut criteria: Vec<Criterion> = Vec::new();
+        for mut part in card.sections("criteria")? {
+            if criteria.len() == SCORECARD_CRITERIA {
+                let next = format!("use at most {SCORECARD_CRITERIA}");
+                return Err(
+                    Fault::new(code::SITE_VALUE, "too many criteria", next).at(part.place())
+                );
+            }
+            let mut criterion = Criterion::default();
+            fill(&[CRITERION], self, &mut part, &mut criterion)?;
+            let name = part.required("name")?;
+            checked(&name)?;
+            if criteria.iter().any(|other| other.name == name.value) {
+                return Err(duplicate("criterion", &name));
+            }
+            criterion.name = name.value;
+            criteria.push(criterion);
+        }
+        if criteria.iter().all(|one| one.weight == 0) {
+            let next = "add a criterion with a `weight` above 0";
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                "the scorecard has no weighted criteria",
+                next,
+            )
+            .at(card.place()));
+        }
+        Ok(criteria)
+    }
+
+    /// The name of an existing scorecard.
+    pub(super) fn scorecard_named(&self, text: &At<String>) -> Result<String, Fault> {
+        let names = self.read.site.quality.scorecards.keys().map(String::as_str);
+        referred("scorecard", &text.value, &text.place, names)?;
+        Ok(text.value.clone())
+    }
+
+    /// Reads `[[sampling]]`.
+    pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut rule = SamplingRule::default();
+        fill(&[SAMPLING], self, &mut part, &mut rule)?;
+        let name = part.required("name")?;
+        checked(&name)?;
+        let site = &mut self.read.site;
+        if let Some(card) = site.quality.scorecards.get(&rule.scorecard)
+            && let Some(queue) = rule
+                .queues
+                .iter()
+                .find(|queue| !card.serves(site.client_of_queue(queue)))
+        {
+            let what = format!(
+                "queue {queue} does not belong to the client of scorecard {}",
+                rule.scorecard
+            );
+            return Err(Fault::new(
+                code::SITE_VALUE,
+                what,
+                "remove the queue, or use a shared scorecard",
+            )
+            .at(part.place()));
+        }
+        let replaced = site.quality.sampling.insert(name.value.clone(), rule);
+        replaced.map_or(Ok(()), |_| Err(duplicate("sampling rule", &name)))
+    }
+}
