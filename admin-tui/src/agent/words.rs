@@ -146,6 +146,7 @@ texts! {
     Left "left" "剩余"
     LastContacts "recent contacts" "最近联系"
     Reviews "supervisor feedback" "班长对您通话的点评"
+    UnreadReviews "new quality reviews" "新的质检结果"
     Today "today" "今天"
     Calls "calls" "通"
     OneCall "call" "通"

@@ -288,6 +288,13 @@ pub enum Verb {
         #[command(subcommand)]
         verb: DeadLetterVerb,
     },
+    /// Quality reviews, calibration and scores
+    #[command(alias = "reviews", alias = "quality")]
+    Review {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::review::ReviewVerb,
+    },
     /// Call recordings
     Recording {
         /// The subcommand.

@@ -15,7 +15,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("IVR", "ivr hours lookup say"),
     (
         "Contact centre",
-        "queue agent interaction callback outage why recording faq",
+        "queue agent interaction callback outage why recording review faq",
     ),
     (
         "CRM and outbound",

@@ -47,6 +47,7 @@ mod record;
 mod recording;
 mod rejected;
 mod report;
+pub mod review;
 mod rights;
 mod say;
 mod segments;
@@ -204,6 +205,7 @@ fn carry_out(
         Verb::Outage { verb } => outage::run(&session()?, verb),
         Verb::Certificate { verb } => certificate::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
+        Verb::Review { verb } => review::run(&session()?, verb),
         Verb::Cdr { verb } => cdr::run(&session()?, &verb),
         Verb::Report { verb } => report::run(&session()?, verb),
         Verb::Figures(asked) => figures::run(&session()?, &asked),

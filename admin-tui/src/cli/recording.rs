@@ -237,7 +237,7 @@ fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
 
 /// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,
 /// which is of no use to them. A link works at every node.
-fn reached_by_others(client: &Client) -> Endpoint {
+pub(super) fn reached_by_others(client: &Client) -> Endpoint {
     let own = client.endpoint(client.attached());
     if !own.is_loopback() {
         return own;

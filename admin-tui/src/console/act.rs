@@ -222,6 +222,8 @@ impl App {
             }
             Kind::Talk if verb == Verb::Mark => self.plan_to_mark(target),
             Kind::Talk if verb == Verb::Link => Plan::Link(target.id.clone()),
+            Kind::Talk if verb == Verb::Review => self.plan_review(target),
+            Kind::Review => Plan::Link(target.id.clone()),
             Kind::Case => self.plan_for_case(verb, target),
             Kind::Campaign => self.plan_for_campaign(verb, target),
             Kind::Task if verb == Verb::Drop => self.plan_to_drop(target),

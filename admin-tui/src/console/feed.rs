@@ -47,6 +47,15 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     })
 }
 
+/// Disputes come first, however old they are.
+fn reviews(client: &Client, path: &str) -> Result<Vec<api::ReviewSummary>, Failure> {
+    let mut list: Vec<api::ReviewSummary> = client.get(&format!("{path}?state=disputed"))?;
+    let mut recent: Vec<api::ReviewSummary> = client.get(path)?;
+    recent.retain(|review| list.iter().all(|listed| listed.id != review.id));
+    list.extend(recent);
+    Ok(list)
+}
+
 fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
     let path = ask.path.as_str();
     Ok(match ask.topic {
@@ -63,6 +72,8 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Trunks => Answer::Trunks(client.get(path)?),
         Topic::Conversations => Answer::Conversations(client.get(path)?),
         Topic::MessageProblems => Answer::MessageProblems(client.get(path)?),
+        Topic::Reviews => Answer::Reviews(reviews(client, path)?),
+        Topic::Review => Answer::Review(client.get(path)?),
         Topic::Transcript => Answer::Transcript(Box::new(transcript(client, path)?)),
         Topic::Actors => Answer::Actors(client.get(path)?),
         Topic::Adherence => Answer::Adherence(client.get(path)?),
@@ -147,8 +158,12 @@ pub fn act(client: &Client, deed: Box<Deed>, to: &Sender<Msg>) {
 pub fn link(client: &Client, call: String, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
-        let made = crate::cli::link_to_recording(&client, &call);
-        let _ = to.blocking_send(Msg::Linked(made.map(|(link, _)| link)));
+        let made = if call.starts_with("rev_") {
+            Ok(crate::cli::review::page_url(&client, &call))
+        } else {
+            crate::cli::link_to_recording(&client, &call).map(|(link, _)| link)
+        };
+        let _ = to.blocking_send(Msg::Linked(made));
     });
 }
 

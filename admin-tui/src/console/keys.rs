@@ -62,6 +62,8 @@ pub enum Verb {
     Hear,
     /// Makes a link to the recording of a call, for a browser.
     Link,
+    /// Puts a finished call up for quality review.
+    Review,
     /// Leaves a mark on the recording of a call that is over.
     Mark,
     /// Calls a customer at the phone of a free agent.
@@ -260,6 +262,8 @@ pub static BINDINGS: &[Binding] = bindings![
     "x" [Char('x')] "remove" "task: remove from the call list" [Task] Do(Verb::Drop);
     "h" [Char('h')] "play" "completed call: play the recording" [Talk] Do(Verb::Hear);
     "m" [Char('m')] "score" "completed call: score the recording" [Talk] Do(Verb::Mark);
+    "v" [Char('v')] "review" "completed call: add to the review list" [Talk] Do(Verb::Review);
+    "o" [Char('o')] "link" "review: link to the review page" [Kind::Review] Do(Verb::Link);
     "h" [Char('h')] "play" "voicemail: play on your phone" [Message] Do(Verb::Hear);
     "t" [Char('t')] "assign" "voicemail: assign to an agent or queue" [Message] Do(Verb::Give);
     "x" [Char('x')] "delete" "voicemail: delete" [Message] Do(Verb::Delete);
@@ -297,6 +301,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "M" [Char('M')] "" "campaigns" [] Act::Show(View::Campaigns);
     "V" [Char('V')] "" "customers: data coverage and segments" [] Act::Show(View::Steps);
     "H" [Char('H')] "" "recordings: play and score" [] Act::Show(View::Recordings);
+    "Q" [Char('Q')] "" "quality reviews" [] Act::Show(View::Reviews);
     "D" [Char('D')] "" "call history: search and play" [] Act::Show(View::History);
     "X" [Char('X')] "" "conversations: chat, e-mail, SMS" [] Act::Show(View::Conversations);
     "Shift-Tab" [BackTab] "" "previous panel or view" [] Act::Previous;

@@ -43,6 +43,10 @@ pub enum Topic {
     Conversations,
     /// Set-aside, failed and unknown messages.
     MessageProblems,
+    /// Disputed and recent quality reviews.
+    Reviews,
+    /// One review.
+    Review,
     /// One conversation with its latest messages.
     Transcript,
     /// Actors.
@@ -99,7 +103,8 @@ pub enum Topic {
 
 impl Topic {
     /// Topics that are about the thing that is open, and nothing else.
-    pub const OF_ONE: [Self; 8] = [
+    pub const OF_ONE: [Self; 9] = [
+        Self::Review,
         Self::Transcript,
         Self::Card,
         Self::Belongings,
@@ -139,6 +144,8 @@ impl Topic {
             | Self::Versions
             | Self::Talk
             | Self::MessageProblems
+            | Self::Reviews
+            | Self::Review
             | Self::Outcomes
             | Self::Cases
             | Self::Case
@@ -257,6 +264,10 @@ pub enum Answer {
     Conversations(Vec<api::Conversation>),
     /// To [`Topic::MessageProblems`].
     MessageProblems(Vec<api::MessageProblem>),
+    /// To [`Topic::Reviews`].
+    Reviews(Vec<api::ReviewSummary>),
+    /// To [`Topic::Review`].
+    Review(Box<api::ReviewDetail>),
     /// To [`Topic::Transcript`].
     Transcript(Box<Transcript>),
     /// To [`Topic::Actors`].
@@ -328,6 +339,8 @@ impl Answer {
             Self::Trunks(_) => Topic::Trunks,
             Self::Conversations(_) => Topic::Conversations,
             Self::MessageProblems(_) => Topic::MessageProblems,
+            Self::Reviews(_) => Topic::Reviews,
+            Self::Review(_) => Topic::Review,
             Self::Transcript(_) => Topic::Transcript,
             Self::Actors(_) => Topic::Actors,
             Self::Adherence(_) => Topic::Adherence,
@@ -391,6 +404,7 @@ pub fn concerned(event: &str) -> &'static [Topic] {
             Topic::Members,
         ],
         "record" => &[Topic::Belongings],
+        "review" => &[Topic::Reviews, Topic::Review],
         "case" => &[Topic::Cases, Topic::Case, Topic::OwnCases, Topic::Versions],
         "task" => &[Topic::Campaigns, Topic::Tasks, Topic::Task],
         "campaign" => &[Topic::Campaigns, Topic::Tasks],
@@ -426,6 +440,10 @@ pub struct Model {
     pub trunks: Vec<Trunk>,
     /// Open conversations.
     pub conversations: Vec<api::Conversation>,
+    /// Disputed and recent quality reviews.
+    pub reviews: Vec<api::ReviewSummary>,
+    /// The review that was opened last.
+    pub review: Option<Box<api::ReviewDetail>>,
     /// Set-aside, failed and unknown messages.
     pub message_problems: Vec<api::MessageProblem>,
     /// The conversation that was opened last.
@@ -518,6 +536,8 @@ impl Model {
             Answer::Trunks(trunks) => put(&mut self.trunks, trunks),
             Answer::Conversations(new) => put(&mut self.conversations, new),
             Answer::MessageProblems(new) => put(&mut self.message_problems, new),
+            Answer::Reviews(new) => put(&mut self.reviews, new),
+            Answer::Review(new) => put(&mut self.review, Some(new)),
             Answer::Transcript(new) => put(&mut self.transcript, new),
             Answer::Actors(actors) => put(&mut self.actors, actors),
             Answer::Adherence(agents) => put(&mut self.adherence, agents),

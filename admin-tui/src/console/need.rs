@@ -49,6 +49,7 @@ pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | Kind::Conversation
         | Kind::MessageProblem
         | Kind::Channel
+        | Kind::Review
         | Kind::Actor
         | Kind::Hours
         | Kind::Customer

@@ -39,6 +39,8 @@ pub enum Kind {
     Customer,
     /// A call that is over.
     Talk,
+    /// A quality review.
+    Review,
     /// Today's calls with an outcome. The id has `queue` or `agent`, its name, the beginning of the day and the
     /// outcome, with tabs between them.
     Talks,

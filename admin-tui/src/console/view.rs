@@ -47,6 +47,8 @@ pub enum View {
     Unwritten,
     /// Recordings of talks.
     Recordings,
+    /// Quality reviews.
+    Reviews,
     /// Finished calls.
     History,
     /// Actors.
@@ -59,7 +61,7 @@ pub enum View {
 
 impl View {
     /// All; the first ten have number keys.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::Now,
         Self::Queues,
         Self::Agents,
@@ -82,6 +84,7 @@ impl View {
         Self::History,
         Self::Conversations,
         Self::Channels,
+        Self::Reviews,
         Self::Actors,
         Self::Adherence,
         Self::Anyone,
@@ -109,6 +112,7 @@ impl View {
             Self::Reports => "Reports",
             Self::Unwritten => "CRM write-backs",
             Self::Recordings => "Recordings",
+            Self::Reviews => "Reviews",
             Self::History => "Call history",
             Self::Conversations => "Conversations",
             Self::Channels => "Channels",
@@ -125,6 +129,7 @@ impl View {
             (Self::Phones, "registrations extensions"),
             (Self::Nodes, "cluster"),
             (Self::History, "cdr log"),
+            (Self::Reviews, "quality qa scorecards calibration"),
             (Self::Conversations, "interactions chat email sms fax"),
             (Self::Alarms, "alerts"),
             (Self::Adherence, "shifts roster"),
@@ -163,6 +168,7 @@ impl View {
             Self::Reports => Topic::Reports,
             Self::Unwritten => Topic::Unwritten,
             Self::Recordings => Topic::Recordings,
+            Self::Reviews => Topic::Reviews,
             Self::History => Topic::History,
             Self::Actors => Topic::Actors,
             Self::Adherence => Topic::Adherence,

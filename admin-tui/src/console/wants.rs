@@ -65,6 +65,7 @@ impl App {
                 Topic::CaseKinds,
             ],
             (Some(Kind::Talk), _) => &[Topic::Talk, Topic::Calls],
+            (Some(Kind::Review), _) => &[Topic::Review],
             (Some(Kind::Talks), _) => &[Topic::Talks, Topic::Agents],
             (Some(Kind::Case), _) => &[
                 Topic::Case,
@@ -132,6 +133,8 @@ impl App {
             Topic::OwnCases => paths::own_cases(id),
             Topic::Versions => paths::versions(open?),
             Topic::Talk => about("cdrs"),
+            Topic::Reviews => "/v1/reviews".to_owned(),
+            Topic::Review => about("reviews"),
             Topic::Outcomes => return paths::outcomes(open?),
             Topic::Talks => paths::talks(open?),
             Topic::Cases => self.cases_path(),

@@ -104,6 +104,19 @@ shapes! {
     /// The certificate of the public DNS name.
     CERTIFICATE: ["NAMES" "names", "ISSUER" "issuer", "SERIAL" "serial", "EXPIRES" "expires_at"],
         csv ["names" "issuer" "serial" "expires_at"];
+    /// A quality review.
+    REVIEW: ["ID" "id", "STARTED" "started_at", "AGENT" "agent", "QUEUE" "queue", "CHANNEL" "channel", "STATE" "state",
+        "SCORE" "score_permille", "PASSED" "passed", "REASON" "origins"],
+        csv ["id" "state" "contact" "channel" "agent" "agent_name" "queue" "client" "started_at" "duration_ms" "origins"
+            "scorecard" "opened_at" "scored_at" "reviewers" "score_permille" "passed" "critical"];
+    /// A criterion of a review.
+    CRITERION: ["CRITERION" "name", "WEIGHT" "weight", "SCALE" "scale", "CRITICAL" "critical", "OPTIONAL" "optional",
+        "RATING" "ratings", "TITLE" "title"],
+        csv ["name" "weight" "scale" "critical" "optional" "ratings" "title"];
+    /// The quality scores of a group.
+    QUALITY_SCORES: ["NAME" "name", "REVIEWS" "reviews", "SCORE" "score_permille", "PASSED" "passed_permille",
+        "CRITICAL ERRORS" "critical_errors"],
+        csv ["name" "reviews" "score_permille" "passed_permille" "critical_errors"];
     /// A rejected message.
     DEAD_LETTER: ["ID" "id", "RECEIVER" "receiver", "REJECTED" "rejected_at", "REASON" "reason",
         "EVENT" "event", "ENTITY" "entity", "RESENDING" "resending"],

@@ -104,6 +104,10 @@ pub fn figures(list: &[Figures]) -> Vec<Column> {
             Kind::Duration,
         )
     }));
+    if list.iter().any(|one| one.reviews.is_some()) {
+        columns.push(column("Reviews", "reviews", Kind::Number));
+        columns.push(column("Quality score (%)", "quality_permille", Kind::Share));
+    }
     columns
 }
 

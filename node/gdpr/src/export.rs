@@ -23,6 +23,8 @@ use strowger_core::ids::{CallId, CustomerId, RecordingId, TenantId};
 use strowger_core::outbound::task::dnc_entries;
 use strowger_core::pbx::blocklist::BlockRow;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::quality::Contact;
+use strowger_core::quality::store::reviews_of;
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::AuditRow;
 use strowger_core::site::{MailboxOwner, Site};
@@ -40,7 +42,7 @@ use super::page::Page;
 use crate::{conversations, limits};
 
 /// The parts of the file: the name for programs, the title, and an explanation.
-const PARTS: [(&str, &str, &str); 16] = [
+const PARTS: [(&str, &str, &str); 17] = [
     (
         "customer",
         "Customer record",
@@ -85,6 +87,11 @@ const PARTS: [(&str, &str, &str); 16] = [
         "Their attachments are in the folder attachments.",
     ),
     ("messages", "Voicemail messages", ""),
+    (
+        "reviews",
+        "Quality reviews",
+        "Staff comments on your calls and conversations.",
+    ),
     (
         "open",
         "Pending follow-ups",
@@ -422,6 +429,27 @@ impl<'a> Dossier<'a> {
         Ok(())
     }
 
+    /// Only the free text, which may be about the person. Ratings are the agent's personal data.
+    fn reviews(&self) -> impl Iterator<Item = Value> {
+        let cdrs = self
+            .found
+            .calls
+            .iter()
+            .filter_map(|key| decode_row::<CdrRow>(&self.rows.get(Table::Cdr, key)?));
+        let conversations = self
+            .conversations
+            .iter()
+            .map(|row| Contact::Conversation(row.id));
+        let contacts = cdrs.map(|cdr| Contact::Call(cdr.call)).chain(conversations);
+        contacts.flat_map(|contact| reviews_of(&*self.rows, contact)).map(|row| {
+            let texts = row.comments.iter().map(|one| &one.text)
+                .chain(row.evaluations.iter().map(|one| &one.feedback))
+                .chain(row.replies.iter().map(|one| &one.text));
+            let texts: Vec<&String> = texts.filter(|text| !text.is_empty()).collect();
+            json!({ "at": row.opened_at.rfc3339(), "contact": row.work.contact.to_string(), "comments": texts })
+        })
+    }
+
     fn blocklist(&self) -> Vec<Value> {
         let (state, person) = (self.context.state.read(), &self.subject.person);
         let keys = person
@@ -453,6 +481,7 @@ impl<'a> Dossier<'a> {
                     .map(|row| conversations::describe(self.context, rows, row))
                     .try_for_each(give);
             }
+            "reviews" => return self.reviews().try_for_each(give),
             "blocklist" => return self.blocklist().into_iter().try_for_each(give),
             "opt_outs" => {
                 let person = &self.subject.person;

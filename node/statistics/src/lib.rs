@@ -11,6 +11,7 @@ pub mod limits;
 pub mod mos;
 mod outcomes;
 pub mod period;
+pub mod quality;
 pub mod rolling;
 
 use std::collections::BTreeMap;
@@ -524,6 +525,8 @@ pub struct Source {
     group: Group,
     /// The subjects that have the outcomes of the calls.
     outcomes_of: Vec<Subject>,
+    /// Quality scores; see [`quality::with_scores`].
+    grades: Vec<(TimeMs, strowger_core::quality::scorecard::Grade)>,
     zone: TimeZone,
     running: Vec<(TimeMs, Tally)>,
     /// When those callers arrived who wait and can still be answered within the target.
@@ -606,6 +609,7 @@ fn source(state: &State, of: Of, group: Group, zone: TimeZone, now: TimeMs) -> S
     }
     Source {
         outcomes_of: outcomes::subjects(of, &group),
+        grades: Vec::new(),
         group,
         zone,
         running,
@@ -619,6 +623,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
     let (tenant, subject) = (agent.tenant.clone(), Subject::Agent(agent.id.clone()));
     Source {
         outcomes_of: Vec::new(),
+        grades: Vec::new(),
         zone: zone_of(state, &tenant),
         running: running(state, &tenant, &subject, now),
         in_time: Vec::new(),
@@ -690,7 +695,8 @@ pub fn intervals(
             take(*quarter, tally);
         }
         let mut ended = outcomes::read(rows, &source, quarters, &mut outcomes_left, interval)?;
-        for interval in ended.keys() {
+        let scores = quality::by_interval(&source, interval);
+        for interval in ended.keys().chain(scores.keys()) {
             // The agent may have talked in an earlier interval than the one in which the call ended.
             sums.entry(*interval).or_default();
         }
@@ -698,6 +704,9 @@ pub fn intervals(
             let mut figures = shown(&tally, Waiting::default(), source.group.rule);
             let ended = ended.remove(&(from, to)).unwrap_or_default();
             figures.outcomes = outcomes::tree(&ended);
+            if let Some(sum) = scores.get(&(from, to)) {
+                (figures.reviews, figures.quality_permille) = (Some(sum.reviews), sum.mean());
+            }
             // A caller counts as offered in the interval of arrival, even if the call ended later.
             figures.offered = tally.entered;
             let came = |arrivals: &[TimeMs]| {

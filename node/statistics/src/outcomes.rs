@@ -150,6 +150,7 @@ mod tests {
         };
         let source = Source {
             outcomes_of: subjects(Of::Tenant, &group),
+            grades: Vec::new(),
             group,
             zone: TimeZone::UTC,
             running: Vec::new(),

@@ -20,7 +20,7 @@ const NUMBER: &str = "+493099449944";
 /// Text that occurs only in zeta's data.
 const MARKERS: [&str; 4] = ["zeta", "zelda", "zorro", "99449944"];
 /// Zeta's named objects, with their site sections.
-const NAMED: [(&str, &str); 10] = [
+const NAMED: [(&str, &str); 11] = [
     ("client", "zeta"),
     ("faq", "zeta"),
     ("queue", "zeta-sales"),
@@ -29,6 +29,7 @@ const NAMED: [(&str, &str); 10] = [
     ("hours", "zeta-hours"),
     ("campaign", "zeta-campaign"),
     ("script", "zeta-script"),
+    ("scorecard", "zeta-scorecard"),
     ("webhook", "zeta-hook"),
     ("outcome", "zeta:zeta-outcome"),
 ];
@@ -112,6 +113,7 @@ impl Walk {
                 .expect("a recording")
                 .to_owned(),
         );
+        ids.push(scored_review(&bench, ended).await);
         let message = json!({"account": "connector:zeta-bridge", "to": "zeta-visitor", "text": "zeta-message"});
         let (_, sent, text) = bench.ask("POST", "/v1/interactions", Some(&message)).await;
         ids.push(sent["interaction"].as_str().expect(&text).to_owned());
@@ -163,7 +165,7 @@ impl Walk {
             "hours": "zeta-hours", "outcome": "zeta-outcome", "script": "zeta-script", "question": "zeta-question",
         });
         let others = json!({
-            "account": "connector:zeta-bridge", "line": "zeta-fax", "converted": true,
+            "account": "connector:zeta-bridge", "line": "zeta-fax", "converted": true, "contact": self.ids[1],
             "q": "zeta", "search": "zeta", "number": NUMBER, "reason": "", "by_s": 1, "for_s": 60, "weight": 1, "ms": 1,
             "node": "none", "text": "x", "caller": "none", "trunk": "none", "on": true, "result": "taken", "mark": 1,
             "field": "region", "value": "", "lead": "none", "role": "reader", "kind": "complaint", "due": "2099-01-01",
@@ -342,6 +344,27 @@ async fn recorded_call(bench: &Bench) -> CallId {
     });
     bench.observe(call, ended.into()).await;
     call
+}
+
+async fn scored_review(bench: &Bench, call: CallId) -> String {
+    let (_, review, text) = bench
+        .ask(
+            "POST",
+            "/v1/reviews",
+            Some(&json!({"contact": call.to_string()})),
+        )
+        .await;
+    let id = review["id"].as_str().expect(&text);
+    let score = json!({"answers": {"zeta-criterion": 1}});
+    let (status, _, text) = bench
+        .ask(
+            "POST",
+            &format!("/v1/reviews/{id}/evaluations"),
+            Some(&score),
+        )
+        .await;
+    assert_eq!(status, 200, "{text}");
+    id.to_owned()
 }
 
 fn fill(path: &str, name: &str) -> String {

@@ -101,6 +101,7 @@ mod rehearse;
 mod remote_agents;
 mod renewal;
 mod reports;
+mod reviews;
 mod secure_trunks;
 mod setup;
 mod site_edits;

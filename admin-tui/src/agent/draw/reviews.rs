@@ -10,12 +10,18 @@ use super::{Look, Row, folded, moment, rule};
 /// The marks, the latest one first.
 pub(super) fn rows(app: &App, columns: usize, look: Look) -> Vec<Row> {
     let desk = &app.desk;
-    if desk.call.is_some() || desk.reviews.is_empty() {
+    let unread = desk.unread_reviews.filter(|count| *count > 0);
+    if desk.call.is_some() || (desk.reviews.is_empty() && unread.is_none()) {
         return Vec::new();
     }
     let heading = rule(Text::Reviews.say(app.language), columns, look);
     let marks = desk.reviews.iter().filter_map(|one| told(app, one));
-    let lines = marks.flat_map(|text| folded(&text, columns.saturating_sub(1)));
+    let title = Text::UnreadReviews.say(app.language);
+    let unread = unread.map(|count| format!("{title}: {count} (strowger review list)"));
+    let lines = unread
+        .into_iter()
+        .chain(marks)
+        .flat_map(|text| folded(&text, columns.saturating_sub(1)));
     let lines = lines.map(|line| Row::Line(format!(" {line}"), Style::new()));
     [heading].into_iter().chain(lines).collect()
 }

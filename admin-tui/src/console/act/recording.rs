@@ -24,6 +24,19 @@ impl App {
         Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
     }
 
+    /// Adds a finished call to the review list.
+    pub(super) fn plan_review(&self, call: &Target) -> Plan {
+        let who = thing_name(&self.model, call);
+        let what = self
+            .words()
+            .fill("add {call} to the review list", &[("call", who.as_str())]);
+        Plan::Now(Deed {
+            what: text::clean(&what).into_owned(),
+            order: Order::Post("/v1/reviews".to_owned(), json!({ "contact": call.id })),
+            back: None,
+        })
+    }
+
     /// The exchange has made a link, or says why not. It gets to the clipboard in any case: the user may be busy
     /// with something else by now.
     pub(in crate::console) fn linked(&mut self, made: Result<String, Failure>) -> Vec<Effect> {

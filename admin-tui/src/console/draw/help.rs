@@ -50,6 +50,7 @@ fn describe(view: View) -> (Option<Kind>, &'static str) {
         View::History => (Some(Kind::Talk), english("Finished calls; ● marks a recording. Press / to search by number, customer, agent, queue, outcome or day (yesterday, 2026-11-22).")),
         View::Conversations => (Some(Kind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
         View::Channels => (None, english("Service level of each queue's digital channels.")),
+        View::Reviews => (Some(Kind::Review), english("Disputes, then the latest quality reviews. ! marks a failed one.")),
         View::Actors => (None, english("Running actors, with their nodes and restarts.")),
         View::Adherence => (Some(Kind::Agent), english("Agents against their shifts, now and today.")),
         View::Anyone => (None, english("Searches agents, queues, customers, and live and finished calls.")),

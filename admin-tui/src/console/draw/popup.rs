@@ -67,7 +67,11 @@ pub fn ask(canvas: &mut Canvas<'_>, area: Rect, question: &Question, words: &Wor
 
 /// Shows a link to a recording.
 pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Words) {
-    let about = words.say("anyone with this link can play the recording for one hour");
+    let about = if link.contains("/review/") {
+        words.say("the review page needs a login")
+    } else {
+        words.say("anyone with this link can play the recording for one hour")
+    };
     let copied = words.say("Copied to the clipboard, if your terminal allows it.");
     let texts = [about, "", link, "", copied].map(|text| wrapped(&text::clean(text), area));
     let lines: Vec<&str> = texts.iter().flatten().map(String::as_str).collect();

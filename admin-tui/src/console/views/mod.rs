@@ -19,6 +19,7 @@ mod mailboxes;
 mod nodes;
 mod outcomes;
 mod queues;
+mod reviews;
 mod steps;
 mod talks;
 mod trunks;
@@ -230,6 +231,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Reports => talks::reports(look),
         View::Unwritten => talks::unwritten(look),
         View::Recordings => talks::recordings(look),
+        View::Reviews => reviews::grid(look),
         View::Now | View::Alarms | View::Anyone | View::Cases | View::History => alarms::grid(look),
     };
     grid.filtered(filter)
@@ -238,7 +240,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn heads() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 28] = [
+    let all: [&'static [super::grid::Column]; 29] = [
         &conversations::COLUMNS,
         &conversations::CHANNELS,
         &alarms::COLUMNS,
@@ -266,6 +268,7 @@ pub fn heads() -> impl Iterator<Item = &'static str> {
         &talks::REPORTS,
         &talks::UNWRITTEN,
         &talks::RECORDINGS,
+        &reviews::COLUMNS,
         &history::COLUMNS,
     ];
     let heads = all.into_iter().flatten().map(|column| column.head);
@@ -278,6 +281,7 @@ pub fn main_topic(kind: Kind) -> Option<Topic> {
         Kind::Call => Some(Topic::Calls),
         Kind::Customer => Some(Topic::Card),
         Kind::Talk => Some(Topic::Talk),
+        Kind::Review => Some(Topic::Review),
         Kind::Talks => Some(Topic::Talks),
         Kind::Conversation | Kind::MessageProblem => Some(Topic::Transcript),
         Kind::Case => Some(Topic::Case),
@@ -346,6 +350,7 @@ fn known(target: &Target, look: &Look<'_>) -> Vec<Line> {
         Kind::Callback => customers::callback_detail(look, id),
         Kind::Customer => card::card(look, id),
         Kind::Talk => talks::detail(look, id),
+        Kind::Review => reviews::detail(look, id),
         Kind::Talks => outcomes::talks(look, target),
         Kind::Case => cases::detail(look, id),
         Kind::Campaign => campaigns::detail(look, id),
@@ -457,6 +462,7 @@ pub fn thing_name(model: &Model, target: &Target) -> String {
         | Kind::Node
         | Kind::Trunk
         | Kind::Actor
+        | Kind::Review
         | Kind::Channel
         | Kind::Hours
         | Kind::Cases

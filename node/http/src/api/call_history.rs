@@ -244,8 +244,14 @@ fn row(
     let agents = answers()
         .filter_map(|one| one.agent.clone())
         .chain(call.agent.clone());
+    let may_review = bearer.is_reviewer()
+        && call.agent.is_some()
+        && super::records::site(context).is_some_and(|site| !site.quality.scorecards.is_empty());
     vec![
-        Cell::new(started),
+        Cell::link(
+            started,
+            may_review.then(|| format!("/review?add={}", call.call)),
+        ),
         Cell::new(&call.from),
         Cell::new(&call.to),
         text(call.name.as_deref()),

@@ -60,6 +60,7 @@ mod recordings;
 mod records;
 mod report_page;
 mod reports;
+mod reviews;
 mod rights;
 mod say;
 mod segments;
@@ -387,6 +388,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/tokens/{id}", delete(tokens::revoke))
         .route("/v1/tokens/renew-admin", post(tokens::renew_admin))
         .merge(login::routes())
+        .merge(reviews::routes())
         .route("/v1/audit", get(audit::list))
         .route("/v1/openapi.json", get(openapi::document))
         .route("/metrics", get(health::metrics))
@@ -445,6 +447,8 @@ fn router(context: Arc<NodeContext>) -> Router {
         // Files without data.
         .route("/agent", get(pages::agent))
         .route("/wall", get(pages::wall))
+        .route("/review", get(pages::review))
+        .route("/review/{id}", get(pages::review))
         .route("/page/{*name}", get(pages::part))
         .merge(chat::routes())
         .merge(sms::public_routes())

@@ -79,6 +79,16 @@ pub(super) static FILES: &[File] = files![
     "zh.js"
     "page.css"
     "agent.css"
+    "review.html"
+    "review.css"
+    "review.js"
+    "review/comments.js"
+    "review/detail.js"
+    "review/list.js"
+    "review/player.js"
+    "review/scorecard.js"
+    "review/store.js"
+    "review/transcript.js"
     "wall.html"
     "wall.js"
     "wall.css"
@@ -110,6 +120,11 @@ pub async fn agent(State(context): Shared, headers: HeaderMap) -> Response {
 /// The wallboard.
 pub async fn wall(State(context): Shared, headers: HeaderMap) -> Response {
     answer(&context, &headers, "wall.html")
+}
+
+/// The quality review page.
+pub async fn review(State(context): Shared, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "review.html")
 }
 
 /// A file that the pages use.

@@ -350,7 +350,7 @@ async fn hear_opus(
     Ok((headers, Sound::from_stream(stream(parts))).into_response())
 }
 
-async fn hear(
+pub(super) async fn hear(
     context: &NodeContext,
     heard: (RecordingId, String),
     headers: &HeaderMap,

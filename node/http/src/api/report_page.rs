@@ -283,6 +283,7 @@ pub(super) fn navigation(language: Language, translated: impl Fn(Language) -> St
     vec![
         Cell::link(t("Report", "报表"), page("/reports")),
         Cell::link(t("Call history", "通话记录"), page("/reports/calls")),
+        Cell::link(t("Reviews", "质检"), Some("/review".to_owned())),
         Cell::link(t("Wallboard", "监控大屏"), Some("/wall".to_owned())),
         Cell::link(t("Account", "账户"), Some("/account".to_owned())),
         Cell::link(t("中文", "English"), Some(translated(other))),

@@ -120,6 +120,7 @@ pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -
     }
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || {
+        let sources = strowger_statistics::quality::with_scores(&*rows, sources, &wanted);
         strowger_statistics::intervals(&*rows, sources, &wanted)
     })
     .await;

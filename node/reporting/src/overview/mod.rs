@@ -7,6 +7,7 @@ mod adherence;
 mod breakdowns;
 mod cdr_totals;
 mod channels;
+mod quality;
 mod tables;
 mod timeline;
 
@@ -137,6 +138,7 @@ impl<'c> Report<'c> {
         sections.extend(self.agent_section()?);
         sections.extend(self.adherence_section()?);
         sections.extend(self.channel_section()?);
+        sections.extend(self.quality_section());
         sections.extend(self.ivr_section()?);
         let mut warnings = Vec::new();
         match self.cdr_totals() {

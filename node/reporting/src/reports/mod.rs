@@ -84,6 +84,8 @@ impl Table {
     ) -> Result<(), String> {
         let now = context.now();
         let sources = strowger_statistics::sources(&context.state.read(), wanted, now);
+        let sources =
+            strowger_statistics::quality::with_scores(&*context.cluster.rows(), sources, wanted);
         let list = strowger_statistics::intervals(&*context.cluster.rows(), sources, wanted);
         let mut list = list.map_err(|why| why.to_string())?;
         let state = context.state.read();

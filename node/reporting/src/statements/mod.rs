@@ -8,6 +8,7 @@
 
 mod channels;
 mod page;
+mod quality;
 mod sheet;
 mod shown;
 mod words;
@@ -20,6 +21,7 @@ use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::NodeId;
 use strowger_core::ivr::speech::Language;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::quality::score::scores;
 use strowger_core::site::{ReportFormat, Site};
 use strowger_core::state::command::Command;
 use strowger_core::state::{State, decode_row};
@@ -65,7 +67,12 @@ fn reckon(rows: &dyn RowsRead, excerpt: Excerpt) -> Statement {
             }
         }
         if search.next().is_none() {
-            return sums.finish(last);
+            let own = scores(rows, excerpt.from, excerpt.to)
+                .filter(|score| score.client.as_ref() == Some(&excerpt.client));
+            return Statement {
+                quality: own.collect(),
+                ..sums.finish(last)
+            };
         }
     }
 }

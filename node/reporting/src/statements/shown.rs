@@ -164,6 +164,11 @@ fn figures_of(
         }
     });
     shown
+        .chain(
+            super::quality::figures(sums, language)
+                .into_iter()
+                .filter(|_| sums.quality.reviews > 0),
+        )
         .chain(super::channels::figures(sums, language))
         .collect()
 }
@@ -252,7 +257,15 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
     });
     let total = |sums: &Statement| rounded(sums.total(false));
     let total = change(label("total", language), total(sent), total(now));
-    lines.chain(outcomes).chain(total).collect()
+    let [before, after] = [sent, now].map(|sums| super::quality::figures(sums, language));
+    let quality = before.into_iter().zip(after).filter_map(|(sent, now)| {
+        change(
+            now.title,
+            told(sent.value, &sent.unit),
+            told(now.value, &now.unit),
+        )
+    });
+    lines.chain(quality).chain(outcomes).chain(total).collect()
 }
 
 /// A time as pages show it: by the clock of the site.

@@ -7,6 +7,7 @@
 
 mod cases;
 mod conversations;
+mod reviews;
 mod withheld;
 
 use std::collections::BTreeSet;
@@ -612,6 +613,7 @@ impl Watch {
             "interaction" => self
                 .scope
                 .sees_conversation_event(state, &event.entity, field),
+            "review" => self.scope.sees_review_event(field),
             "case" => self.scope.of_cases(state).sees_event(field),
             _ => false,
         }

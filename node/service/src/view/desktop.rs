@@ -803,6 +803,7 @@ pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Ma
     }
     desk.agent_names = colleagues::names(&rest.site, desk);
     desk.reviews = reviewed(rows, &agent, &rest.reviewed, now);
+    desk.unread_reviews = super::reviews::unread(rows, &rest.site, &agent);
     let own = customer.as_ref();
     let own = own.and_then(|id| rest.site.id_there(own_crm(desk, &rest.site), id));
     fill_page(desk, own, &rest.other, mask);

@@ -70,6 +70,7 @@ pub mod outages;
 mod quality;
 pub mod quotas;
 mod recordings;
+pub mod reviews;
 pub mod route;
 mod secure_dtmf;
 mod segmentation;

@@ -47,6 +47,7 @@ async function refresh() {
     desktop: role === 'agent',
     wallboard: role !== 'agent',
     reports: role !== 'agent',
+    reviews: role !== 'reader',
     'password-card': hasPassword,
     'totp-card': hasPassword,
     'totp-begin': !user?.totp && !secret,

@@ -29,6 +29,7 @@ export const texts = {
   desktop: ['Agent desktop', '坐席桌面'],
   wallboard: ['Wallboard', '监控大屏'],
   reports: ['Reports', '报表'],
+  reviews: ['Reviews', '质检'],
   current_password: ['Current password', '当前密码'],
   change_password: ['Change password', '修改密码'],
   password_saved: ['Password changed. Your other sessions have ended.', '密码已修改，其他会话已退出。'],

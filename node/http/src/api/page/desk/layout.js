@@ -91,7 +91,7 @@ function Workspace(desk) {
         <div key="follow-up ${id}" class="stack">
           ${conversation && FollowUp(desk, conversation)}
           ${!conversation && isSignedIn && [CaseDetails(desk, Buttons(desk, 'work')), Campaigns(desk), DueLeads(desk)]}
-          ${!conversation && Reviews(desk)}
+          ${!conversation && [QualityReviews(desk), Reviews(desk)]}
         </div>
       </div>
     </main>`;
@@ -148,3 +148,8 @@ const Reviews = ({ reviews }) => reviews.length > 0 && Panel('reviews', say('rev
         <span class="chip note">${Icon('star')}${say('mark_given', { mark: review.mark })}</span>
       </li>`)}
   </ul>`);
+
+/** A new tab leaves the softphone connected, and inherits this tab's token from its opener. @param {Desk} desk */
+const QualityReviews = ({ unread_reviews: unread }) => typeof unread === 'number' && Panel('quality', say('qa_title'),
+  html`<a href="/review" target="_blank" rel="opener">${say('qa_open')}</a>`,
+  unread > 0 && html`<span class="chip note">${say('qa_unread', { n: unread })}</span>`);

@@ -35,6 +35,7 @@ export interface Desk {
   agent_names?: Record<string, string>;
   messages: { at: string; from: string; text: string }[];
   reviews: Review[];
+  unread_reviews: number | null;
   cases: Case[];
   leads: DueLead[];
   tasks: { campaigns: (Titled & { calling: boolean; left: number })[]; callers_first: number; task: Maybe<Task> };

@@ -1,0 +1,137 @@
+//! Quality scores by group, and in interval statistics.
+
+use std::collections::BTreeMap;
+
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use strowger_api::QualityScores;
+use strowger_core::ports::RowsRead;
+use strowger_core::quality::score::{ScoreRow, ScoreSum, scores};
+use strowger_core::site::Site;
+use strowger_core::statistics::tally::Subject;
+use strowger_core::time::TimeMs;
+
+use crate::{Of, Source, Wanted, bounds, written};
+
+/// What scores are grouped by.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ScoresBy {
+    /// The agent.
+    #[default]
+    Agent,
+    /// The agent's current team.
+    Team,
+    /// The queue.
+    Queue,
+    /// The client.
+    Client,
+    /// The channel.
+    Channel,
+    /// The scorecard.
+    Scorecard,
+    /// The criterion, as `SCORECARD/NAME`.
+    Criterion,
+    /// The reviewer.
+    Reviewer,
+    /// The local day of scoring.
+    Day,
+    /// One row for all.
+    Total,
+}
+
+/// The totals of each group, by name.
+pub fn grouped(
+    rows: impl Iterator<Item = ScoreRow>,
+    by: ScoresBy,
+    site: &Site,
+    zone: &TimeZone,
+) -> Vec<QualityScores> {
+    let mut sums: BTreeMap<String, ScoreSum> = BTreeMap::new();
+    for row in rows {
+        let name = match by {
+            ScoresBy::Agent => Some(row.agent.to_string()),
+            ScoresBy::Team => site
+                .agents
+                .get(&row.agent)
+                .and_then(|agent| agent.team.as_ref())
+                .map(ToString::to_string),
+            ScoresBy::Queue => row.queue.map(|queue| queue.to_string()),
+            ScoresBy::Client => row.client.map(|client| client.to_string()),
+            ScoresBy::Channel => Some(row.channel),
+            ScoresBy::Scorecard => Some(row.scorecard),
+            ScoresBy::Reviewer => Some(row.reviewer),
+            ScoresBy::Day => Some(written(row.at, zone, "%Y-%m-%d")),
+            ScoresBy::Total => Some("total".to_owned()),
+            ScoresBy::Criterion => {
+                for (name, grade) in row.criteria {
+                    sums.entry(format!("{}/{name}", row.scorecard))
+                        .or_default()
+                        .count(grade);
+                }
+                continue;
+            }
+        };
+        sums.entry(name.unwrap_or_default())
+            .or_default()
+            .count(row.grade);
+    }
+    let totals = sums.into_iter().map(|(name, sum)| QualityScores {
+        name,
+        reviews: sum.reviews,
+        score_permille: sum.mean(),
+        passed_permille: sum.pass_rate(),
+        critical_errors: sum.critical,
+    });
+    totals.collect()
+}
+
+/// Makes [`crate::intervals`] include quality scores. Live views skip this read.
+pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wanted) -> Vec<Source> {
+    let Some(from) = sources
+        .first()
+        .map(|first| bounds(wanted.from, wanted.by, &first.zone).0)
+    else {
+        return sources;
+    };
+    for score in scores(rows, from, wanted.to) {
+        for source in &mut sources {
+            if wanted.of == Of::Tenant
+                || source
+                    .group
+                    .parts
+                    .iter()
+                    .any(|(subject, _)| counts_for(&score, subject))
+            {
+                source.grades.push((score.at, score.grade));
+            }
+        }
+    }
+    sources
+}
+
+fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
+    match subject {
+        Subject::Queue(queue) => score.queue.as_ref() == Some(queue),
+        Subject::Agent(agent) => score.agent == *agent,
+        Subject::Client(client) => score.client.as_ref() == Some(client),
+        Subject::ChannelQueue(medium, queue) => {
+            score.channel == medium.as_str() && score.queue.as_ref() == Some(queue)
+        }
+        Subject::ChannelAgent(medium, agent) => {
+            score.channel == medium.as_str() && score.agent == *agent
+        }
+        Subject::Tier(_) | Subject::Ivr(_) => false,
+    }
+}
+
+pub(crate) fn by_interval(
+    source: &Source,
+    interval: impl Fn(TimeMs) -> (TimeMs, TimeMs),
+) -> BTreeMap<(TimeMs, TimeMs), ScoreSum> {
+    let mut sums: BTreeMap<_, ScoreSum> = BTreeMap::new();
+    for (at, grade) in &source.grades {
+        sums.entry(interval(*at)).or_default().count(*grade);
+    }
+    sums
+}
