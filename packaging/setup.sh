@@ -13,6 +13,7 @@
 #   packaging/setup.sh axe           axe-core, an accessibility checker; prints the path of its script
 #   packaging/setup.sh oidc          npm's oidc-provider; prints the path of its module
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
+#   packaging/setup.sh whisper       whisper.cpp and openai/whisper-tiny; prints their directory
 #   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
 #   packaging/setup.sh kannel        Kannel, an SMS gateway
 #   packaging/setup.sh pipecat       pipecat, a voice bot framework; prints the Python that has it
@@ -532,6 +533,19 @@ oidc)
     [ -f "$prefix/package-lock.json" ] \
         || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts oidc-provider@8.8.1 >&2
     echo "$prefix/node_modules/oidc-provider/lib/index.js"
+    ;;
+whisper)
+    prefix=$cache/tools/whisper
+    [ -x "$prefix/bin/whisper-server" ] || "$root/packaging/conda.sh" "$prefix" whisper.cpp=1.8.3 >&2 \
+        || fail "whisper.cpp could not be installed from conda-forge"
+    if [ ! -f "$prefix/tiny.bin" ]; then
+        need_packages "the Whisper model" python3-venv
+        /usr/bin/python3 -m venv "$prefix/venv"
+        "$prefix/venv/bin/pip" install --quiet --no-compile huggingface_hub numpy safetensors >&2
+        "$prefix/venv/bin/python" "$root/packaging/whisper_model.py" openai/whisper-tiny "$prefix/tiny.part" >&2
+        mv "$prefix/tiny.part" "$prefix/tiny.bin"
+    fi
+    echo "$prefix"
     ;;
 s3)
     prefix=$cache/tools/seaweedfs

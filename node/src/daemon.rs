@@ -615,6 +615,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn("provisioning", move |context| {
         provisioning::serve(context, address)
     });
+    context.spawn("transcription", strowger_transcription::run);
     context.spawn("archiver", move |context| {
         strowger_backup::archiver::run(context, data.clone())
     });

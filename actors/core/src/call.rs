@@ -546,6 +546,9 @@ pub struct CallRow {
     /// The agent who was signed in at the calling extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub placed_by: Option<AgentId>,
+    /// Set for a training call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub training: Option<Box<crate::training::Training>>,
     /// It is an outbound fax, which has no caller's leg.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub sends_fax: bool,

@@ -30,6 +30,8 @@ pub mod site;
 pub mod state;
 pub mod statistics;
 pub mod time;
+pub mod training;
+pub mod transcript;
 pub mod trunk;
 pub mod voicemail;
 

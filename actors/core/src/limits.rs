@@ -21,6 +21,12 @@ pub use self::quality::*;
 /// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
 pub const PAUSE_REASONS_COUNTED: usize = 32;
 
+/// Text of one transcript: about four hours of speech, well below a log entry. A longer one fails.
+pub const TRANSCRIPT_BYTES: usize = 256 << 10;
+
+/// A training call ends after this time, even on hold.
+pub const TRAINING_CALL_MS: u64 = 3_600_000;
+
 /// How long settings, tokens and callbacks of removed site objects are retained for a rollback.
 pub const REMOVED_KEPT_MS: u64 = 30 * DAY_MS;
 

@@ -100,6 +100,8 @@ pub struct Tape {
     pub others: BTreeSet<LegId>,
     /// The silence that ends what a single caller speaks, ms; `None` in a talk.
     pub silence_ms: Option<u64>,
+    /// A prompt that starts now, and is recorded on the first channel.
+    pub prompt: Option<BlobId>,
 }
 
 /// A mark and a sentence that a supervisor has left on a recording.
@@ -170,6 +172,9 @@ pub struct RecordingRow {
     /// Its object in the archive, from just before the upload on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub archive: Option<ArchiveObject>,
+    /// Set for a training call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub training: Option<Box<crate::training::Training>>,
 }
 
 /// A new key for the sound of a recording.
@@ -216,6 +221,7 @@ impl RecordingRow {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: false,
+            training: call.training.clone(),
             archive: None,
             answers: None,
             client: call.client.clone(),
@@ -256,6 +262,7 @@ impl RecordingRow {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: false,
+            training: call.training.clone(),
             archive: None,
             answers: None,
             client: call.client.clone(),
@@ -361,12 +368,16 @@ impl CallRow {
             customers: BTreeSet::from([caller.id]),
             others: BTreeSet::new(),
             silence_ms: Some(self.ending_silence_ms()),
+            prompt: None,
         })
     }
 
     /// The far ends to be recorded now: those who are connected, do not hold, and know that they are
     /// recorded; or the caller who speaks into a mailbox or for a flow.
     pub(crate) fn tape(&self, observed: &CallObserved) -> Option<Tape> {
+        if self.is_training() {
+            return self.training_tape(observed);
+        }
         if self.speaks().is_some() {
             return self.own_tape(observed);
         }
@@ -393,6 +404,7 @@ impl CallRow {
             customers,
             others,
             silence_ms: None,
+            prompt: None,
         })
     }
 }

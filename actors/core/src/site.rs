@@ -35,6 +35,7 @@ mod secure_dtmf;
 mod segmentation;
 mod sms;
 mod stream;
+mod transcription;
 mod trunk;
 mod voicemail;
 mod webhook;
@@ -81,6 +82,7 @@ pub use self::secure_dtmf::{SecretCheck, SecretLookUp, SecretSpec};
 pub use self::segmentation::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
+pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
 pub use self::trunk::{
     Account, CallerId, Choice, DialAs, FromAs, KeysAs, RouteSpec, TrunkAuth, TrunkSpec, uri_at,
 };
@@ -687,6 +689,15 @@ pub struct Site {
     /// Paging groups by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pages: BTreeMap<String, PageSpec>,
+    /// Transcription endpoints by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub transcription: BTreeMap<String, TranscriptionSpec>,
+    /// Keyword rules by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub keywords: BTreeMap<String, KeywordSpec>,
+    /// Training scenarios by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub training: BTreeMap<String, ScenarioSpec>,
     /// Fax lines by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub faxes: BTreeMap<String, FaxSpec>,
@@ -820,6 +831,9 @@ impl Default for Site {
             parking: BTreeMap::new(),
             quality: Default::default(),
             pages: BTreeMap::new(),
+            transcription: BTreeMap::new(),
+            keywords: BTreeMap::new(),
+            training: BTreeMap::new(),
             faxes: BTreeMap::new(),
             bots: BTreeMap::new(),
             streams: BTreeMap::new(),

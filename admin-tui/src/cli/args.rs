@@ -263,6 +263,18 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::blocklist::BlocklistVerb,
     },
+    /// Read and search call transcripts
+    Transcript {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::transcript::TranscriptVerb,
+    },
+    /// Ring trainees with a scripted caller; training time and scores
+    Training {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::training::TrainingVerb,
+    },
     /// Conversations by chat, e-mail, SMS, messenger and fax
     #[command(alias = "conversation")]
     Interaction {

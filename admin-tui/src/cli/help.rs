@@ -15,7 +15,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("IVR", "ivr hours lookup say"),
     (
         "Contact centre",
-        "queue agent interaction callback outage why recording review faq",
+        "queue agent interaction callback outage why recording review transcript training faq",
     ),
     (
         "CRM and outbound",

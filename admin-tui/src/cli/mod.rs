@@ -62,6 +62,8 @@ mod table;
 mod task;
 mod task_import;
 mod token;
+mod training;
+mod transcript;
 mod user;
 mod why;
 
@@ -202,6 +204,8 @@ fn carry_out(
         Verb::Actor { verb } => actor::run(&session()?, verb),
         Verb::Blocklist { verb } => blocklist::run(&session()?, verb),
         Verb::Fax { verb } => fax::run(&session()?, verb),
+        Verb::Transcript { verb } => transcript::run(&session()?, verb),
+        Verb::Training { verb } => training::run(&session()?, verb),
         Verb::Outage { verb } => outage::run(&session()?, verb),
         Verb::Certificate { verb } => certificate::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),

@@ -89,6 +89,23 @@ shapes! {
         "ADHERENCE" "adherence_permille", "NOW" "status", "SINCE" "since_at"],
         csv ["agent" "name" "scheduled_ms" "adherent_ms" "worked_ms" "adherence_permille" "state" "activity" "status"
             "since_at"];
+    /// A transcript in a search.
+    TRANSCRIPT: ["RECORDING" "recording", "STARTED" "began_at", "QUEUE" "queue", "AGENTS" "agents",
+        "STATE" "state", "KEYWORDS" "keywords", "TEXT" "text"],
+        csv ["recording" "call" "began_at" "queue" "agents" "state" "keywords" "text"];
+    /// An utterance.
+    TRANSCRIPT_SEGMENT: ["START" "start_ms", "SPEAKER" "speaker", "TEXT" "text"],
+        csv ["speaker" "start_ms" "end_ms" "text"];
+    /// A training call that is ringing.
+    TRAINING_STARTED: ["CALL" "call"], csv ["call"];
+    /// A finished training call.
+    TRAINING_CALL: ["CALL" "call", "STARTED" "started_at", "AGENT" "agent", "SCENARIO" "scenario",
+        "DURATION" "duration_ms", "REVIEW" "review", "SCORE" "score_permille"],
+        csv ["call" "agent" "scenario" "started_at" "duration_ms" "recording" "review" "score_permille"];
+    /// An agent's training.
+    TRAINING_TOTALS: ["AGENT" "agent", "CALLS" "calls", "MISSED" "missed", "TIME" "duration_ms",
+        "SCORED" "scored", "SCORE" "score_permille"],
+        csv ["agent" "calls" "missed" "duration_ms" "scored" "score_permille"];
     /// A blocklist entry.
     BLOCKED_CALLER: ["CALLER" "caller", "CALLS" "calls", "ADDED" "added_at", "BY" "added_by", "REASON" "reason"],
         csv ["caller" "calls" "added_at" "added_by" "reason"];

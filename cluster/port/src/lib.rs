@@ -221,6 +221,12 @@ tables! {
     Erased = 112, "erased";
     /// Archive objects that are still to be deleted, by name.
     Tombstone = 113, "tombstone";
+    /// Transcripts, by recording.
+    Transcript = 150, "transcript";
+    /// Pending transcripts, by endpoint and recording: empty rows.
+    TranscriptQueue = 151, "transcript_queue";
+    /// Finished training calls, by call.
+    Training = 152, "training";
     /// Daily call counts of predictive campaigns, by tenant, campaign and day.
     Compliance = 135, "compliance";
     /// Shifts, by day, tenant and agent.

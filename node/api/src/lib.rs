@@ -50,6 +50,8 @@ mod sites;
 mod standing;
 mod statements;
 mod tasks;
+mod training;
+mod transcripts;
 mod transfers;
 mod trunks;
 mod users;
@@ -150,6 +152,8 @@ pub use self::tasks::{
     NextCall, OptOut, OptOutWish, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskUpload,
     TaskWish, TasksTaken,
 };
+pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
+pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
 pub use self::transfers::{NotForwarded, Transfer};
 pub use self::trunks::{Destination, Trunk};
 pub use self::users::{

@@ -56,6 +56,9 @@ pub struct Recording {
     /// Its path in the archive; `null` until it is archived.
     #[serde(default)]
     pub archived_as: Option<String>,
+    /// The scenario, for a training call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub training: Option<String>,
 }
 
 /// A recording's score and comment.

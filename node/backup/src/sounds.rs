@@ -174,6 +174,7 @@ mod tests {
             copies: BTreeSet::from([NodeId(1)]),
             samples: 9,
             is_message: false,
+            training: None,
             archive: None,
             answers: None,
             client: None,

@@ -30,6 +30,7 @@ use strowger_core::security::access::AuditRow;
 use strowger_core::site::{MailboxOwner, Site};
 use strowger_core::state::{State, decode_row};
 use strowger_core::time::TimeMs;
+use strowger_core::transcript::TranscriptRow;
 use strowger_core::voicemail::mailbox::MessageRow;
 use strowger_recording::wav::Wav;
 use strowger_service::{NodeContext, view};
@@ -391,10 +392,17 @@ impl<'a> Dossier<'a> {
             let missing = name
                 .is_none()
                 .then_some("the audio is currently unavailable");
+            let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
+                let lines = transcript
+                    .utterances
+                    .iter()
+                    .map(|one| format!("{}: {}", one.speaker.as_str(), one.text));
+                lines.collect::<Vec<_>>()
+            });
             told.push(json!({
                 "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
                 "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,
-                "answers": row.answers,
+                "answers": row.answers, "transcript": transcript,
             }));
         }
         Ok(told)

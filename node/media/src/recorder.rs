@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded};
 
+use crate::clip::Clip;
 use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
@@ -91,6 +92,7 @@ type Sources = [Vec<Arc<Ring>>; 2];
 enum Order {
     /// Begin a recording behind so many samples, or go on with other sources.
     Record(RecordingKey, u64, Sources),
+    Overlay(RecordingKey, Arc<Clip>),
     Stop(RecordingKey),
 }
 
@@ -144,6 +146,12 @@ impl Recorder {
         let sources = self.engine.rings(channels)?;
         let order = Order::Record(key, at, sources);
         self.orders.send(order).map_err(|_| MediaError::Stopped)
+    }
+
+    /// Records a clip on the first channel from now on, in place of that channel's legs.
+    pub fn overlay(&self, key: RecordingKey, clip: Arc<Clip>) {
+        // Without the thread, nothing is being recorded.
+        let _ = self.orders.send(Order::Overlay(key, clip));
     }
 
     /// Ends a recording. Its last passage follows at once. Does nothing if it does not run.
@@ -225,6 +233,11 @@ impl Takes {
                     self.running.insert(key, take);
                 }
             },
+            Order::Overlay(key, clip) => {
+                if let Some(take) = self.running.get_mut(&key) {
+                    take.overlay = Some((clip, 0));
+                }
+            }
             Order::Stop(key) => {
                 if let Some(mut take) = self.running.remove(&key) {
                     take.end(now, &self.outlet);
@@ -246,6 +259,8 @@ impl Takes {
 struct Take {
     key: RecordingKey,
     sources: Sources,
+    /// A clip for the first channel, and the next sample of it.
+    overlay: Option<(Arc<Clip>, usize)>,
     /// When the next frame ends.
     due: Instant,
     /// Samples before those in `sound`.
@@ -259,6 +274,7 @@ impl Take {
         Self {
             key,
             sources,
+            overlay: None,
             due: now + FRAME_TIME,
             at,
             sound: Vec::new(),
@@ -278,7 +294,13 @@ impl Take {
         }
         while self.due + settled <= now {
             let [first, second] = self.sources.each_ref();
-            let (first, second) = (frame(first, self.due), frame(second, self.due));
+            let (mut first, second) = (frame(first, self.due), frame(second, self.due));
+            if let Some((clip, next)) = &mut self.overlay {
+                for (byte, sample) in first.iter_mut().zip(clip.pcm().iter().skip(*next)) {
+                    *byte = g711::encode(Law::A, *sample);
+                }
+                *next += FRAME;
+            }
             let pairs = first.into_iter().zip(second);
             self.sound
                 .extend(pairs.flat_map(|(one, other)| [one, other]));

@@ -253,6 +253,8 @@ pub mod code {
     pub const FAX_DOCUMENT: &str = "SW0841";
     /// A received fax cannot be e-mailed.
     pub const FAX_MAIL: &str = "SW0842";
+    /// Transcription is failing or behind.
+    pub const TRANSCRIPTION: &str = "SW0790";
     /// An inbound fax was not stored.
     pub const FAX_LOST: &str = "SW0843";
     /// Something is still to be done for a person who is to be erased.

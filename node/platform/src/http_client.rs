@@ -101,6 +101,21 @@ impl Client {
         body: Option<(&str, &str)>,
         timeout: Duration,
     ) -> Result<Response, SendError> {
+        let body = body.map(|(media_type, text)| (media_type, text.as_bytes()));
+        self.send_bytes(url, headers, body, timeout)
+    }
+
+    /// Like [`Self::send_as`], with a binary body.
+    ///
+    /// # Errors
+    /// As [`Self::send_as`].
+    pub fn send_bytes(
+        &self,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: Option<(&str, &[u8])>,
+        timeout: Duration,
+    ) -> Result<Response, SendError> {
         let maybe_sent = std::cell::Cell::new(false);
         let send = |authorization: Option<(&str, &str)>| {
             let mut request = Request::builder().uri(url);
@@ -108,11 +123,11 @@ impl Client {
                 request = request.header(name, value);
             }
             let response = match body {
-                Some((media_type, text)) => self.run(
+                Some((media_type, bytes)) => self.run(
                     request
                         .method("POST")
                         .header("Content-Type", media_type)
-                        .body(text),
+                        .body(bytes),
                     timeout,
                 ),
                 None => self.run(request.body(()), timeout),

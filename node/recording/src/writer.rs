@@ -182,13 +182,17 @@ impl Recordings {
     }
 }
 
-/// How long there is only silence behind this sound, if there was so much before it. Only the first channel
-/// counts.
+/// How long there is only silence behind this sound, if there was so much before it. Either channel
+/// ends it.
 fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
-    let samples = sound.iter().step_by(2).map(|byte| Passage::sample(*byte));
-    let count = u64::try_from(samples.len()).unwrap_or(u64::MAX);
-    let loudness: u64 = samples.map(|sample| u64::from(sample.unsigned_abs())).sum();
-    if loudness > count * QUIET {
+    let count = u64::try_from(sound.len() / 2).unwrap_or(u64::MAX);
+    let loudness = |channel: usize| -> u64 {
+        let bytes = sound.iter().skip(channel).step_by(2);
+        bytes
+            .map(|byte| u64::from(Passage::sample(*byte).unsigned_abs()))
+            .sum()
+    };
+    if loudness(0).max(loudness(1)) > count * QUIET {
         return Duration::ZERO;
     }
     before + Duration::from_millis(count * 1_000 / RATE)
@@ -500,7 +504,7 @@ mod tests {
         let second = Duration::from_secs(1);
         let sound = |pair: [u8; 2]| pair.repeat(8_000);
         assert_eq!(silence_behind(second, &sound(silence)), second * 2);
-        assert_eq!(silence_behind(second, &sound([0xd5, 0x2a])), second * 2);
+        assert_eq!(silence_behind(second, &sound([0xd5, 0x2a])), Duration::ZERO);
         assert_eq!(silence_behind(second, &sound(voice)), Duration::ZERO);
     }
 

@@ -6,3 +6,4 @@ pub mod overview;
 pub mod reports;
 mod staffing;
 pub mod statements;
+pub mod training;

@@ -20,7 +20,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
-        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME` or `connector:NAME`",
+        "integrations that send it: `look_up:NAME`, `copy:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME`, `transcription:NAME` or `connector:NAME`",
         |reading, spec, texts| {
             for text in texts {
                 check_integration(&reading.read.site, &text)?;
@@ -170,13 +170,17 @@ fn header(text: At<String>) -> Result<String, Fault> {
 
 fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
     let Some(url) = site.integration_url(&text.value) else {
-        let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME or connector:NAME";
+        let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME, transcription:NAME or connector:NAME";
         return Err(wrong(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
         Some(("look_up", name)) => site
             .look_ups
             .get(&LookUpName::from(name))
+            .is_some_and(|spec| spec.has_secret),
+        Some(("transcription", name)) => site
+            .transcription
+            .get(name)
             .is_some_and(|spec| spec.has_secret),
         Some(("copy", name)) => site
             .copies

@@ -110,6 +110,27 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         &new.quality.sampling,
         |spec| fields(&[super::quality::SAMPLING], spec),
     );
+    map(
+        all,
+        "transcription",
+        &before.transcription,
+        &new.transcription,
+        |spec| fields(&[super::transcription::TRANSCRIPTION], spec),
+    );
+    map(
+        all,
+        "keyword rule",
+        &before.keywords,
+        &new.keywords,
+        |spec| fields(&[super::transcription::KEYWORD], spec),
+    );
+    map(
+        all,
+        "training scenario",
+        &before.training,
+        &new.training,
+        |spec| fields(&[super::training::TRAINING], spec),
+    );
     map(all, "parking slot", &before.parking, &new.parking, |spec| {
         fields(&[parking::PARK], spec)
     });

@@ -76,6 +76,9 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "trunk" => SecretOf::Trunk(TrunkName::from(name)),
                 "look_up" => SecretOf::LookUp(LookUpName::from(name)),
                 "copy" => SecretOf::LookUp(CopyName::from(name).secret()),
+                "transcription" => {
+                    SecretOf::LookUp(strowger_core::site::TranscriptionSpec::secret(name))
+                }
                 "crm" => SecretOf::LookUp(CrmName::from(name).secret()),
                 "webhook" => SecretOf::Webhook(WebhookName::from(name)),
                 "turn" => SecretOf::LookUp(TurnSpec::secret(name)),

@@ -75,6 +75,8 @@ mod standing;
 mod stream;
 mod tables;
 mod target;
+mod training;
+mod transcription;
 mod treatment;
 mod trunk;
 pub mod users;

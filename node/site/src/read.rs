@@ -329,6 +329,8 @@ pub(super) fn site(
     let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
     let sms = parts("sms")?;
+    let (transcription, keywords) = (parts("transcription")?, parts("keyword")?);
+    let training = parts("training")?;
     let (emails, connectors) = (parts("email")?, parts("connector")?);
     let (credentials, turn) = (parts("credential")?, parts("turn")?);
     let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
@@ -427,6 +429,9 @@ pub(super) fn site(
     reading.each("connector", connectors, Reading::connector_account);
     reading.each("report", reports, Reading::report);
     reading.each("webhook", webhooks, Reading::webhook);
+    reading.each("transcription", transcription, Reading::transcription);
+    reading.each("keyword", keywords, Reading::keyword_rule);
+    reading.each("training", training, Reading::training_scenario);
     reading.each("credential", credentials, Reading::credential);
     // Their formulas may name everything that the sections before have.
     reading.each("value", values, Reading::customer_value);

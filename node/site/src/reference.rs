@@ -139,6 +139,27 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[transcription]]",
+        "Speech-to-text endpoints. See [transcripts](../supervisors/transcripts.md).",
+        &[super::transcription::TRANSCRIPTION],
+        &strowger_core::site::TranscriptionSpec::default(),
+    );
+    section(
+        into,
+        "[[keyword]]",
+        "Phrases that send a call to review. See [transcripts](../supervisors/transcripts.md).",
+        &[super::transcription::KEYWORD],
+        &strowger_core::site::KeywordSpec::default(),
+    );
+    section(
+        into,
+        "[[training]]",
+        "Scripts of [training calls](../supervisors/training-calls.md).",
+        &[super::training::TRAINING],
+        &strowger_core::site::ScenarioSpec::default(),
+    );
+    section(
+        into,
         "[[fax]]",
         "Fax lines. See [fax](../operators/fax.md).",
         &[super::fax::FAX],

@@ -116,6 +116,7 @@ mod strict;
 mod survivability;
 mod takeover;
 mod tidy;
+mod transcripts;
 mod transfer;
 mod treatment;
 mod trunk;

@@ -26,6 +26,7 @@ const TIERS: &[&[&str]] = &[
         "crm",
         "gdpr",
         "notifications",
+        "transcription",
         "outbound",
         "reporting",
     ],

@@ -89,6 +89,8 @@ pub enum Stage {
     Arriving(Arriving),
     /// The members of a paging group hear the caller.
     Paging(Paging),
+    /// A trainee talks with a scripted caller.
+    Training(TrainingTurn),
     /// A fax is sent or received.
     Fax(crate::fax::FaxCall),
     /// The caller hears an outage notice, or its callback offer.
@@ -101,6 +103,19 @@ pub struct Detecting {
     /// What it listens for.
     pub phase: crate::amd::AmdPhase,
     /// Its timeout.
+    pub until: TimeMs,
+}
+
+/// A turn of a training call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrainingTurn {
+    /// Prompts of the script that have been played.
+    pub played: usize,
+    /// What the scripted caller is saying; `None` during the trainee's reply.
+    pub prompt: Option<BlobId>,
+    /// The silence that ends the reply.
+    pub silence_ms: u64,
+    /// The timeout of the reply.
     pub until: TimeMs,
 }
 

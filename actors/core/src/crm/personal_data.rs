@@ -88,6 +88,8 @@ pub fn holds(table: Table) -> Holds {
         | Table::Explanation
         | Table::Faq
         | Table::FaxMail
+        | Table::TranscriptQueue
+        | Table::Training
         | Table::WebCallback
         | Table::Erased
         | Table::Alarm
@@ -129,6 +131,7 @@ pub fn holds(table: Table) -> Holds {
         Table::Cdr
         | Table::Recording
         | Table::Owed
+        | Table::Transcript
         | Table::Customer
         | Table::Record
         | Table::Interaction
@@ -246,6 +249,7 @@ impl<'a> Traces<'a> {
             {
                 Trace::Goes
             }
+            Table::Transcript => self.in_transcript(rows, value),
             Table::Case => self.in_case(value),
             Table::Task => self.in_task(value),
             Table::History => self.in_version(value),
@@ -511,6 +515,17 @@ impl<'a> Traces<'a> {
             return Trace::Goes;
         }
         in_words(value, |text| self.without(text)).into()
+    }
+
+    /// The person's own transcripts go with their recordings. Others lose the number, unless they are on legal hold.
+    fn in_transcript(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
+        let recording = || {
+            let id = decode_row::<crate::transcript::TranscriptRow>(value)?.recording;
+            decode_row::<RecordingRow>(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
+        };
+        in_words(value, |text| self.without(text))
+            .filter(|_| recording().is_none_or(|row| !row.is_held))
+            .into()
     }
 
     /// A dead letter without the person; `None` if it has no trace of them.

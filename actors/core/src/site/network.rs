@@ -103,6 +103,7 @@ impl Site {
     /// The URL of an integration such as `webhook:shop`, if it exists and can have a credential.
     pub fn integration_url(&self, integration: &str) -> Option<String> {
         let host = match integration.split_once(':')? {
+            ("transcription", name) => return Some(self.transcription.get(name)?.url.clone()),
             ("look_up", name) => self.look_ups.get(&LookUpName::from(name))?.from.clone(),
             ("copy", name) => self.copies.get(&CopyName::from(name))?.from.host(),
             ("crm", name) => self.crms.get(&CrmName::from(name))?.calls.as_ref()?.host(),
@@ -138,6 +139,16 @@ impl Site {
     /// can redirect a stored secret.
     pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, AnswersFrom> {
         let mut secrets = BTreeMap::new();
+        for (name, spec) in self
+            .transcription
+            .iter()
+            .filter(|(_, spec)| spec.has_secret)
+        {
+            secrets.insert(
+                super::TranscriptionSpec::secret(name),
+                AnswersFrom::Url(spec.url.clone()),
+            );
+        }
         for (name, spec) in &self.credentials {
             let urls = spec
                 .applies_to
@@ -166,6 +177,9 @@ impl Site {
     /// A key of this module that is in use. All need feature level 2.
     pub(crate) fn network_key(&self) -> Option<&'static str> {
         let keys = [
+            (!self.transcription.is_empty(), "[[transcription]]"),
+            (!self.keywords.is_empty(), "[[keyword]]"),
+            (!self.training.is_empty(), "[[training]]"),
             (self.web.is_some(), "[web]"),
             (!self.turn.is_empty(), "[[turn]]"),
             (!self.credentials.is_empty(), "[[credential]]"),

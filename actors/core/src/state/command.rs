@@ -418,6 +418,10 @@ pub enum Command {
         /// Its object.
         object: ArchiveObject,
     },
+    /// A step of a recording's transcription.
+    Transcript(RecordingId, crate::transcript::TranscriptChange),
+    /// Rings an agent with this training scenario.
+    TrainingCall(TenantId, crate::ids::AgentId, String),
     /// The archive objects with these names were deleted.
     ArchivePurged(Vec<String>),
 }

@@ -63,6 +63,8 @@ use strowger_core::state::{Deadline, FEATURE_LEVEL, SiteRow, decode_row, encode_
 use strowger_core::statistics::counted::OutcomeTally;
 use strowger_core::statistics::statement::StatementRow;
 use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::training::TrainingRow;
+use strowger_core::transcript::TranscriptRow;
 use strowger_core::trunk::TrunkRow;
 use strowger_core::voicemail::mailbox::MessageRow;
 use strowger_frozen::Listing;
@@ -150,6 +152,8 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Alarm => rows!(Condition),
         Table::Acknowledgement => rows!(AcknowledgementRow),
         Table::Tombstone => rows!(TombstoneRow),
+        Table::Transcript => rows!(TranscriptRow),
+        Table::Training => rows!(TrainingRow),
         Table::Standing => rows!(SortingRow, StandingCounts),
         // Keys, empty values, rows of a type that another table has, and bytes of other crates.
         Table::Erased
@@ -162,6 +166,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         | Table::RecordByCustomer
         | Table::CaseIndex
         | Table::ReviewIndex
+        | Table::TranscriptQueue
         | Table::TaskIndex
         | Table::HistoryByAge
         | Table::CustomerBySegment => listing,

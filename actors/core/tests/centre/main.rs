@@ -107,6 +107,8 @@ mod task_talks;
 mod tasks;
 mod tiers;
 mod timeline;
+mod training;
+mod transcripts;
 mod transfer;
 mod treatment;
 mod trunk;

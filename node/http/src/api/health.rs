@@ -97,7 +97,8 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
     let reach = context.reach(&members);
     let (figures, trunks, nodes, cases, calls, registrations) = {
         let state = context.state.read();
-        let calls = u64::try_from(state.calls.len()).unwrap_or(u64::MAX);
+        let calls = state.calls.values().filter(|call| !call.is_training());
+        let calls = u64::try_from(calls.count()).unwrap_or(u64::MAX);
         let registrations = view::registrations_count(&state);
         (
             strowger_statistics::live(&state, Of::Queue, now),

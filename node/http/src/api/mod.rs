@@ -73,6 +73,8 @@ mod spending;
 mod statements;
 mod tasks;
 mod tokens;
+mod training;
+mod transcripts;
 mod unwritten;
 mod uploads;
 mod web;
@@ -336,6 +338,16 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/cdrs", get(records::cdrs))
         .route("/v1/cdrs/page", get(records::page))
         .route("/v1/cdrs/{id}", get(records::show))
+        .route("/v1/transcripts", get(transcripts::search))
+        .route(
+            "/v1/recordings/{id}/transcript",
+            get(transcripts::show).post(transcripts::request),
+        )
+        .route(
+            "/v1/training/calls",
+            get(training::list).post(training::start),
+        )
+        .route("/v1/training/report", get(training::report))
         .route("/v1/recordings", get(recordings::list))
         .route(
             "/v1/recordings/{id}",

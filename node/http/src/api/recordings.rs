@@ -156,7 +156,9 @@ fn of_call(context: &NodeContext, call: CallId) -> Option<RecordingId> {
     drop(state);
     live.unwrap_or_else(|| {
         let rows = context.cluster.rows();
-        let record = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
+        let Some(record) = rows.get(Table::CdrByCall, &call.0.to_be_bytes()) else {
+            return strowger_core::training::TrainingRow::read(&*rows, call)?.recording;
+        };
         decode_row::<CdrRow>(&rows.get(Table::Cdr, &record)?)?.recording
     })
 }

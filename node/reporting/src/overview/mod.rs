@@ -10,6 +10,7 @@ mod channels;
 mod quality;
 mod tables;
 mod timeline;
+mod training;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -140,6 +141,7 @@ impl<'c> Report<'c> {
         sections.extend(self.channel_section()?);
         sections.extend(self.quality_section());
         sections.extend(self.ivr_section()?);
+        sections.extend(self.training_section());
         let mut warnings = Vec::new();
         match self.cdr_totals() {
             Some(totals) => sections.extend(self.breakdowns(&totals)),

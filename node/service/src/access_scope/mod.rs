@@ -300,12 +300,25 @@ impl AccessScope {
     /// True if a recording is not hidden. Those who see some queues see one only if it has no talk of
     /// another queue in it. Messages are not seen here, but in their mailboxes.
     pub fn sees_recording(&self, row: &RecordingRow) -> bool {
+        if let Some(training) = &row.training {
+            return self.sees_training(training);
+        }
         match self {
             _ if row.is_message => false,
             Self::Everything => true,
             Self::Queues(queues) => !row.queues.is_empty() && row.queues.is_subset(queues),
             Self::Client(part) => part.has(row.client.as_ref(), row.queues.iter()),
             Self::Agent(own) => row.agents.contains(own),
+        }
+    }
+
+    /// Training is visible to the trainee and the trainee's supervisors, never to a client.
+    pub fn sees_training(&self, training: &strowger_core::training::Training) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Queues(queues) => !training.queues.is_disjoint(queues),
+            Self::Client(_) => false,
+            Self::Agent(own) => training.agent == *own,
         }
     }
 
@@ -356,6 +369,9 @@ impl AccessScope {
     }
 
     fn has_call(&self, state: &State, call: &CallRow) -> bool {
+        if let Some(training) = &call.training {
+            return self.sees_training(training);
+        }
         let Self::Agent(own) = self else {
             let origin = call
                 .callback
@@ -586,6 +602,11 @@ impl Watch {
                 false
             }
             "agent" => self.scope.sees(state, Thing::Agent(&event.entity)),
+            "training" => {
+                !self.scope.is_clients()
+                    && field("agent")
+                        .is_some_and(|agent| self.scope.sees(state, Thing::Agent(agent)))
+            }
             "optout" => self
                 .scope
                 .client()
@@ -686,6 +707,7 @@ mod tests {
                 copies: BTreeSet::new(),
                 samples: 0,
                 is_message: false,
+                training: None,
                 archive: None,
                 answers: None,
                 client: None,

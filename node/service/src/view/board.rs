@@ -124,7 +124,7 @@ pub fn show_queue(state: &State, by: &Watching<'_>, board: &mut api::Board, want
 }
 
 fn calls<'s>(state: &'s State, scope: &'s AccessScope) -> impl Iterator<Item = &'s CallRow> {
-    let calls = state.calls.values();
+    let calls = state.calls.values().filter(|call| !call.is_training());
     calls.filter(move |call| {
         scope.is_everything() || scope.sees(state, Thing::Call(&call.id.to_string()))
     })

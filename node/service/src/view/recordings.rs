@@ -35,6 +35,10 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
         outcome: None,
         copies: None,
         lost: false,
+        training: row
+            .training
+            .as_ref()
+            .map(|training| training.scenario.clone()),
         archived_as: row.archived().map(|object| object.name.clone()),
         length_ms: None,
         gaps: Vec::new(),

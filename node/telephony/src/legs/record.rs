@@ -35,7 +35,12 @@ impl NodeLegs {
     /// Records these legs from now on. If their call is recorded already, that goes on with them.
     pub(super) fn begin_tape(&self, tape: &Tape) {
         let now = self.shared.state.read().meta.now.max(wall());
-        if let Some((leg, silence_ms)) = tape.customers.first().zip(tape.silence_ms) {
+        if let Some((leg, silence_ms)) = tape
+            .customers
+            .first()
+            .or(tape.others.first())
+            .zip(tape.silence_ms)
+        {
             let most = Duration::from_millis(silence_ms);
             self.heed_silence(*leg, tape.recording, most);
         }
@@ -48,6 +53,13 @@ impl NodeLegs {
             warn!(recording = %tape.recording, %why, "cannot record call");
         }
         listen::follow(&self.shared, tape, [customers, others]);
+        if let Some(prompt) = tape.prompt {
+            // Silence detection starts again after the prompt.
+            self.shared.recordings.heed_no_more(tape.recording);
+            if let Some(clip) = self.shared.sounds.clip(prompt) {
+                self.shared.recorder.overlay(key, clip);
+            }
+        }
     }
 
     /// Records them no more.

@@ -150,8 +150,8 @@ impl State {
         let Some(agent) = self.agents.get(key) else {
             return;
         };
-        let reason = agent
-            .paused
+        let reason = self.pause_reason(agent);
+        let reason = reason
             .as_ref()
             .filter(|_| agent.shown == AgentState::Paused);
         let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
@@ -426,7 +426,7 @@ impl State {
                 self.batch.own_crm.wrapped_up.extend(last);
             }
             let reason = match state {
-                AgentState::Paused => agent.paused.clone(),
+                AgentState::Paused => self.pause_reason(agent),
                 AgentState::NoPhone => Some(self.no_phone_reason(agent)),
                 _ => None,
             };

@@ -66,6 +66,7 @@ impl State {
         };
         self.may_refuse(call, key)
             || call.key_skips(key)
+            || call.ends_training_reply(key)
             || call.accepts_outage_callback(key)
             || call.accepts_opt_out(key)
             || call.dials_preview(key)

@@ -369,6 +369,7 @@ impl CallRow {
             hindrance: None,
             outage: None,
             last_minute: None,
+            training: None,
             sends_fax: false,
             card: None,
             tier: None,

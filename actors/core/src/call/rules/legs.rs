@@ -107,6 +107,7 @@ impl State {
             hindrance: None,
             outage: None,
             last_minute: None,
+            training: None,
             sends_fax: false,
             card: None,
             tier: None,

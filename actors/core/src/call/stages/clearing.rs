@@ -154,6 +154,9 @@ impl State {
 
     /// Writes the record of a call and counts its talk.
     fn record(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
+        if let Some(training) = &call.training {
+            return self.finish_training(call, training);
+        }
         if call.callback.is_some() && call.attempt == 0 {
             // It rang at an agent only, and nobody was called.
             let fields = [

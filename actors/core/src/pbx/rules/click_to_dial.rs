@@ -19,6 +19,7 @@ use crate::ports::{Rows, Table};
 use crate::recording::RecordingRow;
 use crate::state::command::{CallArrived, Dial, Refusal, Reply};
 use crate::state::{Deadline, State};
+use crate::training::Training;
 
 impl State {
     /// Begins a call for an extension, and reports the outcome.
@@ -57,9 +58,10 @@ impl State {
         anchor: Option<Anchor>,
     ) -> Result<(CallId, LegId), Refusal> {
         let (extension, to) = (wish.extension.clone(), wish.to.clone());
-        let site = self.site(&tenant).cloned();
-        let site = site.filter(|site| site.extensions.contains_key(&extension));
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("extension {extension}")))?;
+        let site = self
+            .site(&tenant)
+            .filter(|site| site.extensions.contains_key(&extension));
+        site.ok_or_else(|| Refusal::NotFound(format!("extension {extension}")))?;
         let from = Caller::at_extension(extension.clone());
         let destination = self.dial_leads(&tenant, &from, &to);
         if let Some(recording) = wish.plays {
@@ -73,6 +75,19 @@ impl State {
             let what = format!("extension {extension} has as many live calls as it may");
             return Err(Refusal::Conflict(what));
         }
+        self.originate(rows, tenant, &wish, anchor, None)
+    }
+
+    /// Creates the call, and rings the extension's phones.
+    pub(crate) fn originate(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: TenantId,
+        wish: &Dial,
+        anchor: Option<Anchor>,
+        training: Option<Training>,
+    ) -> Result<(CallId, LegId), Refusal> {
+        let (extension, site) = (wish.extension.clone(), self.site(&tenant).cloned());
         let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
         if targets.is_empty() {
             let what = format!("no phone is registered at extension {extension}");
@@ -85,8 +100,8 @@ impl State {
             address,
             node,
             epoch,
-            from,
-            to,
+            from: Caller::at_extension(extension.clone()),
+            to: wish.to.clone(),
             sip_call_id: String::new(),
             remote: None,
             called: wish.called,
@@ -102,16 +117,21 @@ impl State {
         let mut call = self.new_call(arrived);
         let id = call.id;
         let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
-        call.stage = Stage::prompting(until, &wish);
+        call.stage = Stage::prompting(until, wish);
         // The caller's leg follows with the answer.
         call.legs.clear();
         let fields = [
             ("from", Value::from(call.from.number.as_str())),
             ("to", call.to.as_str().into()),
         ];
-        self.event("call.dialled", id, fields);
-        if let Some(party) = party {
-            self.introduce(&mut call, &site, party);
+        if let Some(training) = training {
+            (call.client, call.placed_by) = (None, Some(training.agent.clone()));
+            call.training = Some(Box::new(training));
+        } else {
+            self.event("call.dialled", id, fields);
+            if let Some((party, site)) = party.zip(site) {
+                self.introduce(&mut call, &site, party);
+            }
         }
         self.calls.insert(call);
         self.at(until, Deadline::Call(id));

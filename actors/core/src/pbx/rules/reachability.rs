@@ -215,7 +215,33 @@ impl State {
 
     /// The state of an agent to show.
     pub fn agent_state(&self, agent: &AgentRow) -> AgentState {
-        agent.state(self.phone_state(agent))
+        match agent.state(self.phone_state(agent)) {
+            // Training must not count towards occupancy.
+            AgentState::Talking if self.is_in_training(agent) => AgentState::Paused,
+            state => state,
+        }
+    }
+
+    /// True if the agent's only call is a training call.
+    pub fn is_in_training(&self, agent: &AgentRow) -> bool {
+        let is_idle =
+            agent.activity == crate::acd::agent::Activity::Idle && !agent.inbox.blocks_calls();
+        let station = agent.extension.as_ref().filter(|_| is_idle);
+        let calls = station.and_then(|at| self.occupied.get(&(agent.tenant.clone(), at.clone())));
+        calls.is_some_and(|calls| {
+            calls
+                .iter()
+                .all(|id| self.calls.get(id).is_some_and(|call| call.is_training()))
+        })
+    }
+
+    /// The reason code of a Not ready agent.
+    pub fn pause_reason(&self, agent: &AgentRow) -> Option<String> {
+        let training = || {
+            self.is_in_training(agent)
+                .then(|| crate::training::TRAINING.to_owned())
+        };
+        agent.paused.clone().or_else(training)
     }
 
     /// The agent's phone failed: it is not rung for a while.

@@ -95,6 +95,9 @@ impl State {
             other.want = Desired::End(Cause::ELSEWHERE);
         }
         call.legs.insert(0, own);
+        if call.is_training() {
+            return self.begin_training_script(id);
+        }
         if let Some(recording) = wish.plays {
             call.stage = Stage::replaying(recording, now);
             return self.recording_heard(recording);

@@ -21,7 +21,7 @@ impl CallRow {
     /// True for a call that may have a recording, as far as the call itself is concerned.
     fn is_open_to_recording(&self) -> bool {
         let is_closed = self.recording.is_refused || self.recording.is_over;
-        !(is_closed || self.is_over() || self.is_private())
+        !(is_closed || self.is_over() || self.is_private() || self.is_training())
     }
 
     /// The queue whose talk is recorded now, if the recording does not name it yet.

@@ -39,6 +39,8 @@ impl Command {
             | Self::AgentLoan { .. }
             | Self::Conversation { .. }
             | Self::RecordingArchived { .. }
+            | Self::Transcript(..)
+            | Self::TrainingCall(..)
             | Self::ArchivePurged(_)
             | Self::SecretSet { .. }
             | Self::UserAdd(_)

@@ -55,6 +55,10 @@ impl State {
         }
         for recording in &batch.recordings {
             recording.write(&mut writer);
+            self.queue_transcript(&mut writer, recording);
+        }
+        for row in &batch.training {
+            writer.put(Table::Training, &row.call.0.to_be_bytes(), row);
         }
         for recording in batch.unrecorded {
             writer.delete(Table::Recording, &recording.0.to_be_bytes());

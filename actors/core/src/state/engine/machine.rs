@@ -548,6 +548,12 @@ impl State {
             Command::RecordingArchived { recording, object } => {
                 self.archive_recording(rows, recording, object)
             }
+            Command::Transcript(recording, change) => self
+                .change_transcript(rows, recording, change)
+                .unwrap_or_else(Reply::Refused),
+            Command::TrainingCall(tenant, agent, scenario) => self
+                .start_training(rows, (tenant, agent), scenario)
+                .unwrap_or_else(Reply::Refused),
             Command::ArchivePurged(names) => self.archive_purged(rows, &names),
             Command::Alarms {
                 node,

@@ -72,6 +72,7 @@ use crate::statistics::rules::counted::Contact;
 use crate::statistics::statement::StatementRow;
 use crate::statistics::tally::{FigureRow, Tally};
 use crate::time::TimeMs;
+use crate::transcript::TranscriptRow;
 use crate::trunk::TrunkRow;
 use crate::voicemail::mailbox::MessageRow;
 
@@ -91,6 +92,8 @@ pub(crate) struct Batch {
     pub(crate) recordings: Vec<RecordingRow>,
     /// Recordings that a caller has refused.
     pub(crate) unrecorded: Vec<RecordingId>,
+    /// Training calls that have ended.
+    pub(crate) training: Vec<crate::training::TrainingRow>,
     /// Records whose contact is on the customer's timeline.
     pub(crate) recorded: usize,
     /// Callers who have come to a queue, or were answered there.
@@ -159,6 +162,9 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Alarm => reads::<Condition>(value),
         Table::Acknowledgement => reads::<AcknowledgementRow>(value),
         Table::Tombstone => reads::<TombstoneRow>(value),
+        Table::TranscriptQueue => value.is_empty(),
+        Table::Transcript => reads::<TranscriptRow>(value),
+        Table::Training => reads::<crate::training::TrainingRow>(value),
         Table::Node => reads::<NodeRow>(value),
         Table::Address => reads::<AddressRow>(value),
         Table::Site => reads::<SiteRow>(value),
@@ -348,6 +354,16 @@ impl Writer<'_> {
             && let Some(row) = self.read::<RecordingRow>(table, key)
         {
             self.count_storage(&row, u64::saturating_sub);
+            if let Some(mut call) = crate::training::TrainingRow::read(&*self.rows, row.call) {
+                (_, call.final_score) = call.review(&*self.rows);
+                self.put(Table::Training, &row.call.0.to_be_bytes(), &call);
+            }
+            if let Some(transcript) = self.read::<TranscriptRow>(Table::Transcript, key) {
+                if let Some(job) = transcript.queue_key() {
+                    self.delete(Table::TranscriptQueue, &job);
+                }
+                self.delete(Table::Transcript, key);
+            }
             if let Some(object) = row.archive {
                 self.tombstone(object.name);
             }
@@ -439,12 +455,19 @@ impl State {
         entity: impl ToString,
         fields: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
+        let entity = entity.to_string();
+        // Receivers count `call.*` events as production traffic.
+        let is_training =
+            |id: crate::ids::CallId| self.calls.get(&id).is_some_and(|call| call.is_training());
+        if kind.starts_with("call.") && entity.parse().is_ok_and(is_training) {
+            return;
+        }
         let author = self.batch.author.as_deref().map(Value::from);
         let author = author.map(|author| ("author", author));
         self.batch.events.push(EventRow {
             at: self.meta.now,
             kind: kind.to_owned(),
-            entity: entity.to_string(),
+            entity,
             fields: fields
                 .into_iter()
                 .chain(author)

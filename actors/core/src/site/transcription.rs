@@ -1,0 +1,111 @@
+//! Transcription endpoints, keyword rules and training scenarios.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{BlobId, LookUpName, QueueName};
+use crate::recording::RecordingRow;
+use crate::site::Site;
+use crate::transcript::Speaker;
+
+/// An OpenAI-compatible transcription endpoint.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TranscriptionSpec {
+    /// The full request URL.
+    pub url: String,
+    /// The `model` of each request.
+    pub model: String,
+    /// An ISO 639-1 code; `None` leaves it to the engine.
+    pub language: Option<String>,
+    /// A vocabulary hint.
+    pub prompt: Option<String>,
+    /// The queues it serves; empty for all calls that no other endpoint serves.
+    pub queues: BTreeSet<QueueName>,
+    /// Runs of at least this many digits are masked before storage; 0 = none.
+    pub mask_digits: u32,
+    /// Recordings transcribed at once.
+    pub concurrency: u32,
+    /// It has a bearer token.
+    pub has_secret: bool,
+    /// The URL may be unencrypted, or have a private address.
+    pub inside: bool,
+    /// CA certificates (PEM).
+    pub authorities: Option<String>,
+}
+
+impl Default for TranscriptionSpec {
+    fn default() -> Self {
+        Self {
+            url: String::new(),
+            model: "whisper-1".to_owned(),
+            language: None,
+            prompt: None,
+            queues: BTreeSet::new(),
+            // The shortest payment card number.
+            mask_digits: 12,
+            concurrency: 1,
+            has_secret: false,
+            inside: false,
+            authorities: None,
+        }
+    }
+}
+
+impl TranscriptionSpec {
+    /// The name under which an endpoint's bearer token is stored.
+    pub fn secret(name: &str) -> LookUpName {
+        LookUpName::from(format!("transcription {name}"))
+    }
+}
+
+/// Phrases that send a call to review.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeywordSpec {
+    /// Any of them matches.
+    pub phrases: Vec<String>,
+    /// `None` for either side.
+    pub speaker: Option<Speaker>,
+    /// Empty for all calls.
+    pub queues: BTreeSet<QueueName>,
+    /// The review's scorecard.
+    pub scorecard: Option<String>,
+}
+
+/// The script of a training call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScenarioSpec {
+    /// What the scripted caller says, in order.
+    pub turns: Vec<BlobId>,
+    /// The silence that ends a reply.
+    pub silence_ms: u64,
+    /// The maximum length of a reply.
+    pub reply_ms: u64,
+    /// The review's scorecard.
+    pub scorecard: Option<String>,
+}
+
+impl Default for ScenarioSpec {
+    fn default() -> Self {
+        Self {
+            turns: Vec::new(),
+            silence_ms: 2_000,
+            reply_ms: 120_000,
+            scorecard: None,
+        }
+    }
+}
+
+impl Site {
+    /// The endpoint for a recording: one that lists any of its queues, else the one that lists none.
+    pub fn transcription_for(&self, recording: &RecordingRow) -> Option<&String> {
+        let queues = recording
+            .training
+            .as_ref()
+            .map_or(&recording.queues, |training| &training.queues);
+        let all = || self.transcription.iter();
+        let listed = all().find(|(_, spec)| !spec.queues.is_disjoint(queues));
+        let found = listed.or_else(|| all().find(|(_, spec)| spec.queues.is_empty()));
+        found.map(|(name, _)| name)
+    }
+}

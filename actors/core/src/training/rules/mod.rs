@@ -1,0 +1,4 @@
+//! Training calls: the rules that `apply` runs.
+
+pub(crate) mod results;
+pub(crate) mod start;

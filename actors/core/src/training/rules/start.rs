@@ -1,0 +1,78 @@
+//! Rings a trainee.
+
+use crate::acd::agent::Activity;
+use crate::ids::AgentId;
+use crate::operations::event::Value;
+use crate::ports::Rows;
+use crate::site::RecordRule;
+use crate::state::command::{Dial, Refusal, Reply};
+use crate::state::{Of, State};
+use crate::training::{TRAINING, Training};
+
+impl State {
+    /// Rings the phone at which the trainee is signed in, or else the trainee's own extension.
+    pub(crate) fn start_training(
+        &mut self,
+        rows: &dyn Rows,
+        key: Of<AgentId>,
+        scenario: String,
+    ) -> Result<Reply, Refusal> {
+        let row = self.agents.get(&key);
+        let (tenant, agent) = key;
+        let site = self
+            .site(&tenant)
+            .filter(|site| site.training.contains_key(&scenario));
+        let site =
+            site.ok_or_else(|| Refusal::NotFound(format!("training scenario {scenario}")))?;
+        let spec = site
+            .agents
+            .get(&agent)
+            .ok_or_else(|| Refusal::NotFound(format!("agent {agent}")))?;
+        let refusal = |why: &str| Refusal::Conflict(format!("agent {agent} {why}"));
+        if spec.record == Some(RecordRule::Never) {
+            return Err(refusal(
+                "has record = \"never\", and training calls are recorded",
+            ));
+        }
+        let current = row
+            .filter(|row| row.signed_in)
+            .and_then(|row| row.extension.clone());
+        let extension = current
+            .or_else(|| spec.extension.clone())
+            .ok_or_else(|| refusal("must sign in at an extension first"))?;
+        let station = (tenant.clone(), extension.clone());
+        if self
+            .signed_in_at(&station)
+            .is_some_and(|other| other != agent)
+        {
+            return Err(refusal(
+                "must sign in first: another agent is using the extension",
+            ));
+        }
+        if self.occupied.contains_key(&station)
+            || row.is_some_and(|row| row.activity != Activity::Idle)
+        {
+            return Err(refusal("is on a call or in wrap-up"));
+        }
+        let fields = [
+            ("agent", Value::from(agent.as_str())),
+            ("scenario", scenario.as_str().into()),
+        ];
+        let training = Training {
+            scenario,
+            agent,
+            queues: spec.queues.clone(),
+        };
+        let wish = Dial {
+            extension,
+            to: TRAINING.to_owned(),
+            called: None,
+            auto_answer: false,
+            plays: None,
+            says: None,
+        };
+        let (call, leg) = self.originate(rows, tenant, &wish, self.anchor(), Some(training))?;
+        self.event("training.started", call, fields);
+        Ok(Reply::Call { call, leg })
+    }
+}

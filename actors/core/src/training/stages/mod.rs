@@ -1,0 +1,3 @@
+//! The call stage of training calls.
+
+pub(crate) mod script;

@@ -1,0 +1,186 @@
+//! Phrase matching and digit masking in transcripts. `apply` uses neither.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::{KeywordHits, Speaker, Utterance};
+use crate::ids::QueueName;
+use crate::site::Site;
+
+const ONE_DIGIT: &str = "zero oh one two three four five six seven eight nine double 零 〇 一 幺 二 两 兩 三 四 五 六 七 八 九";
+const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen seventeen eighteen nineteen \
+    twenty thirty forty fifty sixty seventy eighty ninety hundred triple";
+/// Words that do not end a dictated number.
+const FILLERS: &str = "and then dash uh um er ok okay yes 嗯 啊 呃 对";
+
+/// A word or phrase. Case, punctuation and character width are ignored; a trailing `*` matches any word ending.
+#[derive(Clone, Debug)]
+pub struct Phrase(String);
+
+impl Phrase {
+    /// `None` if the text has no letter or digit.
+    pub fn new(text: &str) -> Option<Self> {
+        let mut pattern = format!(" {}", normalise(text));
+        if text.ends_with('*') {
+            pattern.pop();
+        }
+        (pattern.len() > 1).then_some(Self(pattern))
+    }
+
+    /// The terms of a search: words, and phrases in double quotes.
+    pub fn terms(query: &str) -> Vec<Self> {
+        let parts = query
+            .split(['"', '“', '”'])
+            .zip([false, true].into_iter().cycle());
+        parts
+            .flat_map(|(part, is_quoted)| {
+                part.split(move |letter: char| !is_quoted && letter.is_whitespace())
+            })
+            .filter_map(Self::new)
+            .collect()
+    }
+}
+
+/// A transcript, prepared for matching. A phrase may span a pause, but not two speakers.
+#[derive(Debug)]
+pub struct Words<'u> {
+    /// Each token stands between two spaces.
+    text: String,
+    /// Each utterance, with its end in the text.
+    ends: Vec<(usize, &'u Utterance)>,
+}
+
+impl<'u> Words<'u> {
+    /// What one speaker said, or both.
+    pub fn spoken(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
+        let (mut text, mut ends) = (String::new(), Vec::new());
+        for speaker in Speaker::ALL
+            .into_iter()
+            .filter(|one| only.is_none_or(|only| only == *one))
+        {
+            text.push(' ');
+            for one in utterances.iter().filter(|one| one.speaker == speaker) {
+                text.push_str(&normalise(&one.text));
+                ends.push((text.len(), one));
+            }
+        }
+        Self { text, ends }
+    }
+
+    /// The first utterance in which the phrase begins; the customer's before the agent's.
+    pub fn find(&self, phrase: &Phrase) -> Option<&'u Utterance> {
+        let start = self.text.find(&phrase.0)? + 1;
+        self.ends
+            .iter()
+            .find(|(end, _)| *end > start)
+            .map(|(_, one)| *one)
+    }
+}
+
+/// The keyword rules that a call of these queues matches.
+pub fn matching_rules(
+    site: &Site,
+    queues: &BTreeSet<QueueName>,
+    utterances: &[Utterance],
+) -> KeywordHits {
+    let rules = site
+        .keywords
+        .iter()
+        .filter(|(_, rule)| rule.queues.is_empty() || !rule.queues.is_disjoint(queues));
+    let matching = rules.filter_map(|(name, rule)| {
+        let words = Words::spoken(utterances, rule.speaker);
+        let hits = rule
+            .phrases
+            .iter()
+            .filter_map(|text| Some((words.find(&Phrase::new(text)?)?.start_ms, text.clone())));
+        let hits: Vec<_> = hits.collect();
+        (!hits.is_empty()).then(|| (name.clone(), hits))
+    });
+    matching.collect()
+}
+
+/// Masks each run of at least `digits_min` digits, in figures or as English or Chinese words; 0 masks none.
+/// A run continues in the speaker's next utterance, because people dictate numbers in groups.
+pub fn mask_digits(utterances: &mut [Utterance], digits_min: usize) {
+    if digits_min == 0 {
+        return;
+    }
+    for speaker in Speaker::ALL {
+        let (mut masked, mut run, mut length) = (Vec::new(), Vec::new(), 0);
+        for (index, one) in utterances
+            .iter()
+            .enumerate()
+            .filter(|(_, one)| one.speaker == speaker)
+        {
+            for token in tokens(&one.text) {
+                let word: String = fold(&one.text[token.clone()]).collect();
+                match digits_in(&word) {
+                    0 if is_listed(FILLERS, &word) => {}
+                    0 => (run, length) = (Vec::new(), 0),
+                    digits => {
+                        length += digits;
+                        run.push((index, token, digits));
+                    }
+                }
+                if length >= digits_min {
+                    masked.append(&mut run);
+                }
+            }
+        }
+        for (index, token, digits) in masked.into_iter().rev() {
+            utterances[index]
+                .text
+                .replace_range(token, &"*".repeat(digits));
+        }
+    }
+}
+
+fn digits_in(word: &str) -> usize {
+    if is_listed(ONE_DIGIT, word) {
+        1
+    } else if is_listed(TWO_DIGITS, word) {
+        2
+    } else {
+        word.chars().filter(|letter| letter.is_numeric()).count()
+    }
+}
+
+fn is_listed(list: &str, word: &str) -> bool {
+    list.split(' ').any(|one| one == word)
+}
+
+/// Byte ranges of the words. In scripts without spaces (Thai, kana, Han), each character is one.
+fn tokens(text: &str) -> Vec<Range<usize>> {
+    let (mut tokens, mut is_in_word) = (Vec::<Range<usize>>::new(), false);
+    for (at, letter) in text.char_indices() {
+        let is_unspaced = matches!(letter, '\u{e00}'..='\u{eff}' | '\u{3000}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}');
+        let (joins, end) = (
+            letter.is_alphanumeric() && !is_unspaced,
+            at + letter.len_utf8(),
+        );
+        if let Some(last) = tokens.last_mut().filter(|_| joins && is_in_word) {
+            last.end = end;
+        } else if letter.is_alphanumeric() {
+            tokens.push(at..end);
+        }
+        is_in_word = joins;
+    }
+    tokens
+}
+
+/// Lower case, with full-width forms as ASCII.
+fn fold(word: &str) -> impl Iterator<Item = char> {
+    let narrow = word.chars().map(|letter| match letter {
+        '！'..='～' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
+        _ => letter,
+    });
+    narrow.flat_map(char::to_lowercase)
+}
+
+/// The folded tokens, each followed by a space.
+fn normalise(text: &str) -> String {
+    tokens(text)
+        .into_iter()
+        .flat_map(|token| fold(&text[token]).chain([' ']))
+        .collect()
+}

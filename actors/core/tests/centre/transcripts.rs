@@ -1,0 +1,122 @@
+//! Transcripts: the job queue, deletion, matching and masking.
+
+use strowger_core::ids::{QueueName, RecordingId};
+use strowger_core::limits::DAY_MS;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{RecordRule, TranscriptionSpec};
+use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::transcript::text::{Phrase, Words, mask_digits};
+use strowger_core::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
+
+use crate::erasure::{begins, begun, goes_on};
+use crate::harness::{World, site};
+
+/// Customer and agent take turns at each `|`.
+fn dialogue(text: &str) -> Vec<Utterance> {
+    let turns = text
+        .split('|')
+        .zip(Speaker::ALL.into_iter().cycle())
+        .zip(0..);
+    turns
+        .map(|((text, speaker), at)| Utterance {
+            speaker,
+            start_ms: at,
+            end_ms: at + 1,
+            text: text.to_owned(),
+        })
+        .collect()
+}
+
+fn finish(world: &mut World, id: RecordingId, text: &str) -> Reply {
+    world.propose(Command::Transcript(
+        id,
+        TranscriptChange::Done {
+            utterances: dialogue(text),
+            keywords: KeywordHits::new(),
+        },
+    ))
+}
+
+#[test]
+fn transcripts_and_jobs_go_with_their_recordings() {
+    let mut site = site();
+    site.recordings.days = 1;
+    site.queues
+        .get_mut(&QueueName::from("support"))
+        .expect("the queue")
+        .record = Some(RecordRule::Always);
+    site.transcription
+        .insert("stt".into(), TranscriptionSpec::default());
+    let mut world = World::with_site(site);
+    world.register("1001", "desk", 3_600);
+    world.sign_in("amy");
+    let [erased, other, _] = ["+8613912345678", "+4930555002", "+4930555003"].map(|number| {
+        let call = world.call(number, "4008");
+        world.agent_answers(call);
+        world.leaves(call);
+        world.advance(60_000);
+        world.cdr(call).recording.expect("it is recorded")
+    });
+    let counts = |world: &World| {
+        [Table::Transcript, Table::TranscriptQueue]
+            .map(|table| world.copy.rows.scan(table, &[], None, 9).len())
+    };
+    assert_eq!(counts(&world), [3, 3]);
+    finish(&mut world, erased, "This is Anna");
+    finish(&mut world, other, "Ring her on 139 1234 5678");
+    assert_eq!(
+        finish(&mut world, other, "late"),
+        Reply::Refused(Refusal::Stale)
+    );
+    let erasure = begun(begins(&mut world, None, Some("+8613912345678")));
+    goes_on(&mut world, erasure);
+    finish(&mut world, erased, "This is Anna");
+    assert_eq!(counts(&world), [2, 1]);
+    let row = TranscriptRow::read(&world.copy.rows, other).expect("it stays");
+    assert_eq!(row.utterances[0].text, "Ring her on [erased]");
+    world.advance(2 * DAY_MS);
+    world.propose(Command::Tick);
+    assert_eq!(counts(&world), [0, 0]);
+}
+
+#[test]
+fn phrases_match_words_and_chinese_characters() {
+    let said = dialogue("Cancellation! I'll call my|Sorry|LAWYER.|您的ＶＩＰ退 款到了");
+    let words = Words::spoken(&said, None);
+    for (query, turn) in [
+        ("cancel", None),
+        ("cancel*", Some(0)),
+        ("\"my lawyer\"", Some(0)),
+        ("lawyer", Some(2)),
+        ("\"lawyer sorry\"", None),
+        ("vip退款", Some(3)),
+        ("款退", None),
+    ] {
+        assert_eq!(
+            words.find(&Phrase::terms(query)[0]).map(|one| one.start_ms),
+            turn,
+            "{query}"
+        );
+    }
+    assert!(Phrase::terms("* ?").is_empty());
+}
+
+#[test]
+fn card_numbers_are_masked_however_they_are_spoken() {
+    for (said, stored) in [
+        (
+            "It is 4111-1111-1111-1111, order 52",
+            "It is ****-****-****-****, order 52",
+        ),
+        (
+            "4111 1111|Go on|and forty two, oh nine",
+            "**** ****|Go on|and ** *, * *",
+        ),
+        ("卡号六二二二，零二幺幺３４５６。", "卡号****，********。"),
+        ("one order of 2026 for 49.90", "one order of 2026 for 49.90"),
+    ] {
+        let mut said = dialogue(said);
+        mask_digits(&mut said, 12);
+        assert_eq!(said, dialogue(stored));
+    }
+}

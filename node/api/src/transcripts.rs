@@ -1,0 +1,49 @@
+//! Call transcripts.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The transcript of a recording.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Transcript {
+    /// `rec_…`.
+    pub recording: String,
+    /// The call.
+    pub call: String,
+    /// Start of the recording.
+    pub began_at: String,
+    /// The last queue of the call.
+    pub queue: Option<String>,
+    /// Agents who handled the call.
+    pub agents: Vec<String>,
+    /// `pending`, `done` or `failed`.
+    pub state: String,
+    /// Why it failed, or cannot proceed.
+    pub error: Option<String>,
+    /// The keyword rules that matched.
+    pub keywords: Vec<String>,
+    /// In order of their start. In a search result, the first match of each term.
+    pub segments: Vec<TranscriptSegment>,
+}
+
+/// What one speaker said between two pauses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TranscriptSegment {
+    /// `customer` or `agent`.
+    pub speaker: String,
+    /// Offset in the audio.
+    pub start_ms: u64,
+    /// Offset of its end.
+    pub end_ms: u64,
+    /// The recognised text.
+    pub text: String,
+}
+
+/// A page of search results.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TranscriptPage {
+    /// Newest first. A page may be empty before the end.
+    pub transcripts: Vec<Transcript>,
+    /// Pass it as `before` to continue; `null` at the end.
+    pub cursor: Option<String>,
+}

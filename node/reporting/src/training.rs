@@ -1,0 +1,64 @@
+//! Training calls of a period, and training time and scores by agent.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use strowger_api as api;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_core::training::{Training, TrainingRow};
+
+/// Rows read at once.
+const PAGE: usize = 1_024;
+
+/// The wanted calls that started in the period, newest first. Blocks.
+pub fn calls(
+    rows: &dyn RowsRead,
+    period: Range<TimeMs>,
+    is_wanted: impl Fn(&Training) -> bool,
+) -> Vec<api::TrainingCall> {
+    let page = |after: Option<&[u8]>| rows.scan(Table::Training, &[], after, PAGE);
+    let pages = std::iter::successors(Some(page(None)), |previous| {
+        Some(page(Some(previous.last()?.0.as_slice())))
+    });
+    let mut calls: Vec<_> = pages
+        .flatten()
+        .filter_map(|(_, value)| decode_row::<TrainingRow>(&value))
+        .filter(|row| period.contains(&row.started_at) && is_wanted(&row.training))
+        .map(|row| (row.review(rows), row))
+        .map(|((review, score_permille), row)| api::TrainingCall {
+            call: row.call.to_string(),
+            agent: row.training.agent.to_string(),
+            started_at: row.started_at.rfc3339(),
+            duration_ms: row.duration_ms,
+            recording: row.recording.map(|id| id.to_string()),
+            review: review.map(|id| id.to_string()),
+            score_permille,
+            scenario: row.training.scenario,
+        })
+        .collect();
+    calls.reverse();
+    calls
+}
+
+/// One line for each agent of these calls.
+pub fn totals(calls: &[api::TrainingCall]) -> Vec<api::TrainingTotals> {
+    let mut agents = BTreeMap::<&str, (api::TrainingTotals, u64)>::new();
+    for call in calls {
+        let (line, scores) = agents.entry(call.agent.as_str()).or_default();
+        line.calls += u64::from(call.recording.is_some());
+        line.missed += u64::from(call.recording.is_none());
+        line.duration_ms += call.duration_ms;
+        line.scored += u64::from(call.score_permille.is_some());
+        *scores += call.score_permille.unwrap_or(0);
+    }
+    let lines = agents
+        .into_iter()
+        .map(|(agent, (line, scores))| api::TrainingTotals {
+            agent: agent.to_owned(),
+            score_permille: (scores + line.scored / 2).checked_div(line.scored),
+            ..line
+        });
+    lines.collect()
+}

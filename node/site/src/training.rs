@@ -1,0 +1,77 @@
+//! `[[training]]`: the scripts of training calls.
+
+use strowger_core::site::ScenarioSpec;
+use strowger_platform::fault::{Fault, code};
+
+use super::keys::{SiteKey, fill};
+use super::read::{Part, Reading, duplicate, named};
+use super::words;
+
+/// More turns would not fit into the maximum duration of a training call.
+const TURNS_MAX: usize = 100;
+
+type ScenarioKey = SiteKey<ScenarioSpec>;
+
+pub(super) const TRAINING: &[ScenarioKey] = &[
+    ScenarioKey::apart("name", "\"late-order\"", "name of the scenario").needed(),
+    ScenarioKey::own(
+        "turns",
+        "[{ play = \"hello.wav\" }]",
+        "what the caller says, in order; each `play` is an audio file or TTS text",
+        |reading, spec, part| {
+            for mut turn in part.sections("turns")? {
+                turn.only(["play"])?;
+                spec.turns.push(reading.sound(&turn.required("play")?)?);
+            }
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| words::list(spec.turns.iter().map(|turn| words::sound(Some(turn))))),
+    ScenarioKey::seconds(
+        "silence_s",
+        "2",
+        1..=60,
+        "silence that ends the trainee's reply",
+        |spec| &mut spec.silence_ms,
+    ),
+    ScenarioKey::seconds(
+        "reply_s",
+        "120",
+        1..=600,
+        "maximum length of a reply",
+        |spec| &mut spec.reply_ms,
+    ),
+    ScenarioKey::text(
+        "scorecard",
+        "\"service\"",
+        "scorecard of the review",
+        |reading, spec, text| {
+            spec.scorecard = Some(reading.scorecard_named(&text)?);
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| words::optional(spec.scorecard.as_ref())),
+];
+
+impl Reading<'_> {
+    /// Reads `[[training]]`, after the scorecards.
+    pub(super) fn training_scenario(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut spec = ScenarioSpec::default();
+        fill(&[TRAINING], self, &mut part, &mut spec)?;
+        let name = named(&mut part, "name")?;
+        if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
+            let what = format!(
+                "training scenario {} has {} turns",
+                name.value,
+                spec.turns.len()
+            );
+            return Err(
+                Fault::new(code::SITE_VALUE, what, format!("list 1 to {TURNS_MAX}")).at(name.place),
+            );
+        }
+        let known = self.read.site.training.insert(name.value.clone(), spec);
+        known.map_or(Ok(()), |_| Err(duplicate("training scenario", &name)))
+    }
+}

@@ -1,0 +1,174 @@
+//! Transcribes one recording. It is read twice, so that only one utterance is in memory at a time.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use strowger_core::ids::RecordingId;
+use strowger_core::limits::TRANSCRIPT_BYTES;
+use strowger_core::recording::RecordingRow;
+use strowger_core::site::Site;
+use strowger_core::transcript::text::{mask_digits, matching_rules};
+use strowger_core::transcript::{Speaker, TranscriptChange, Utterance};
+use strowger_media::{Clip, Passage};
+use strowger_recording::catalog::Catalog;
+use strowger_recording::layout::{Layout, RATE};
+use strowger_service::NodeContext;
+
+use crate::endpoint::{Endpoint, Failure};
+use crate::vad::{self, FRAME};
+
+/// Frames that are read at once to measure their levels: half a minute.
+const WINDOW: usize = 1_500;
+
+/// Transcribes the utterances that are not in `done` yet, and returns the result to commit.
+pub async fn transcribe(
+    context: &NodeContext,
+    site: Arc<Site>,
+    endpoint: &Endpoint,
+    recording: &RecordingRow,
+    done: &mut Vec<Utterance>,
+) -> Result<TranscriptChange, Failure> {
+    let (catalog, id) = (context.recordings(), recording.id);
+    let layout = catalog
+        .open(id)
+        .await
+        .map_err(|why| Failure::Cluster(format!("cannot read the archive: {why}")))?;
+    let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
+    if available < recording.samples.max(1) {
+        let is_lost = recording.key.is_empty() || context.state.read().has_lost_sound(recording);
+        return match is_lost || Layout::is_nowhere(&context.cluster, id).await {
+            true => Ok(TranscriptChange::Failed(
+                "the recording has no audio".to_owned(),
+            )),
+            false => Err(unavailable()),
+        };
+    }
+    let audio = Audio {
+        catalog,
+        id,
+        layout,
+    };
+    let ms = |frame: usize| (frame * FRAME) as u64 * 1_000 / RATE;
+    for (index, (channel, frames)) in audio.utterances().await?.into_iter().enumerate() {
+        let (speaker, start_ms, end_ms) = (Speaker::ALL[channel], ms(frames.start), ms(frames.end));
+        if done.get(index).is_some_and(|one| {
+            (one.speaker, one.start_ms, one.end_ms) == (speaker, start_ms, end_ms)
+        }) {
+            continue;
+        }
+        done.truncate(index);
+        let (pcm, endpoint) = (
+            std::mem::take(&mut audio.read(frames).await?[channel]),
+            endpoint.clone(),
+        );
+        let text = blocking(move || endpoint.transcribe(&Clip::from_pcm(pcm).to_wav())).await??;
+        done.push(Utterance {
+            speaker,
+            start_ms,
+            end_ms,
+            text,
+        });
+        if done.iter().map(|one| one.text.len()).sum::<usize>() > TRANSCRIPT_BYTES {
+            return Ok(TranscriptChange::Failed(format!(
+                "the transcript exceeds {} KiB",
+                TRANSCRIPT_BYTES >> 10
+            )));
+        }
+    }
+    let mut utterances: Vec<Utterance> = done
+        .iter()
+        .filter(|one| !one.text.is_empty())
+        .cloned()
+        .collect();
+    let (digits_min, queues) = (endpoint.spec.mask_digits as usize, recording.queues.clone());
+    blocking(move || {
+        mask_digits(&mut utterances, digits_min);
+        let keywords = matching_rules(&site, &queues, &utterances);
+        TranscriptChange::Done {
+            utterances,
+            keywords,
+        }
+    })
+    .await
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|why| Failure::Cluster(why.to_string()))
+}
+
+fn unavailable() -> Failure {
+    Failure::Cluster("part of the audio is not on any reachable node".to_owned())
+}
+
+struct Audio {
+    catalog: Catalog,
+    id: RecordingId,
+    layout: Layout,
+}
+
+impl Audio {
+    /// The channel and frames of each utterance, in order of their start.
+    async fn utterances(&self) -> Result<Vec<(usize, Range<usize>)>, Failure> {
+        let (frames, mut levels) = (
+            offset(self.layout.samples) / FRAME,
+            [Vec::new(), Vec::new()],
+        );
+        for first in (0..frames).step_by(WINDOW) {
+            let channels = self.read(first..frames.min(first + WINDOW)).await?;
+            for (levels, pcm) in levels.iter_mut().zip(channels) {
+                levels.extend(pcm.chunks(FRAME).map(level));
+            }
+        }
+        let mut all = Vec::new();
+        for (channel, levels) in levels.iter().enumerate() {
+            all.extend(
+                vad::utterances(levels)
+                    .into_iter()
+                    .map(|frames| (channel, frames)),
+            );
+        }
+        all.sort_by_key(|(_, frames)| frames.start);
+        Ok(all)
+    }
+
+    /// Both channels. Fails once the recording is deleted, so no further audio leaves the cluster.
+    async fn read(&self, frames: Range<usize>) -> Result<[Vec<i16>; 2], Failure> {
+        let wanted = frames.start * FRAME..frames.end * FRAME;
+        let mut channels = [vec![0; wanted.len()], vec![0; wanted.len()]];
+        for part in &self.layout.parts {
+            let first = offset(part.begins);
+            if first >= wanted.end || first + offset(part.samples) <= wanted.start {
+                continue;
+            }
+            let interleaved = self
+                .layout
+                .audio(part, &self.catalog, self.id)
+                .await
+                .ok_or_else(unavailable)?;
+            for (index, byte) in interleaved.into_iter().enumerate() {
+                let at = first + index / 2;
+                if wanted.contains(&at) {
+                    channels[index % 2][at - wanted.start] = Passage::sample(byte);
+                }
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(channels)
+    }
+}
+
+fn level(frame: &[i16]) -> u32 {
+    let sum: u32 = frame
+        .iter()
+        .map(|sample| u32::from(sample.unsigned_abs()))
+        .sum();
+    sum / u32::try_from(FRAME).unwrap_or(1)
+}
+
+fn offset(samples: u64) -> usize {
+    usize::try_from(samples).unwrap_or(usize::MAX)
+}

@@ -1,0 +1,74 @@
+//! Voice activity detection: cuts one channel into utterances. Whisper invents text for silence, so none is sent.
+
+use std::ops::Range;
+
+/// Samples in a frame: 20 ms.
+pub const FRAME: usize = 160;
+/// A pause of this many frames ends an utterance.
+const PAUSE: usize = 60;
+/// Frames kept on either side, for quiet consonants.
+const MARGIN: usize = 15;
+/// Fewer voiced frames are a click.
+const VOICED_MIN: usize = 6;
+/// Frames in an utterance, so that it fits Whisper's 30 s window.
+const LENGTH_MAX: usize = 1_400;
+/// Bounds of the threshold: above the noise of a clean line, and below ordinary speech.
+const THRESHOLD: (u32, u32) = (100, 600);
+
+/// The frames of each utterance, given the mean amplitude of each frame.
+pub fn utterances(levels: &[u32]) -> Vec<Range<usize>> {
+    let mut sorted = levels.to_vec();
+    sorted.sort_unstable();
+    let noise = sorted.get(sorted.len() / 5).copied().unwrap_or(0);
+    let threshold = (noise * 3).clamp(THRESHOLD.0, THRESHOLD.1);
+    let voiced: Vec<usize> = (0..levels.len())
+        .filter(|frame| levels[*frame] > threshold)
+        .collect();
+    let mut found = Vec::new();
+    for run in voiced
+        .chunk_by(|one, next| next - one <= PAUSE)
+        .filter(|run| run.len() >= VOICED_MIN)
+    {
+        let mut start = run[0].saturating_sub(MARGIN);
+        let end = levels.len().min(run[run.len() - 1] + 1 + MARGIN);
+        while end - start > LENGTH_MAX {
+            // The quietest 200 ms are most likely between two words.
+            let candidates = start + LENGTH_MAX / 2..start + LENGTH_MAX - PAUSE;
+            let cut = candidates
+                .min_by_key(|frame| levels[frame - 5..frame + 5].iter().sum::<u32>())
+                .unwrap_or(end);
+            found.push(start..cut);
+            start = cut;
+        }
+        found.push(start..end);
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cut(stretches: &[(u32, usize)]) -> Vec<Range<usize>> {
+        let levels = stretches
+            .iter()
+            .flat_map(|(level, frames)| vec![*level; *frames]);
+        utterances(&levels.collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn silence_noise_and_clicks_are_cut() {
+        assert!(cut(&[]).is_empty());
+        assert!(cut(&[(250, 500), (9_000, 2), (250, 500)]).is_empty());
+        let speech = [(8, 100), (900, 50), (8, 20), (900, 30), (8, 200), (900, 10)];
+        assert_eq!(cut(&speech), [85..215, 385..410]);
+    }
+
+    #[test]
+    fn a_monologue_is_split_between_words() {
+        assert_eq!(
+            cut(&[(900, 1_000), (8, 10), (900, 990)]),
+            [0..1_005, 1_005..2_000]
+        );
+    }
+}
