@@ -125,10 +125,7 @@ pub async fn search(
 }
 
 /// A recording's transcript as the bearer may see it. The caller has checked the scope.
-pub(super) fn view(
-    context: &NodeContext,
-    recording: &RecordingRow,
-) -> Result<api::Transcript, Refused> {
+fn view(context: &NodeContext, recording: &RecordingRow) -> Result<api::Transcript, Refused> {
     let row = TranscriptRow::read(&*context.cluster.rows(), recording.id);
     let mut row =
         row.ok_or_else(|| Refused::not_found(format!("transcript of {}", recording.id)))?;

@@ -75,7 +75,7 @@ fn streams_for(shared: &Arc<Shared>, tape: &Tape) -> Option<Vec<Stream>> {
     let call = state
         .calls
         .get(&id)
-        .filter(|call| call.recording.id == Some(tape.recording))?;
+        .filter(|call| call.recording.id == Some(tape.recording) && !call.is_training())?;
     let streams = state
         .site(&call.tenant)?
         .streams_of(call)
