@@ -635,6 +635,10 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn("reports", move |context| {
         reports::run(context, smtp.clone())
     });
+    let smtp = config.mail.clone();
+    context.spawn("targets", move |context| {
+        strowger_reporting::targets::run(context, smtp.clone())
+    });
     strowger_channels::install(context);
     context.spawn("crm-sync", sync::run);
     context.spawn("segmentation", segmentation::run);

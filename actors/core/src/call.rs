@@ -48,6 +48,7 @@ use crate::pbx::transfer::Transfer;
 use crate::recording::Recording;
 use crate::srtp::MediaKind;
 use crate::statistics::counted::Counted;
+use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
 /// Why a call is over, as figures and records count it.
@@ -519,6 +520,9 @@ pub struct CallRow {
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageHeard>,
+    /// The IVR canaries that it reached.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub canaries: Vec<CanaryMark>,
     /// The leg that gets no further minute, while the parties hear a tone about that.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub last_minute: Option<LegId>,

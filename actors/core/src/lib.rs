@@ -29,6 +29,7 @@ pub mod security;
 pub mod site;
 pub mod state;
 pub mod statistics;
+pub mod targets;
 pub mod time;
 pub mod training;
 pub mod transcript;

@@ -8,6 +8,7 @@ mod erasure;
 mod fax;
 mod pbx;
 mod quality;
+mod targets;
 
 pub use self::campaigns::*;
 pub use self::clients::*;
@@ -17,6 +18,7 @@ pub use self::erasure::*;
 pub use self::fax::*;
 pub use self::pbx::*;
 pub use self::quality::*;
+pub use self::targets::*;
 
 /// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
 pub const PAUSE_REASONS_COUNTED: usize = 32;

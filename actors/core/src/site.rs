@@ -100,6 +100,8 @@ use crate::limits;
 use crate::pbx::business_hours::HoursSpec;
 use crate::pbx::parking::ParkSpec;
 use crate::statistics::tally::Formula;
+use crate::targets::TargetSpec;
+use crate::targets::canary::CanarySpec;
 
 /// How calls follow when a service address gets another holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -781,6 +783,12 @@ pub struct Site {
     /// Closing lines of statements, such as payment terms.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub statement_footer: Vec<String>,
+    /// Targets by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub targets: BTreeMap<String, TargetSpec>,
+    /// IVR canaries by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub canaries: BTreeMap<String, CanarySpec>,
     /// Addresses to which events are sent, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub webhooks: BTreeMap<WebhookName, WebhookSpec>,
@@ -861,6 +869,8 @@ impl Default for Site {
             reports: BTreeMap::new(),
             issuer: Vec::new(),
             statement_footer: Vec::new(),
+            targets: BTreeMap::new(),
+            canaries: BTreeMap::new(),
             webhooks: BTreeMap::new(),
             privacy: Privacy::default(),
             tariff: Tariff::default(),

@@ -168,6 +168,18 @@ pub enum Verb {
         #[command(subcommand)]
         verb: RouteVerb,
     },
+    /// KPI targets: daily results, owners and the calls behind a breach
+    Target {
+        /// What to do.
+        #[command(subcommand)]
+        verb: super::target::TargetVerb,
+    },
+    /// Release a new IVR flow to a share of calls, with automatic rollback
+    Canary {
+        /// What to do.
+        #[command(subcommand)]
+        verb: super::target::CanaryVerb,
+    },
     /// Edit IVR menus; test menus and flows
     #[command(name = "ivr", alias = "flow")]
     Flow {

@@ -67,6 +67,12 @@ pub struct Selection {
     /// Filter by outcome (disposition code), including sub-outcomes
     #[arg(long, value_name = "NAME")]
     pub outcome: Option<String>,
+    /// Only calls that counted against this target
+    #[arg(long, value_name = "NAME")]
+    pub target: Option<String>,
+    /// Only calls of this canary's candidate that counted against a target
+    #[arg(long, value_name = "NAME")]
+    pub canary: Option<String>,
     /// Calls on the monthly statement of --client, by the month they ended, such as 2026-11
     #[arg(long, value_name = "MONTH", requires = "client")]
     pub month: Option<String>,
@@ -158,6 +164,8 @@ impl<'c> Pages<'c> {
             ("client", selection.client.clone()),
             ("counted", selection.counted.clone()),
             ("outcome", selection.outcome.clone()),
+            ("target", selection.target.clone()),
+            ("canary", selection.canary.clone()),
             ("month", selection.month.clone()),
             ("statement", selection.statement.clone()),
             (

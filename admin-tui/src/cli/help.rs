@@ -12,7 +12,7 @@ const GROUPS: [(&str, &str); 9] = [
         "PBX",
         "call extension phone registration trunk route voicemail fax blocklist",
     ),
-    ("IVR", "ivr hours lookup say"),
+    ("IVR", "ivr canary hours lookup say"),
     (
         "Contact centre",
         "queue agent interaction callback outage why recording review transcript training faq",
@@ -21,7 +21,7 @@ const GROUPS: [(&str, &str); 9] = [
         "CRM and outbound",
         "customer record case segment campaign task dnc",
     ),
-    ("Reporting", "stats cdr report statement"),
+    ("Reporting", "stats target cdr report statement"),
     ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),
     (

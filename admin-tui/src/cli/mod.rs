@@ -59,6 +59,7 @@ mod site_words;
 mod statement;
 mod sure;
 mod table;
+mod target;
 mod task;
 mod task_import;
 mod token;
@@ -207,6 +208,8 @@ fn carry_out(
         Verb::Transcript { verb } => transcript::run(&session()?, verb),
         Verb::Training { verb } => training::run(&session()?, verb),
         Verb::Outage { verb } => outage::run(&session()?, verb),
+        Verb::Target { verb } => target::run(&session()?, verb),
+        Verb::Canary { verb } => target::canary(&session()?, verb),
         Verb::Certificate { verb } => certificate::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
         Verb::Review { verb } => review::run(&session()?, verb),

@@ -108,6 +108,7 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Members => Answer::Members(Told::new(path, client.get(path)?)),
         Topic::Reports => Answer::Reports(client.get(path)?),
         Topic::Unwritten => Answer::Unwritten(client.get(path)?),
+        Topic::Targets => Answer::Targets((client.get(path)?, client.get("/v1/canaries")?)),
         Topic::History => Answer::History(Told::new(path, client.get(path)?)),
         Topic::Recordings => Answer::Recordings(client.get(path)?),
     })

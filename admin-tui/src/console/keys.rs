@@ -224,7 +224,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "r" [Char('r')] "ready" "agent: set Ready or end wrap-up" [Agent] Do(Verb::Ready);
     "i" [Char('i')] "sign in" "agent: sign in" [Agent] Do(Verb::SignIn);
     "o" [Char('o')] "sign out" "agent: sign out" [Agent] Do(Verb::SignOut);
-    "K" [Char('K')] "acknowledge alarm" "alarm: acknowledge" [Kind::Alarm, Kind::Cases, Kind::List, Agent, Call, Campaign] Do(Verb::Acknowledge);
+    "K" [Char('K')] "acknowledge alarm" "alarm: acknowledge" [Kind::Alarm, Kind::Talks, Kind::Cases, Kind::List, Agent, Call, Campaign] Do(Verb::Acknowledge);
     "I" [Char('I')] "invite" "agent: create an invitation link" [Agent] Do(Verb::Invite);
     "+" [Char('+')] "prioritise" "waiting caller: move to front of queue" [Call] Do(Verb::First);
     "e" [Char('e')] "reserve" "waiting caller: reserve for an agent" [Call] Do(Verb::Prefer);

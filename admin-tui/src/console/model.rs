@@ -9,6 +9,7 @@ use strowger_api::{
     Customer, CustomerCard, Figures, Hours, Mailbox, Message, Node, PastVersion, Recording,
     Registration, Report, Task, TaskPage, Trunk, Unreached, UnwrittenCall,
 };
+use strowger_api::{Canary, KpiTarget};
 
 use super::due::{Books, Freshness};
 use super::trial::{Trial, TrialPart};
@@ -95,6 +96,8 @@ pub enum Topic {
     Reports,
     /// Calls that are still to be written to a company's own system.
     Unwritten,
+    /// Targets and canaries.
+    Targets,
     /// Recordings.
     Recordings,
     /// Finished calls that match a search.
@@ -154,7 +157,7 @@ impl Topic {
             | Self::Steps
             | Self::Members
             | Self::History | Self::Recordings => Freshness::News,
-            Self::Talks | Self::CaseKinds | Self::Causes | Self::Reports | Self::Unwritten => {
+            Self::Talks | Self::CaseKinds | Self::Causes | Self::Reports | Self::Targets | Self::Unwritten => {
                 Freshness::Seldom
             }
         }
@@ -316,6 +319,8 @@ pub enum Answer {
     Reports(Vec<Report>),
     /// To [`Topic::Unwritten`].
     Unwritten(Vec<UnwrittenCall>),
+    /// To [`Topic::Targets`].
+    Targets((Vec<KpiTarget>, Vec<Canary>)),
     /// To [`Topic::Recordings`].
     Recordings(Vec<Recording>),
     /// To [`Topic::History`].
@@ -365,6 +370,7 @@ impl Answer {
             Self::Members(_) => Topic::Members,
             Self::Reports(_) => Topic::Reports,
             Self::Unwritten(_) => Topic::Unwritten,
+            Self::Targets(_) => Topic::Targets,
             Self::Recordings(_) => Topic::Recordings,
             Self::History(_) => Topic::History,
         }
@@ -388,6 +394,7 @@ pub fn concerned(event: &str) -> &'static [Topic] {
         ],
         "callback" => &[Topic::Board, Topic::Callbacks, Topic::Unreached],
         "mailbox" => &[Topic::Mailboxes, Topic::Messages],
+        "target" | "canary" => &[Topic::Targets],
         "interaction" => &[
             Topic::Board,
             Topic::Conversations,
@@ -494,6 +501,8 @@ pub struct Model {
     pub reports: Vec<Report>,
     /// Calls that are still to be written to a company's own system.
     pub unwritten: Vec<UnwrittenCall>,
+    /// Targets and canaries.
+    pub targets: (Vec<KpiTarget>, Vec<Canary>),
     /// Recordings, newest first.
     pub recordings: Vec<Recording>,
     /// The latest search of finished calls.
@@ -562,6 +571,7 @@ impl Model {
             Answer::Members(told) => put(&mut self.members, told),
             Answer::Reports(reports) => put(&mut self.reports, reports),
             Answer::Unwritten(calls) => put(&mut self.unwritten, calls),
+            Answer::Targets(targets) => put(&mut self.targets, targets),
             Answer::History(told) => put(&mut self.history, told),
             Answer::Recordings(recordings) => put(&mut self.recordings, recordings),
         }

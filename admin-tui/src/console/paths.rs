@@ -56,7 +56,13 @@ pub fn talks(target: &Target) -> String {
     let mut next = || segment(parts.next().unwrap_or_default());
     let (of, name, from, outcome) = (next(), next(), next(), next());
     let limit = limits::TALKS_SHOWN;
-    format!("/v1/cdrs?last={limit}&counted=outcomes&{of}={name}&from={from}&outcome={outcome}")
+    match (of.as_str(), from.as_str()) {
+        ("target" | "canary", "") => format!("/v1/cdrs?last={limit}&{of}={name}"),
+        ("canary", guard) => format!("/v1/cdrs?last={limit}&canary={name}&target={guard}"),
+        _ => format!(
+            "/v1/cdrs?last={limit}&counted=outcomes&{of}={name}&from={from}&outcome={outcome}"
+        ),
+    }
 }
 
 /// The latest finished calls that match a search.

@@ -45,6 +45,8 @@ pub enum View {
     Reports,
     /// Calls that are still to be written to a company's own system.
     Unwritten,
+    /// Targets and IVR canaries.
+    Targets,
     /// Recordings of talks.
     Recordings,
     /// Quality reviews.
@@ -61,7 +63,7 @@ pub enum View {
 
 impl View {
     /// All; the first ten have number keys.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::Now,
         Self::Queues,
         Self::Agents,
@@ -80,6 +82,7 @@ impl View {
         Self::Hours,
         Self::Reports,
         Self::Unwritten,
+        Self::Targets,
         Self::Recordings,
         Self::History,
         Self::Conversations,
@@ -111,6 +114,7 @@ impl View {
             Self::Hours => "Business hours",
             Self::Reports => "Reports",
             Self::Unwritten => "CRM write-backs",
+            Self::Targets => "Targets",
             Self::Recordings => "Recordings",
             Self::Reviews => "Reviews",
             Self::History => "Call history",
@@ -135,6 +139,7 @@ impl View {
             (Self::Adherence, "shifts roster"),
             (Self::Mailboxes, "mailboxes"),
             (Self::Steps, "segments"),
+            (Self::Targets, "kpi goals canary canaries"),
             (Self::Reports, "statements bills invoices"),
         ];
         let found = synonyms.into_iter().find(|(view, _)| *view == self);
@@ -167,6 +172,7 @@ impl View {
             Self::Hours => Topic::Hours,
             Self::Reports => Topic::Reports,
             Self::Unwritten => Topic::Unwritten,
+            Self::Targets => Topic::Targets,
             Self::Recordings => Topic::Recordings,
             Self::Reviews => Topic::Reviews,
             Self::History => Topic::History,

@@ -149,6 +149,7 @@ impl App {
             Topic::Members => paths::members(id),
             Topic::Reports => "/v1/reports".to_owned(),
             Topic::Unwritten => "/v1/unwritten".to_owned(),
+            Topic::Targets => "/v1/targets".to_owned(),
             Topic::History if self.view == View::Anyone && self.filter().trim().is_empty() => {
                 return None;
             }

@@ -113,6 +113,25 @@ shapes! {
     FAX: ["ID" "id", "TIME" "at", "LINE" "line", "DIRECTION" "direction", "NUMBER" "number", "STATE" "state",
         "PAGES" "pages", "ATTEMPTS" "attempts", "ERROR" "error"],
         csv ["id" "at" "line" "direction" "number" "state" "pages" "attempts" "error" "transport" "bit_rate" "call"];
+    /// A target.
+    TARGET: ["NAME" "name", "METRIC" "metric", "GOAL" "goal_permille", "STATE" "state", "DAY" "day",
+        "RESULT" "value_permille", "SAMPLE" "sample", "TODAY" "today_permille", "OWNER" "owner"],
+        csv ["name" "metric" "goal_permille" "owner" "queues" "days" "min_sample" "process" "state" "day"
+            "value_permille" "sample" "today_permille"];
+    /// A day of a target.
+    TARGET_DAY: ["DAY" "day", "STATE" "state", "RESULT" "value_permille", "SAMPLE" "sample", "MISSES" "misses",
+        "DRIVERS" "drivers"],
+        csv ["day" "from_at" "to_at" "state" "value_permille" "sample" "misses" "drivers"];
+    /// An IVR canary.
+    CANARY: ["NAME" "name", "STATE" "state", "BASELINE" "baseline", "CANDIDATE" "candidate", "PERCENT" "percent",
+        "CANDIDATE CALLS" "candidate_calls", "REASON" "reason"],
+        csv ["name" "state" "baseline" "candidate" "percent" "started_at" "baseline_calls" "candidate_calls"
+            "rolled_back_at" "reason"];
+    /// A target, measured on both versions of a canary.
+    CANARY_RESULT: ["TARGET" "target", "GOAL" "goal_permille", "STATE" "state", "CANDIDATE" "candidate_permille",
+        "SAMPLE" "candidate_sample", "BASELINE" "baseline_permille", "BASELINE SAMPLE" "baseline_sample"],
+        csv ["target" "metric" "goal_permille" "state" "candidate_permille" "candidate_sample" "baseline_permille"
+            "baseline_sample"];
     /// An active outage.
     OUTAGE: ["ID" "id", "ENDS" "ends_at", "QUEUES" "queues", "NUMBERS" "numbers", "CALLERS" "callers",
         "CALLS" "calls", "CALLBACKS" "callbacks", "NOTICE" "notice"],

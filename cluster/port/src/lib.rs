@@ -84,6 +84,10 @@ tables! {
     Blocklist = 16, "blocklist";
     /// Active outage notices.
     Outage = 17, "outage";
+    /// The status of targets.
+    Target = 48, "target";
+    /// IVR canaries.
+    Canary = 49, "canary";
     /// Open conversations, by id.
     Conversation = 18, "conversation";
     /// Cursors and counts of channel accounts, by tenant and account.

@@ -49,6 +49,7 @@ mod site_edits;
 mod sites;
 mod standing;
 mod statements;
+mod targets;
 mod tasks;
 mod training;
 mod transcripts;
@@ -147,6 +148,7 @@ pub use self::standing::{
     SegmentTry, Sorting,
 };
 pub use self::statements::{Statement, StatementChange, StatementCharge, StatementFigure};
+pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
     Campaign, CampaignPerson, CampaignRound, CampaignTrial, DeskCampaign, DeskTask, DeskTasks,
     NextCall, OptOut, OptOutWish, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskUpload,

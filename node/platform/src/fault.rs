@@ -287,6 +287,12 @@ pub mod code {
     pub const INVALID_SHIFT: &str = "SW0891";
     /// Outage mode is on.
     pub const OUTAGE_MODE: &str = "SW0730";
+    /// A daily check missed a target.
+    pub const TARGET_BREACHED: &str = "SW0880";
+    /// An IVR canary breached a target and was rolled back.
+    pub const CANARY_ROLLED_BACK: &str = "SW0881";
+    /// A target's owner cannot be e-mailed.
+    pub const OWNER_NOT_MAILED: &str = "SW0882";
     /// A message or attachment exceeds a size limit.
     pub const MESSAGE_LIMIT: &str = "SW0800";
     /// Messages were set aside, or may not have been delivered.

@@ -328,6 +328,31 @@ impl<'d, 't> Section<'d, 't> {
         }
     }
 
+    /// A percentage with at most one decimal, in thousandths.
+    ///
+    /// # Errors
+    /// When it is of another type or out of range.
+    pub fn permille(&mut self, key: &'static str) -> Result<Option<u64>, Fault> {
+        let Some(found) = self.entry(key) else {
+            return Ok(None);
+        };
+        let text = match found.value.get_ref() {
+            DeValue::Integer(digits) if digits.radix() == 10 => digits.as_str(),
+            DeValue::Float(digits) => digits.as_str(),
+            _ => return Err(self.wrong_type(key, &format!("{key} = a number"), found)),
+        };
+        let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
+        let tenths = decimals.trim_end_matches('0');
+        match format!("{whole}{tenths:0<1}").parse::<u64>() {
+            Ok(permille) if permille <= 1_000 && tenths.len() <= 1 => Ok(Some(permille)),
+            _ => Err(self.wrong(
+                found,
+                format!("`{key}` in {} is out of range: {text}", self.name),
+                "use 0 to 100, with at most one decimal".to_owned(),
+            )),
+        }
+    }
+
     /// A table of names with whole numbers within `range`, such as `skills = {lang = 3}`.
     ///
     /// # Errors

@@ -6,4 +6,5 @@ pub mod overview;
 pub mod reports;
 mod staffing;
 pub mod statements;
+pub mod targets;
 pub mod training;

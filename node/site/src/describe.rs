@@ -619,7 +619,11 @@ pub(super) fn reached(site: &Site) -> BTreeSet<String> {
         );
     let surveys = surveys.map(|flow| Target::Script(Script::Flow(flow.clone())).to_string());
     let targets = targets.into_iter().map(ToString::to_string);
-    targets.chain(surveys).collect()
+    let candidates = site
+        .canaries
+        .values()
+        .map(|spec| spec.candidate.to_string());
+    targets.chain(surveys).chain(candidates).collect()
 }
 
 #[cfg(test)]

@@ -93,6 +93,12 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     map(all, "stream", &before.streams, &new.streams, |spec| {
         fields(super::stream::STREAM, spec)
     });
+    map(all, "target", &before.targets, &new.targets, |spec| {
+        fields(&[super::kpi::TARGET], spec)
+    });
+    map(all, "canary", &before.canaries, &new.canaries, |spec| {
+        fields(&[super::kpi::CANARY], spec)
+    });
     map(all, "paging group", &before.pages, &new.pages, |spec| {
         fields(&[super::paging::PAGE], spec)
     });

@@ -15,6 +15,7 @@ use strowger_core::site::{
     SmsAlphabet, SmsProtocol, Strategy, TakeoverMode, TrunkAuth, TrunkSpec,
 };
 use strowger_core::statistics::tally::Formula;
+use strowger_core::targets::metric::Metric;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::At;
 
@@ -147,6 +148,7 @@ words!(
     FromAs,
     KeysAs,
     Listening,
+    Metric,
     OutcomeRule,
     ReceiptIds,
     RecordRule,

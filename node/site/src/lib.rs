@@ -36,6 +36,7 @@ pub mod import;
 pub mod kept;
 mod keys;
 mod kinds;
+mod kpi;
 mod language;
 pub mod limit;
 pub mod limits;

@@ -320,6 +320,7 @@ pub(super) fn site(
     let (parks, rooms, pages) = (parts("park")?, parts("room")?, parts("page")?);
     let (menus, flows, look_ups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
     let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
+    let (targets, canaries) = (parts("target")?, parts("canary")?);
     let languages = parts("language")?;
     let (scorecards, sampling) = (parts("scorecard")?, parts("sampling")?);
     let chats = parts("chat")?;
@@ -416,6 +417,8 @@ pub(super) fn site(
     reading.each("sms", sms, Reading::sms);
     reading.each("menu", menus, Reading::menu);
     reading.each("flow", flows, Reading::flow);
+    reading.each("target", targets, Reading::kpi_target);
+    reading.each("canary", canaries, Reading::canary);
     // A range takes what the other sections leave.
     let (ranges, numbers) = numbers
         .into_iter()

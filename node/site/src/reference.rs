@@ -281,6 +281,20 @@ fn build() -> Reference {
     workplace(into);
     section(
         into,
+        "[[target]]",
+        "KPI goals that are checked daily. See [targets](../supervisors/targets.md).",
+        &[super::kpi::TARGET],
+        &strowger_core::targets::TargetSpec::default(),
+    );
+    section(
+        into,
+        "[[canary]]",
+        "Gradual release of a menu or flow. See [IVR canaries](../operators/ivr-canary.md).",
+        &[super::kpi::CANARY],
+        &strowger_core::targets::canary::CanarySpec::default(),
+    );
+    section(
+        into,
         "[[report]]",
         "Scheduled reports. See [reports](../supervisors/reports.md#scheduled-reports).",
         &[report::REPORT],

@@ -81,8 +81,14 @@ pub fn walk(
 ) -> api::FlowTest {
     let mut given = walker.keys.split(',');
     let begins = script.to_string();
-    let (mut run, mut next) =
-        ScriptRun::begin(script, (0, walker.number), walker.data, site, is_open);
+    let (mut run, mut next) = ScriptRun::begin(
+        script,
+        (0, walker.number),
+        walker.data,
+        Vec::new(),
+        site,
+        is_open,
+    );
     let (mut answering, mut steps) = (Answering::default(), Vec::new());
     while matches!(next, Next::Hears | Next::LooksUp | Next::Bot) {
         if let Some((step, after)) = mock_bot(&mut run, &walker.bot, (site, is_open)) {

@@ -13,6 +13,7 @@ mod outcomes;
 pub mod period;
 pub mod quality;
 pub mod rolling;
+pub mod targets;
 
 use std::collections::BTreeMap;
 

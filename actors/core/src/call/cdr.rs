@@ -23,6 +23,7 @@ use crate::ports::{RowsRead, Table};
 use crate::site::Script;
 use crate::statistics::counted::{Counted, CountedOutcome};
 use crate::statistics::tally::Fact;
+use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
 /// Between whom a call went.
@@ -173,6 +174,9 @@ pub struct CdrRow {
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageHeard>,
+    /// The IVR canaries that it reached.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub canaries: Vec<CanaryMark>,
     /// The trunk over which the caller came.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub trunk: Option<TrunkName>,
@@ -292,6 +296,7 @@ impl CdrRow {
             counted: call.counted.clone(),
             hindrance: call.hindrance.clone(),
             outage: call.outage.clone(),
+            canaries: call.canaries.clone(),
             trunk: call.from.trunk.clone(),
             task: call.task.clone(),
             is_erased: false,

@@ -75,6 +75,8 @@ pub fn holds(table: Table) -> Holds {
         | Table::Phone
         | Table::Subscription
         | Table::Progress
+        | Table::Target
+        | Table::Canary
         | Table::CdrByCall
         | Table::Interval
         | Table::IntervalOutcome

@@ -27,6 +27,7 @@ use crate::limits;
 use crate::site::{
     AskedDigits, Attribute, FlowStep, MenuSpec, Onward, Prompt, Script, Site, Target,
 };
+use crate::targets::canary::{CanaryChoice, version_of};
 use crate::time::TimeMs;
 
 /// How far a caller has come in the menus and flows of a site.
@@ -50,6 +51,9 @@ pub struct ScriptRun {
     /// Attributes that steps have set, until they are moved to the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assigned: Vec<Attribute>,
+    /// The versions that canaries give this caller. Empty between commands.
+    #[serde(skip)]
+    pub canaries: Vec<CanaryChoice>,
 }
 
 /// The answer of a caller to a prompt.
@@ -170,12 +174,14 @@ impl ScriptRun {
         script: Script,
         (heard, caller): (u32, Option<String>),
         data: Variables,
+        mut canaries: Vec<CanaryChoice>,
         site: &Site,
         is_open: IsOpen<'_>,
     ) -> (Self, Next) {
         let caller = caller.map(|number| (lookup::CALLER.to_owned(), number));
         let mut run = Self {
-            script,
+            script: version_of(&mut canaries, None, script),
+            canaries,
             step: 0,
             prompt: heard,
             failed: 0,
@@ -377,7 +383,8 @@ impl ScriptRun {
     fn leaves(&mut self, way: &Onward, by: By) -> Option<Next> {
         let script = match way {
             Onward::To(Target::Script(script)) if script.is_ivr() => {
-                let from = std::mem::replace(&mut self.script, script.clone());
+                let script = version_of(&mut self.canaries, Some(&self.script), script.clone());
+                let from = std::mem::replace(&mut self.script, script);
                 if self.before.len() >= limits::SCRIPTS_BACK {
                     self.before.remove(0);
                 }

@@ -421,6 +421,18 @@ impl Site {
 
     /// The destinations to which callers come from this one although they press nothing.
     fn next_without_key(&self, from: &Target) -> Vec<Target> {
+        let mut next = self.named_without_key(from);
+        for spec in self.canaries.values() {
+            let candidate = Target::Script(spec.candidate.clone());
+            if *from != candidate && next.contains(&Target::Script(spec.baseline.clone())) {
+                next.push(candidate);
+            }
+        }
+        next
+    }
+
+    /// The same without canaries.
+    fn named_without_key(&self, from: &Target) -> Vec<Target> {
         let script = match from {
             Target::Script(script) => script,
             Target::Queue(queue) => {
@@ -450,7 +462,11 @@ impl Site {
         if leads_back {
             // The caller may have come from any that leads here.
             let here = Onward::To(from.clone());
-            let leads_here = |other: &Script| self.ways_from(other).contains(&&here);
+            let is_here = |way: &&Onward| {
+                **way == here
+                    || matches!(way, Onward::To(Target::Script(to)) if self.candidate_for(to) == Some(script))
+            };
+            let leads_here = |other: &Script| self.ways_from(other).iter().any(is_here);
             next.extend(self.scripts().filter(leads_here).map(Target::Script));
         }
         next

@@ -51,6 +51,7 @@ use crate::security::ban::{NewBan, Suspect};
 use crate::security::user::{NewUser, UserChange};
 use crate::site::Site;
 use crate::statistics::statement::StatementRow;
+use crate::targets::TargetChange;
 use crate::time::TimeMs;
 
 /// A command that can be committed.
@@ -367,6 +368,8 @@ pub enum Command {
     OutageStart(Box<OutageRow>),
     /// Ends the outage with this id.
     OutageEnd(String),
+    /// Changes the target or canary with this name.
+    Target(TenantId, String, Box<TargetChange>),
     /// Records the result of a fax.
     Fax(TenantId, crate::fax::FaxChange),
     /// Changes conversations.

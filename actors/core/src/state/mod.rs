@@ -65,6 +65,8 @@ use crate::security::user::UserRow;
 use crate::site::Site;
 use crate::statistics::rules::count;
 use crate::statistics::tally::FigureRow;
+use crate::targets::TargetRow;
+use crate::targets::canary::CanaryRow;
 use crate::time::TimeMs;
 use crate::trunk::TrunkRow;
 use crate::voicemail::mailbox::MessageRow;
@@ -151,6 +153,10 @@ pub struct State {
     pub blocklist: RowTable<BlockRow>,
     /// Active outage notices.
     pub outages: RowTable<OutageRow>,
+    /// The status of each checked target.
+    pub targets: RowTable<TargetRow>,
+    /// IVR canaries.
+    pub canaries: RowTable<CanaryRow>,
     /// Received faxes that wait to be e-mailed.
     pub fax_mail: RowTable<FaxMailRow>,
     /// Phones that are told what an extension does.
@@ -215,7 +221,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 39] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 41] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -246,6 +252,8 @@ impl State {
             forwarding,
             blocklist,
             outages,
+            targets,
+            canaries,
             fax_mail,
             subscriptions,
             messages,
@@ -309,6 +317,8 @@ impl State {
             forwarding,
             blocklist,
             outages,
+            targets,
+            canaries,
             fax_mail,
             subscriptions,
             messages,

@@ -448,7 +448,13 @@ impl Tally {
     /// still wait, unless they can still be answered within the target. An interval may answer
     /// callers who entered in an earlier one, so the level is limited to 1,000.
     pub fn service_level(&self, formula: Formula, offered: u64) -> Option<u64> {
-        let (part, whole) = match formula {
+        let (part, whole) = self.service_level_fraction(formula, offered);
+        permille(part, whole)
+    }
+
+    /// The numerator and denominator of the service level.
+    pub fn service_level_fraction(&self, formula: Formula, offered: u64) -> (u64, u64) {
+        match formula {
             Formula::A => (self.answered_in_target, self.answered),
             Formula::B => (
                 self.answered_in_target + self.abandoned_in_target,
@@ -459,8 +465,7 @@ impl Tally {
                 offered.saturating_sub(self.short_abandoned),
             ),
             Formula::D => (self.answered_in_target, offered),
-        };
-        permille(part, whole)
+        }
     }
 
     /// Mean wait of answered calls (ASA), ms.

@@ -63,6 +63,8 @@ use strowger_core::state::{Deadline, FEATURE_LEVEL, SiteRow, decode_row, encode_
 use strowger_core::statistics::counted::OutcomeTally;
 use strowger_core::statistics::statement::StatementRow;
 use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::targets::TargetRow;
+use strowger_core::targets::canary::CanaryRow;
 use strowger_core::training::TrainingRow;
 use strowger_core::transcript::TranscriptRow;
 use strowger_core::trunk::TrunkRow;
@@ -143,6 +145,8 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Faq => rows!(FaqRow),
         Table::Blocklist => rows!(BlockRow),
         Table::Outage => rows!(OutageRow),
+        Table::Target => rows!(TargetRow),
+        Table::Canary => rows!(CanaryRow),
         Table::FaxMail => rows!(FaxMailRow),
         Table::Interval => rows!(Tally),
         Table::IntervalOutcome => rows!(OutcomeTally),
@@ -216,6 +220,8 @@ fn tables_keep_their_numbers() {
         (40, "token"),
         (41, "phone"),
         (46, "forwarding"),
+        (48, "target"),
+        (49, "canary"),
         (50, "subscription"),
         (51, "campaign"),
         (57, "message"),

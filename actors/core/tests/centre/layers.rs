@@ -128,6 +128,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "security/rules/bans",
             "security/rules/call_limits",
             "security/rules/spending",
+            "targets/rules/canary",
+            "targets/rules/checks",
             "trunk/rules/channels",
             "voicemail/rules/mailbox",
         ],

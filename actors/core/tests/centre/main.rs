@@ -102,6 +102,7 @@ mod steps;
 mod strangers;
 mod sums;
 mod survey;
+mod targets;
 mod task_rings;
 mod task_talks;
 mod tasks;

@@ -46,6 +46,7 @@ fn describe(view: View) -> (Option<Kind>, &'static str) {
         View::Hours => (Some(Kind::Hours), english("Business hours and temporary overrides.")),
         View::Reports => (None, english("Scheduled reports. For charts, open /reports on any node in a browser.")),
         View::Unwritten => (Some(Kind::Talk), english("Calls not yet written back to the external CRM.")),
+        View::Targets => (None, english("Daily results and IVR canaries. Open a row for the calls that missed.")),
         View::Recordings => (Some(Kind::Talk), english("The latest recordings. Press D to search older calls.")),
         View::History => (Some(Kind::Talk), english("Finished calls; ● marks a recording. Press / to search by number, customer, agent, queue, outcome or day (yesterday, 2026-11-22).")),
         View::Conversations => (Some(Kind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),

@@ -5,6 +5,7 @@ use strowger_api::{Alarm, BoardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
+use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{
     Line, Look, field, heading, name_of, percent, plain, short_label, thing_name, wrapped,
 };
@@ -136,6 +137,9 @@ fn meant(alarm: &Alarm) -> Target {
         (MESSAGE_PROBLEMS, _) => list(View::Conversations),
         (REPORT_MISSING, _) => list(View::Reports),
         (CALLS_UNWRITTEN, _) => list(View::Unwritten),
+        (TARGET_BREACHED, [name]) => Target::new(Kind::Talks, &format!("target\t{name}")),
+        (CANARY_ROLLED_BACK, [name]) => Target::new(Kind::Talks, &format!("canary\t{name}")),
+        (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
         // The only call without sound, or the only VIP who waits, is meant at once too.
         (code, [call]) if kind(code) == Some(Kind::Call) => Target::new(Kind::Call, call),
         _ => Target::new(Kind::Alarm, &id(alarm)),

@@ -22,6 +22,7 @@ mod queues;
 mod reviews;
 mod steps;
 mod talks;
+mod targets;
 mod trunks;
 
 use std::collections::HashMap;
@@ -230,6 +231,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Steps => steps::grid(look),
         View::Reports => talks::reports(look),
         View::Unwritten => talks::unwritten(look),
+        View::Targets => targets::grid(look),
         View::Recordings => talks::recordings(look),
         View::Reviews => reviews::grid(look),
         View::Now | View::Alarms | View::Anyone | View::Cases | View::History => alarms::grid(look),
@@ -261,6 +263,7 @@ pub fn heads() -> impl Iterator<Item = &'static str> {
         &customers::CALLBACKS,
         &customers::ANYONE,
         &mailboxes::COLUMNS,
+        &targets::COLUMNS,
         &cases::COLUMNS,
         &cases::CAUSES,
         &campaigns::COLUMNS,

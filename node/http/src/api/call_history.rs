@@ -42,7 +42,7 @@ const LABELS: &[(&str, &str, &str)] = &[
     ("transfers", "Transferred", "转接"), ("outbound", "Outbound", "外呼"), ("outcomes", "With an outcome", "有服务小结"),
     ("queue", "Queue", "技能组"), ("agent", "Agent", "坐席"), ("client", "Client", "委托方"), ("trunk", "Trunk", "中继"),
     ("outcome", "Outcome", "服务小结"), ("campaign", "Campaign", "外呼活动"), ("segment", "Segment", "客户细分"),
-    ("product", "Product", "产品"), ("ivr", "IVR", "IVR"),
+    ("product", "Product", "产品"), ("ivr", "IVR", "IVR"), ("target", "Missed target", "未达标"), ("canary", "Canary", "灰度发布"),
 ];
 
 fn label(word: &str, language: Language) -> &str {

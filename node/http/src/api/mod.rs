@@ -71,6 +71,7 @@ mod sites;
 mod sms;
 mod spending;
 mod statements;
+mod targets;
 mod tasks;
 mod tokens;
 mod training;
@@ -314,6 +315,13 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/blocklist", get(blocklist::list).post(blocklist::add))
         .route("/v1/blocklist/{caller}", delete(blocklist::remove))
         .route("/v1/outages/{id}", delete(outages::end))
+        .route("/v1/targets", get(targets::list))
+        .route("/v1/targets/{name}", get(targets::show))
+        .route("/v1/targets/{name}/days", get(targets::days))
+        .route("/v1/canaries", get(targets::canaries))
+        .route("/v1/canaries/{name}", get(targets::canary))
+        .route("/v1/canaries/{name}/rollback", post(targets::roll_back))
+        .route("/v1/canaries/{name}/restart", post(targets::restart))
         .route("/v1/limits", get(spending::list))
         .route("/v1/limits/{of}", get(spending::show))
         .route("/v1/alarms/{code}/acknowledge", post(alarms::acknowledge))

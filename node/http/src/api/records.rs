@@ -91,6 +91,10 @@ pub struct Asked {
     campaign: Option<String>,
     /// Calls that started in this IVR entry point, such as `menu:main`.
     ivr: Option<String>,
+    /// Calls that counted against this target; without `from` and `to`, in the check behind its state.
+    target: Option<String>,
+    /// Calls of this canary's candidate that counted against a target in the current run.
+    canary: Option<String>,
     /// Calls of customers currently in this segment.
     segment: Option<String>,
     /// Calls whose cases or lead name this product id.
@@ -282,8 +286,16 @@ async fn wanted(context: &NodeContext, asked: &Asked) -> Result<Wanted, Refused>
         outcome: asked.outcome.clone(),
         statement,
         facets: None,
+        misses: None,
     };
     add_facets(context, asked, &mut filter)?;
+    let filter = super::targets::narrow(
+        context,
+        filter,
+        asked.target.as_deref(),
+        asked.canary.as_deref(),
+    )
+    .await?;
     let order = match asked.last {
         None => Order::OldestFirst(cursor(asked.after.as_deref())?),
         Some(_) => {

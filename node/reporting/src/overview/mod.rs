@@ -9,6 +9,7 @@ mod cdr_totals;
 mod channels;
 mod quality;
 mod tables;
+mod targets;
 mod timeline;
 mod training;
 
@@ -135,6 +136,7 @@ impl<'c> Report<'c> {
     fn document(&self) -> Result<Document, String> {
         let t = translator(self.request.language);
         let mut sections = Vec::from(self.timeline()?);
+        sections.extend(self.target_section());
         sections.extend(self.queue_section()?);
         sections.extend(self.agent_section()?);
         sections.extend(self.adherence_section()?);

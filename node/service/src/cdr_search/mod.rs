@@ -5,6 +5,7 @@
 //! other requests waiting nor holds more than a portion in memory.
 
 pub mod facets;
+pub mod misses;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -62,6 +63,8 @@ pub struct Filter {
     pub statement: Option<Arc<Excerpt>>,
     /// Conditions that need further rows, and are therefore checked last.
     pub facets: Option<facets::Facets>,
+    /// Only calls behind a target or canary.
+    pub misses: Option<misses::Misses>,
 }
 
 /// A telephone number to find, by the rules of the tenant's country.
@@ -202,6 +205,7 @@ impl Filter {
         let mut legs = row.legs.iter();
         self.scope.sees_record(row)
             && self.fits_outcome(row)
+            && self.misses.as_ref().is_none_or(|misses| misses.include(row))
             && self.statement.as_ref().is_none_or(|one| one.has(row))
             && (self.client.is_none() || self.client.as_deref() == client)
             && (self.customer.is_none() || self.customer == row.customer)

@@ -160,6 +160,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found.extend(erasures::findings(state, now));
     found.extend(emergencies::findings(state, now));
     found.extend(super::outages::findings(state));
+    found.extend(super::targets::findings(state));
     found.extend(super::quotas::findings(state));
     found.extend(super::conversations::findings(state));
     trunks(state, &mut found);

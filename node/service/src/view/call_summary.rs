@@ -247,7 +247,9 @@ impl Names<'_> {
         format!(
             "{}{}{limited}",
             self.course(row),
-            outage_note(row.outage.as_ref()) + &bot_notes(&row.menus)
+            outage_note(row.outage.as_ref())
+                + &bot_notes(&row.menus)
+                + &super::targets::canary_note(&row.canaries)
         )
     }
 
@@ -364,7 +366,10 @@ impl Names<'_> {
 
     /// The sentence about a call that goes on.
     pub fn of_live(&self, row: &CallRow, now: TimeMs) -> String {
-        self.course_so_far(row, now) + &outage_note(row.outage.as_ref()) + &bot_notes(&row.menus)
+        self.course_so_far(row, now)
+            + &outage_note(row.outage.as_ref())
+            + &bot_notes(&row.menus)
+            + &super::targets::canary_note(&row.canaries)
     }
 
     fn course_so_far(&self, row: &CallRow, now: TimeMs) -> String {

@@ -76,6 +76,7 @@ mod secure_dtmf;
 mod segmentation;
 mod segments;
 pub mod stalled_campaign;
+pub mod targets;
 pub mod tasks;
 mod trunk_failure;
 mod working;

@@ -88,6 +88,7 @@ impl Trial {
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
             .into_iter()
+            .chain(super::targets::split(state, site, &destination))
             .chain(arrival::happens(state, site, &destination));
         let trunks = trunks(state, site, from, to, &destination);
         let hours = site

@@ -368,6 +368,7 @@ impl CallRow {
             counted: Vec::new(),
             hindrance: None,
             outage: None,
+            canaries: Vec::new(),
             last_minute: None,
             training: None,
             sends_fax: false,

@@ -106,6 +106,7 @@ impl State {
             counted: Vec::new(),
             hindrance: None,
             outage: None,
+            canaries: Vec::new(),
             last_minute: None,
             training: None,
             sends_fax: false,

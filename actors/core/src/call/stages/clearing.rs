@@ -176,6 +176,7 @@ impl State {
         self.note_reached(call, &cdr);
         cdr.client = cdr.client.take().or_else(|| self.called_out_for(call));
         if self.has_level(2) {
+            self.count_for_canaries(&mut cdr);
             self.attribute(call, &mut cdr);
         }
         self.store_cdr(cdr);

@@ -543,7 +543,14 @@ impl State {
             call.data.variables.clone()
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
-        let (run, next) = ScriptRun::begin(script, (heard, caller), data, &site, &is_open);
+        let (run, next) = ScriptRun::begin(
+            script,
+            (heard, caller),
+            data,
+            self.canary_choices(id),
+            &site,
+            &is_open,
+        );
         self.goes_on(id, run, next)
     }
 
@@ -559,6 +566,7 @@ impl State {
         self.note_opt_out(id, &run);
         let (mut run, next, spoken) = self.follow_words(id, run, next);
         self.attach_flow_data(id, &mut run);
+        self.mark_canaries(id, &mut run);
         self.note_response_of(id);
         let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot);
         if stays {

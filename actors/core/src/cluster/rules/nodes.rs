@@ -355,6 +355,7 @@ impl State {
         self.site_tokens(&site, leaving);
         self.site_users(&site);
         self.site_duties(before.as_deref(), &site, leaving);
+        self.site_targets(before.as_deref(), &site);
         self.site_owners(before.as_deref(), &site);
         self.site_rules(before.as_deref(), &site);
         self.site_email_index(before.as_deref(), &site);

@@ -204,6 +204,7 @@ impl State {
             return;
         }
         let (tenant, mut run) = (call.tenant.clone(), guided.run.clone());
+        run.canaries = self.canary_choices(id);
         let asked = guided.asks.as_ref().map(|asks| asks.look_up.to_string());
         let Some(site) = self.site(&tenant).cloned() else {
             return;

@@ -115,6 +115,9 @@ impl State {
             return Next::Gone;
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        if run.canaries.is_empty() {
+            run.canaries = self.canary_choices(id);
+        }
         run.taken(site, &is_open, taken).next
     }
 

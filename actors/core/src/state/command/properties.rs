@@ -55,6 +55,7 @@ impl Command {
             | Self::WebCallback(_)
             | Self::OutageStart(_)
             | Self::OutageEnd(_)
+            | Self::Target(..)
             | Self::Fax(..)
             | Self::LocalCallEnded(_)
             | Self::NodeUp { witness: true, .. } => 2,
@@ -158,6 +159,9 @@ impl Site {
         }
         if !self.quality.scorecards.is_empty() {
             return Some("`[[scorecard]]`");
+        }
+        if !self.targets.is_empty() || !self.canaries.is_empty() {
+            return Some("`[[target]]` or `[[canary]]`");
         }
         if self.uses_prompt_pack() {
             return Some("`language` with a prompt pack");

@@ -540,6 +540,7 @@ impl State {
             Command::OutageStart(row) => self.start_outage(*row),
             Command::WebCallback(request) => self.web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),
+            Command::Target(tenant, name, change) => self.change_target((tenant, name), *change),
             Command::Fax(tenant, change) => self
                 .change_fax(rows, tenant, change)
                 .unwrap_or_else(Reply::Refused),

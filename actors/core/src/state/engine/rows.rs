@@ -43,6 +43,8 @@ use crate::state::engine::store::{of_tenant, site_key};
 use crate::state::engine::table::{RowKey, StateRow};
 use crate::state::{Of, SiteRow};
 use crate::statistics::tally::{FigureRow, Subject, figure_key};
+use crate::targets::TargetRow;
+use crate::targets::canary::CanaryRow;
 use crate::trunk::TrunkRow;
 use crate::voicemail::mailbox::{MessageKey, MessageRow};
 
@@ -88,6 +90,8 @@ rows! {
     ForwardingRow: Forwarding, Of<Extension>, |row| (row.tenant.clone(), row.extension.clone());
     BlockRow: Blocklist, (String, String), |row| BlockRow::key_of(&row.tenant, &row.pattern);
     OutageRow: Outage, String, |row| row.id.clone();
+    TargetRow: Target, Of<String>, |row| (row.tenant.clone(), row.name.clone());
+    CanaryRow: Canary, Of<String>, |row| (row.tenant.clone(), row.name.clone());
     FaxMailRow: FaxMail, u64, |row| row.id.0;
     SubscriptionRow: Subscription, SubscriptionKey, |row| SubscriptionRow::key(row);
     CampaignRow: Campaign, Of<CampaignName>, |row| (row.tenant.clone(), row.name.clone());
@@ -151,6 +155,7 @@ keys! {
     BanKey: |key| format!("{}\0{}", key.0, key.1).into_bytes();
     Of<PhoneName>: |key| of_tenant(&key.0, &key.1.to_string());
     Of<Duty>: |key| of_tenant(&key.0, &key.1.to_string());
+    Of<String>: |key| of_tenant(&key.0, &key.1);
     Of<Subject>: |key| figure_key(&key.0, &key.1);
     PlaceKey: |key| of_tenant(&key.0, &format!("{}\0{}", key.1, key.2));
     SubscriptionKey: |key| of_tenant(&key.0, &format!("{}\0{}", key.1, key.2));

@@ -71,6 +71,8 @@ use crate::statistics::counted::{Counted, OutcomeTally};
 use crate::statistics::rules::counted::Contact;
 use crate::statistics::statement::StatementRow;
 use crate::statistics::tally::{FigureRow, Tally};
+use crate::targets::TargetRow;
+use crate::targets::canary::CanaryRow;
 use crate::time::TimeMs;
 use crate::transcript::TranscriptRow;
 use crate::trunk::TrunkRow;
@@ -197,6 +199,8 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Phone => reads::<PhoneRow>(value),
         Table::Blocklist => reads::<BlockRow>(value),
         Table::Outage => reads::<OutageRow>(value),
+        Table::Target => reads::<TargetRow>(value),
+        Table::Canary => reads::<CanaryRow>(value),
         Table::FaxMail => reads::<FaxMailRow>(value),
         Table::Forwarding => reads::<ForwardingRow>(value),
         Table::Subscription => reads::<SubscriptionRow>(value),

@@ -1,0 +1,170 @@
+//! The metrics that can have a target, and the statistics that drive them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::statistics::tally::{Fact, Formula, Tally, permille};
+
+/// What a target measures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Metric {
+    /// By each queue's own formula and threshold.
+    #[default]
+    ServiceLevel,
+    /// Abandoned calls of those offered.
+    Abandonment,
+    /// First-call resolution.
+    Fcr,
+    /// Satisfied callers of those surveyed.
+    Csat,
+    /// The mean score of reviews.
+    Quality,
+}
+
+impl Metric {
+    /// Every metric.
+    pub const ALL: [Self; 5] = [
+        Self::ServiceLevel,
+        Self::Abandonment,
+        Self::Fcr,
+        Self::Csat,
+        Self::Quality,
+    ];
+
+    /// The word in the site file and the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::ServiceLevel => "service_level",
+            Self::Abandonment => "abandonment",
+            Self::Fcr => "fcr",
+            Self::Csat => "csat",
+            Self::Quality => "quality",
+        }
+    }
+
+    /// True if the goal is a maximum rather than a minimum.
+    pub fn has_ceiling(self) -> bool {
+        self == Self::Abandonment
+    }
+
+    /// The sample in a queue's tally, with `offered` calls. Reviews are in no tally.
+    pub fn sample(self, tally: &Tally, formula: Formula, offered: u64) -> Sample {
+        let (misses, size) = match self {
+            Self::ServiceLevel => {
+                let (part, whole) = tally.service_level_fraction(formula, offered);
+                (whole.saturating_sub(part), whole)
+            }
+            Self::Abandonment => (tally.abandoned, offered),
+            Self::Fcr => (tally.called_again, tally.answered),
+            Self::Csat => (tally.surveys.saturating_sub(tally.satisfied), tally.surveys),
+            Self::Quality => (0, 0),
+        };
+        Sample { misses, size }
+    }
+
+    /// What one fact adds to a sample. A caller counts on leaving the queue.
+    pub fn sample_of_fact(self, fact: Fact, formula: Formula) -> Sample {
+        let mut tally = Tally::default();
+        tally.note(fact);
+        self.sample(&tally, formula, tally.left())
+    }
+
+    /// The value of a sample.
+    pub fn measure(self, Sample { misses, size }: Sample) -> Measurement {
+        let part = if self.has_ceiling() {
+            misses
+        } else {
+            size.saturating_sub(misses)
+        };
+        Measurement {
+            permille: permille(part, size),
+            sample: size,
+        }
+    }
+}
+
+/// Calls or surveys that a metric is computed from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sample {
+    /// Those that count against the target.
+    pub misses: u64,
+    /// The denominator.
+    pub size: u64,
+}
+
+impl Sample {
+    /// Both samples together.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            misses: self.misses + other.misses,
+            size: self.size + other.size,
+        }
+    }
+}
+
+/// A metric's value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measurement {
+    /// `None` for an empty sample.
+    pub permille: Option<u64>,
+    /// The number of calls, surveys or reviews.
+    pub sample: u64,
+}
+
+/// A statistic that is shown beside a target to explain it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Driver {
+    /// Offered calls.
+    Offered,
+    /// Average speed of answer.
+    Asa,
+    /// Average handle time.
+    Aht,
+    /// Offers that agents missed.
+    Missed,
+    /// Transferred calls.
+    Transfers,
+    /// Overflowed calls.
+    Overflowed,
+}
+
+impl Driver {
+    /// Every driver.
+    pub const ALL: [Self; 6] = [
+        Self::Offered,
+        Self::Asa,
+        Self::Aht,
+        Self::Missed,
+        Self::Transfers,
+        Self::Overflowed,
+    ];
+
+    /// The word in the site file.
+    pub fn as_str(self) -> &'static str {
+        self.field().trim_end_matches("_ms")
+    }
+
+    /// Its field in the statistics API.
+    pub fn field(self) -> &'static str {
+        match self {
+            Self::Offered => "offered",
+            Self::Asa => "asa_ms",
+            Self::Aht => "aht_ms",
+            Self::Missed => "missed",
+            Self::Transfers => "transfers",
+            Self::Overflowed => "overflowed",
+        }
+    }
+
+    /// Its value; `None` for a mean without calls.
+    pub fn value(self, tally: &Tally) -> Option<u64> {
+        match self {
+            Self::Offered => Some(tally.entered),
+            Self::Asa => tally.mean_wait_ms(),
+            Self::Aht => tally.mean_handling_ms(),
+            Self::Missed => Some(tally.missed),
+            Self::Transfers => Some(tally.transfers),
+            Self::Overflowed => Some(tally.overflowed),
+        }
+    }
+}

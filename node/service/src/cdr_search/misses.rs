@@ -1,0 +1,85 @@
+//! The calls behind a target's or canary's result.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::ids::CallId;
+use strowger_core::ports::RowsRead;
+use strowger_core::quality::Contact;
+use strowger_core::quality::score::scores;
+use strowger_core::quality::store::read_review;
+use strowger_core::site::Site;
+use strowger_core::targets::Goal;
+use strowger_core::targets::metric::Metric;
+use strowger_core::time::TimeMs;
+
+use super::Filter;
+use crate::limits;
+
+/// Selects calls that counted against a target.
+#[derive(Debug)]
+pub enum Misses {
+    /// By what was counted in a period.
+    Counted(Arc<Site>, Goal, Range<TimeMs>),
+    /// By review scores below the goal.
+    Reviewed(BTreeSet<CallId>),
+    /// The candidate's calls in this run of a canary that counted against the named target, or any.
+    Canary(u64, Option<String>),
+}
+
+impl Misses {
+    pub(super) fn include(&self, row: &CdrRow) -> bool {
+        match self {
+            Self::Counted(site, goal, period) => row
+                .counted
+                .iter()
+                .any(|one| period.contains(&one.at) && goal.sample_of(site, one).misses > 0),
+            Self::Reviewed(calls) => calls.contains(&row.call),
+            Self::Canary(run, target) => {
+                let own = row
+                    .canaries
+                    .iter()
+                    .filter(|mark| mark.is_candidate && mark.run == Some(*run));
+                own.flat_map(|mark| &mark.missed)
+                    .any(|name| target.as_ref().is_none_or(|wanted| wanted == name))
+            }
+        }
+    }
+}
+
+impl Filter {
+    /// Narrows the filter to a goal's misses. Its times then refer to when a call was counted or scored.
+    #[must_use]
+    pub fn missing(
+        mut self,
+        rows: &dyn RowsRead,
+        site: Arc<Site>,
+        goal: Goal,
+        now: TimeMs,
+    ) -> Self {
+        let (from, to) = (
+            self.from.unwrap_or_default(),
+            self.to.unwrap_or(now.plus(1)),
+        );
+        if goal.metric != Metric::Quality {
+            self.from = Some(from.before(limits::CALL_MS_MAX));
+            self.misses = Some(Misses::Counted(site, goal, from..to));
+            return self;
+        }
+        let low = scores(rows, from, to)
+            .filter(|row| goal.covers(row.queue.as_ref()) && row.grade.permille < goal.permille);
+        let (mut calls, mut first) = (BTreeSet::new(), to);
+        for review in low.filter_map(|score| read_review(rows, score.review)) {
+            if let Contact::Call(call) = review.work.contact
+                && let Some(cdr) = record_of(rows, call)
+            {
+                calls.insert(call);
+                first = first.min(cdr.started_at);
+            }
+        }
+        (self.from, self.misses) = (Some(first), Some(Misses::Reviewed(calls)));
+        self
+    }
+}

@@ -1,0 +1,249 @@
+//! `[[target]]` and `[[canary]]` in a site file.
+
+use strowger_core::limits::{CANARIES, CANARY_SAMPLE, TARGETS};
+use strowger_core::site::{Script, Target};
+use strowger_core::targets::canary::CanarySpec;
+use strowger_core::targets::metric::{Driver, Metric};
+use strowger_core::targets::{TargetSpec, percent_text};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::mail_server;
+use strowger_platform::toml_reader::At;
+
+use super::keys::{SiteKey, fill, one_of};
+use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::words;
+
+/// The length of an owner or process step, which alarms and table cells show.
+const LABEL_CHARS: usize = 60;
+/// Entries of `email`, `process` and `drivers`.
+const LIST_MAX: usize = 20;
+
+type TargetKey = SiteKey<TargetSpec>;
+type CanaryKey = SiteKey<CanarySpec>;
+
+pub(super) const TARGET: &[TargetKey] = &[
+    TargetKey::apart("name", "\"abandons\"", "unique name").needed(),
+    TargetKey::word("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).needed(),
+    TargetKey::own("percent", "5", "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum", |_, spec, part| {
+        spec.goal.permille = part.permille("percent")?.unwrap_or_default();
+        Ok(())
+    })
+    .needed()
+    .shown(|spec| percent_text(spec.goal.permille)),
+    TargetKey::text("owner", "\"Anna Meyer\"", "the accountable person or team", |_, spec, text| {
+        spec.owner = label(&text)?;
+        Ok(())
+    })
+    .needed()
+    .shown(|spec| spec.owner.clone()),
+    TargetKey::texts("email", "[\"anna@example.com\"]", "recipients of breach and rollback notices", |_, spec, texts| {
+        spec.email = list(&texts, address)?;
+        Ok(())
+    })
+    .shown(|spec| words::list(&spec.email)),
+    TargetKey::texts("queues", "[\"main\"]", "queues that are measured together; all by default", |reading, spec, texts| {
+        for text in texts {
+            spec.goal.queues.insert(reading.queue_named(&text.value, &text.place)?);
+        }
+        Ok(())
+    })
+    .shown(|spec| words::list(&spec.goal.queues)),
+    TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days),
+    TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample),
+    TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
+        spec.process = list(&texts, label)?;
+        Ok(())
+    })
+    .shown(|spec| words::list(&spec.process)),
+    TargetKey::texts("drivers", "[\"offered\", \"aht\"]", "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`", |_, spec, texts| {
+        spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
+        Ok(())
+    })
+    .shown(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
+];
+
+pub(super) const CANARY: &[CanaryKey] = &[
+    CanaryKey::apart("name", "\"order-first\"", "unique name").needed(),
+    CanaryKey::text(
+        "baseline",
+        "\"menu:main\"",
+        "the existing menu or flow",
+        |reading, spec, text| {
+            spec.baseline = reading.canary_version(&text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.baseline.to_string()),
+    CanaryKey::text(
+        "candidate",
+        "\"flow:order\"",
+        "the new menu or flow",
+        |reading, spec, text| {
+            spec.candidate = reading.canary_version(&text)?;
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| spec.candidate.to_string()),
+    CanaryKey::number(
+        "percent",
+        "10",
+        0..=100,
+        "the candidate's share of calls",
+        |spec| &mut spec.percent,
+    )
+    .needed(),
+    CanaryKey::flag(
+        "sticky",
+        "true",
+        "give each caller ID the same version on every call",
+        |spec| &mut spec.is_sticky,
+    ),
+    CanaryKey::texts(
+        "targets",
+        "[\"abandons\"]",
+        "targets whose breach by the candidate's calls rolls it back",
+        |reading, spec, texts| {
+            for text in texts {
+                reading.check_guard(spec, &text)?;
+                spec.targets.insert(text.value);
+            }
+            Ok(())
+        },
+    )
+    .needed()
+    .shown(|spec| words::list(&spec.targets)),
+];
+
+impl Reading<'_> {
+    /// Reads `[[target]]`, after the queues.
+    pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut spec = TargetSpec::default();
+        fill(&[TARGET], self, &mut part, &mut spec)?;
+        let name = named(&mut part, "name")?;
+        let targets = &mut self.read.site.targets;
+        if targets.len() >= TARGETS {
+            return Err(too_many("targets", TARGETS, &name));
+        }
+        targets
+            .insert(name.value.clone(), spec)
+            .map_or(Ok(()), |_| Err(duplicate("target", &name)))
+    }
+
+    /// Reads `[[canary]]`, after the targets and before the check for routing loops.
+    pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+        let mut spec = CanarySpec::default();
+        fill(&[CANARY], self, &mut part, &mut spec)?;
+        let name = named(&mut part, "name")?;
+        let invalid = |what: &str, next: &str| {
+            Err(Fault::new(
+                code::SITE_VALUE,
+                format!("canary {} {what}", name.value),
+                next,
+            )
+            .at(name.place.clone()))
+        };
+        if spec.baseline == spec.candidate {
+            return invalid(
+                "has the same baseline and candidate",
+                "define the new version under its own name",
+            );
+        }
+        if spec.targets.is_empty() {
+            return invalid(
+                "has no target, so it could never roll back",
+                "list a [[target]] in `targets`",
+            );
+        }
+        let canaries = &mut self.read.site.canaries;
+        if canaries.len() >= CANARIES {
+            return Err(too_many("canaries", CANARIES, &name));
+        }
+        canaries
+            .insert(name.value.clone(), spec)
+            .map_or(Ok(()), |_| Err(duplicate("canary", &name)))
+    }
+
+    fn canary_version(&self, text: &At<String>) -> Result<Script, Fault> {
+        let is_ivr = matches!(text.value.split_once(':'), Some(("menu" | "flow", _)));
+        let Some(Target::Script(script)) = is_ivr.then(|| self.target(text)).transpose()? else {
+            return Err(wrong(
+                text,
+                "an IVR menu or flow",
+                "use menu:NAME or flow:NAME",
+            ));
+        };
+        let mut others = self.read.site.canaries.iter();
+        match others.find(|(_, other)| other.baseline == script || other.candidate == script) {
+            Some((name, _)) => {
+                let what = format!("{script} is already part of canary {name}");
+                Err(
+                    Fault::new(code::SITE_VALUE, what, "run one canary at a time for it")
+                        .at(text.place.clone()),
+                )
+            }
+            None => Ok(script),
+        }
+    }
+
+    fn check_guard(&self, canary: &CanarySpec, name: &At<String>) -> Result<(), Fault> {
+        let targets = &self.read.site.targets;
+        referred(
+            "target",
+            &name.value,
+            &name.place,
+            targets.keys().map(String::as_str),
+        )?;
+        let next = match targets.get(&name.value).map(|spec| spec.goal.metric) {
+            Some(Metric::Quality) => "reviews score agents, not the IVR; use another metric",
+            Some(Metric::Fcr) if !canary.is_sticky => {
+                "add sticky = true, so that a repeat call gets the same version"
+            }
+            _ => return Ok(()),
+        };
+        Err(wrong(name, "a target that this canary can measure", next))
+    }
+}
+
+fn list<T>(
+    texts: &[At<String>],
+    read: fn(&At<String>) -> Result<T, Fault>,
+) -> Result<Vec<T>, Fault> {
+    match texts.get(LIST_MAX) {
+        Some(extra) => Err(too_many("entries", LIST_MAX, extra)),
+        None => texts.iter().map(read).collect(),
+    }
+}
+
+fn too_many(things: &str, most: usize, at: &At<String>) -> Fault {
+    Fault::new(
+        code::SITE_VALUE,
+        format!("too many {things}"),
+        format!("use at most {most}"),
+    )
+    .at(at.place.clone())
+}
+
+fn label(text: &At<String>) -> Result<String, Fault> {
+    let label = text.value.trim();
+    if !(1..=LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
+        let next = format!("use one line of 1 to {LABEL_CHARS} characters");
+        return Err(
+            Fault::new(code::SITE_VALUE, "invalid owner or process step", next)
+                .at(text.place.clone()),
+        );
+    }
+    Ok(label.to_owned())
+}
+
+fn address(text: &At<String>) -> Result<String, Fault> {
+    if !mail_server::is_address(&text.value) {
+        return Err(wrong(
+            text,
+            "a valid e-mail address",
+            "use a value such as \"anna@example.com\"",
+        ));
+    }
+    Ok(text.value.clone())
+}

@@ -1,0 +1,137 @@
+//! Measures targets by day, for the daily check, the API and reports alike.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::tz::TimeZone;
+use strowger_core::ids::QueueName;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::quality::score::{ScoreSum, scores};
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::targets::metric::{Measurement, Metric, Sample};
+use strowger_core::targets::{Goal, TargetCheck};
+use strowger_core::time::TimeMs;
+
+use crate::{By, Of, limits, period_of, scan, subjects, written, zone_of};
+
+type Span = (TimeMs, TimeMs);
+
+/// A target's result over one window.
+#[derive(Debug)]
+pub struct Measured {
+    /// The window and the value.
+    pub check: TargetCheck,
+    /// The calls, surveys or reviews that counted against the target.
+    pub misses: u64,
+    /// The statistics of its queues.
+    pub tally: Tally,
+}
+
+/// Reads each queue's days once, however many windows and targets cover them.
+pub struct Meter {
+    /// The site whose targets are measured.
+    pub site: Arc<Site>,
+    /// Its time zone.
+    pub zone: TimeZone,
+    now: TimeMs,
+    /// Including removed queues.
+    queues: Vec<QueueName>,
+    days: BTreeMap<(QueueName, TimeMs), Tally>,
+}
+
+impl Meter {
+    /// `None` without a site.
+    pub fn new(state: &State, now: TimeMs) -> Option<Self> {
+        let site = Arc::clone(&state.sites.values().next()?.site);
+        let queues = subjects(state, Of::Queue).into_iter();
+        Some(Self {
+            zone: zone_of(state, &site.tenant),
+            site,
+            now,
+            queues: queues
+                .map(|(_, name)| QueueName::from(name.as_str()))
+                .collect(),
+            days: BTreeMap::new(),
+        })
+    }
+
+    /// The result for each day of a period that has begun, oldest first.
+    pub fn daily(&mut self, rows: &dyn RowsRead, goal: &Goal, (mut at, to): Span) -> Vec<Measured> {
+        let mut all = Vec::new();
+        while at < to && at <= self.now {
+            let day = self.window(rows, goal, at, goal.days);
+            at = day.check.to;
+            all.push(day);
+        }
+        all
+    }
+
+    /// The result over `days` days, of which the last contains `at`.
+    pub fn window(&mut self, rows: &dyn RowsRead, goal: &Goal, at: TimeMs, days: u32) -> Measured {
+        let to = period_of(at, By::Day, &self.zone).1;
+        let (mut from, mut tally, mut sample) = (to, Tally::default(), Sample::default());
+        for _ in 0..days {
+            let day = period_of(from.before(1), By::Day, &self.zone);
+            for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
+                let cached = self.days.entry((queue.clone(), day.0));
+                let own = cached.or_insert_with(|| read_day(rows, &self.site, queue, day));
+                // Callers who are still waiting have missed nothing yet.
+                let offered = if day.1 > self.now {
+                    own.left()
+                } else {
+                    own.entered
+                };
+                sample = sample.plus(
+                    goal.metric
+                        .sample(own, self.site.sl_formula(queue), offered),
+                );
+                tally.add(own);
+            }
+            from = day.0;
+        }
+        let (measured, misses) = match goal.metric {
+            Metric::Quality => quality(rows, goal, (from, to)),
+            metric => (metric.measure(sample), sample.misses),
+        };
+        let day = written(at, &self.zone, "%Y-%m-%d");
+        Measured {
+            check: TargetCheck {
+                day,
+                from,
+                to,
+                measured,
+            },
+            misses,
+            tally,
+        }
+    }
+}
+
+fn read_day(rows: &dyn RowsRead, site: &Site, queue: &QueueName, day: Span) -> Tally {
+    let (mut sum, mut left) = (Tally::default(), limits::QUARTERS_READ_MAX);
+    let of = (
+        Table::Interval,
+        &site.tenant,
+        &Subject::Queue(queue.clone()),
+    );
+    // One day cannot reach the limit.
+    let _ = scan(rows, of, day, &mut left, |_, tally: Tally| sum.add(&tally));
+    sum
+}
+
+fn quality(rows: &dyn RowsRead, goal: &Goal, (from, to): Span) -> (Measurement, u64) {
+    let mut misses = 0;
+    let own = scores(rows, from, to).filter(|row| goal.covers(row.queue.as_ref()));
+    let sum: ScoreSum = own
+        .inspect(|row| misses += u64::from(row.grade.permille < goal.permille))
+        .collect();
+    (
+        Measurement {
+            permille: sum.mean(),
+            sample: sum.reviews,
+        },
+        misses,
+    )
+}
