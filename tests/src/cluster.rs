@@ -4,6 +4,7 @@
 //! own. Phones and programs that are to reach it must be started after it, by the same thread.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -109,19 +110,32 @@ impl Cluster {
         tone::write_wav(&site_folder.join("hold.wav"), MUSIC_HZ, 3);
         daemon.envs(prepare(&site_folder));
         let site = site_folder.join(site);
-        Self::running(network, folder, Some(&site), daemon)
+        Self::running(
+            network,
+            folder,
+            &["--site".as_ref(), site.as_os_str()],
+            daemon,
+        )
     }
 
     /// The demonstration as it comes, with its sample site and customers, but without phones of its own.
     pub fn sample() -> Self {
         let network = Network::own();
         let folder = tempfile::tempdir().expect("a temporary folder");
-        Self::running(network, folder, None, programs::strowgerd())
+        Self::running(network, folder, &[], programs::strowgerd())
     }
 
-    fn running(network: Network, folder: TempDir, site: Option<&Path>, daemon: Command) -> Self {
+    /// The same with its synthetic history. `prepare` returns variables for the environment of the nodes.
+    pub fn sample_with_history(prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
+        let (network, mut daemon) = (Network::own(), programs::strowgerd());
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        daemon.envs(prepare());
+        Self::running(network, folder, &["--history".as_ref()], daemon)
+    }
+
+    fn running(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
         let dir = folder.path().join("demo");
-        let (demo, ready) = spawn_demo(&dir, site, daemon);
+        let (demo, ready) = spawn_demo(&dir, flags, daemon);
         let token = std::fs::read_to_string(dir.join("admin.token"))
             .expect("the demo writes admin.token before it is ready");
         Self {
@@ -491,13 +505,11 @@ pub fn node_number(id: &Value) -> Option<u64> {
         .or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
 }
 
-fn spawn_demo(dir: &Path, site: Option<&Path>, mut command: Command) -> (Child, Ready) {
+fn spawn_demo(dir: &Path, flags: &[&OsStr], mut command: Command) -> (Child, Ready) {
     command
         .args(["demo", "--headless", "--no-traffic", "--dir"])
-        .arg(dir);
-    if let Some(site) = site {
-        command.arg("--site").arg(site);
-    }
+        .arg(dir)
+        .args(flags);
     let (mut child, lines) = spawn(command);
     match wait_for_line(&lines, parse_ready) {
         Ok(ready) => (child, ready),

@@ -12,6 +12,7 @@ pub mod clients;
 pub mod cluster;
 pub mod conversation;
 pub mod crm;
+pub mod demo;
 pub mod desktop;
 pub mod emergency;
 pub mod fax;

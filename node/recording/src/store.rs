@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use strowger_core::ids::RecordingId;
+use strowger_media::PASSAGE_BYTES;
+use strowger_platform::secrets::SoundKey;
 
 use crate::chunk::{self, Place};
 
@@ -54,6 +56,19 @@ impl Store {
     /// When the file cannot be written.
     pub fn replace(&self, id: RecordingId, number: u64, passage: &[u8]) -> io::Result<()> {
         self.write(id, Some(number), passage)
+    }
+
+    /// Stores a whole recording of two interleaved A-law channels, and returns its length in samples.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn import(&self, id: RecordingId, key: &SoundKey, audio: &[u8]) -> io::Result<u64> {
+        let mut at = 0;
+        for passage in audio.chunks(PASSAGE_BYTES) {
+            self.add(id, &chunk::write(key, id, 0, at, passage))?;
+            at += passage.len() as u64 / 2;
+        }
+        self.sync(id).map(|()| at)
     }
 
     fn write(&self, id: RecordingId, number: Option<u64>, passage: &[u8]) -> io::Result<()> {

@@ -354,6 +354,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("canary show", "GET", "/v1/canaries/{name}", [All, All, No]),
     op("canary rollback", "POST", "/v1/canaries/{name}/rollback", [All, No, No]),
     op("canary restart", "POST", "/v1/canaries/{name}/restart", [All, No, No]),
+    op("demo history", "POST", "/v1/demo/history", [No, No, No]),
     op("limit list", "GET", "/v1/limits", [OrClient, OrClient, No]),
     op("limit show", "GET", "/v1/limits/{of}", [All, All, No]),
     op("alarm acknowledge", "POST", "/v1/alarms/{code}/acknowledge", [All, No, No]),

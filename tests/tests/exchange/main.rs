@@ -115,6 +115,7 @@ mod strangers;
 mod strict;
 mod survivability;
 mod takeover;
+mod targets;
 mod tidy;
 mod transcripts;
 mod transfer;

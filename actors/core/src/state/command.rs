@@ -28,6 +28,7 @@ use crate::crm::case::CaseChange;
 use crate::crm::lead::TalkLead;
 use crate::crm::segmentation::SortStep;
 use crate::crm::{CardAnswer, Content, ErasePortion, EraseWish, ImportRow, Profile};
+use crate::demo::SyntheticDay;
 use crate::desktop::session::TalkDraft;
 use crate::ids::{
     AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId,
@@ -370,6 +371,8 @@ pub enum Command {
     OutageEnd(String),
     /// Changes the target or canary with this name.
     Target(TenantId, String, Box<TargetChange>),
+    /// Loads a part of the demo's synthetic history.
+    SyntheticDay(Box<SyntheticDay>),
     /// Records the result of a fax.
     Fax(TenantId, crate::fax::FaxChange),
     /// Changes conversations.

@@ -78,6 +78,23 @@ impl CanaryRow {
         }
     }
 
+    /// The mark of a call that was drawn for one version. After a rollback, every call gets the baseline.
+    pub(crate) fn mark(&self, spec: &CanarySpec, is_drawn: bool) -> CanaryMark {
+        let is_candidate = is_drawn && self.rollback.is_none();
+        let script = if is_candidate {
+            &spec.candidate
+        } else {
+            &spec.baseline
+        };
+        CanaryMark {
+            name: self.name.clone(),
+            run: self.rollback.is_none().then_some(self.run),
+            script: script.clone(),
+            is_candidate,
+            missed: BTreeSet::new(),
+        }
+    }
+
     /// True if the next call goes to the candidate.
     pub(crate) fn takes_next(&self, spec: &CanarySpec, caller: Option<&str>) -> bool {
         let bucket = match caller.filter(|_| spec.is_sticky) {

@@ -249,6 +249,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "conversation/rules/routing",
             "fax/rules/dispatch",
             "crm/rules/commands",
+            "demo/rules/history",
             "emergency/rules/survivability",
             "operations/rules/removed",
             "pbx/rules/blf",

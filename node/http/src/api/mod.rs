@@ -27,6 +27,7 @@ mod copies;
 mod crm;
 mod customers;
 mod dead_letters;
+mod demo;
 mod desk_interaction;
 mod desk_lists;
 mod dial;
@@ -432,6 +433,7 @@ fn router(context: Arc<NodeContext>) -> Router {
                 .post(planning::import_shifts)
                 .delete(planning::remove_shifts),
         )
+        .route("/v1/demo/history", post(demo::load))
         .route("/v1/outages", get(outages::list).post(outages::start))
         .layer(DefaultBodyLimit::max(limits::IMPORT_BYTES_MAX));
     let timed = small

@@ -120,6 +120,7 @@ use super::{
         super::targets::canary,
         super::targets::roll_back,
         super::targets::restart,
+        super::demo::load,
         spending::bans,
         spending::ban,
         spending::lift,

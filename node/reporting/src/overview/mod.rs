@@ -27,6 +27,7 @@ use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
 use strowger_service::NodeContext;
 use strowger_service::access_scope::AccessScope;
+use strowger_service::cdr_search::{Filter, Order, Search};
 use strowger_statistics::{By, Of, Wanted, period_of, written};
 use tokio::sync::Semaphore;
 
@@ -145,6 +146,12 @@ impl<'c> Report<'c> {
         sections.extend(self.ivr_section()?);
         sections.extend(self.training_section());
         let mut warnings = Vec::new();
+        if self.has_synthetic_calls() {
+            warnings.push(t(
+                "This period includes synthetic demo history.",
+                "本周期包含演示用的合成历史数据。",
+            ));
+        }
         match self.cdr_totals() {
             Some(totals) => sections.extend(self.breakdowns(&totals)),
             None => warnings.push(t(
@@ -177,6 +184,18 @@ impl<'c> Report<'c> {
             ))],
             ..Document::default()
         })
+    }
+
+    /// Synthetic CDRs precede all others, so the period's first one tells.
+    fn has_synthetic_calls(&self) -> bool {
+        let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
+        let filter = Filter {
+            from: Some(from),
+            to: Some(to),
+            ..Filter::default()
+        };
+        let first = Search::begin(filter, Order::OldestFirst(None), &*rows).portion(&*rows, 1);
+        first.iter().any(|(_, cdr)| cdr.is_synthetic())
     }
 
     fn subtitle(&self) -> String {

@@ -241,6 +241,8 @@ impl Names<'_> {
     pub fn of_record(&self, row: &CdrRow) -> String {
         let limited = if row.cause == Cause::MAX_DURATION {
             " The PBX ended the call at the maximum call duration."
+        } else if row.is_synthetic() {
+            " This call is synthetic demo history."
         } else {
             ""
         };

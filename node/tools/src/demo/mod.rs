@@ -12,6 +12,7 @@
 //! | `establish` | founding, joining, waiting until all serve |
 //! | `site` | the sample site and the operator's own |
 //! | `company` | the customers of the sample, with purchases and repairs |
+//! | `history`, `reviews` | synthetic calls, shifts, transcripts and scores of past weeks |
 //! | `traffic`, `line`, `voice` | the phones of the demonstration |
 //! | `town` | customers who call and are called |
 //! | `clerk` | agents at their screens: outcomes and cases |
@@ -23,9 +24,11 @@ mod clerk;
 mod company;
 mod establish;
 mod folder;
+mod history;
 mod http;
 mod line;
 mod nodes;
+mod reviews;
 mod screen;
 mod site;
 mod town;
@@ -63,9 +66,12 @@ pub struct DemoOptions {
     /// Delete the previous demo's data before starting
     #[arg(long)]
     pub fresh: bool,
-    /// Disable simulated calls
+    /// Disable simulated calls and the synthetic history
     #[arg(long)]
     pub no_traffic: bool,
+    /// Load the synthetic history even with --no-traffic
+    #[arg(long, conflicts_with = "site")]
+    pub history: bool,
     /// Site file to apply instead of the sample
     #[arg(long, value_name = "FILE")]
     pub site: Option<PathBuf>,
@@ -151,7 +157,8 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
         !is_wanted || site.add_customers(api).await.is_ok()
     };
     let serving = exchange.serves(folder, nodes, &sip);
-    let (served, is_added) = tokio::join!(serving, adding);
+    let loading = load_history(options, &site, &exchange);
+    let (served, is_added, ()) = tokio::join!(serving, adding, loading);
     served?;
     if !is_added && let Err(why) = site.add_customers(exchange.first()).await {
         screen::note(&format!("cannot load the sample customers: {why}"));
@@ -186,6 +193,26 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
         screen::console(folder, &exchange.urls()).await
     } else {
         watch(folder, nodes).await
+    }
+}
+
+/// The demo also runs without its history.
+async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchange) {
+    if !site.is_sample() {
+        return;
+    }
+    if options.no_traffic && !options.history {
+        return screen::note(
+            "history      add --history for synthetic past calls, shifts and reviews",
+        );
+    }
+    match history::load(exchange.first(), &site.read.site).await {
+        Ok(()) => screen::note(
+            "history      calls, shifts and reviews from before the first start are synthetic",
+        ),
+        Err(why) => screen::note(&format!(
+            "cannot load the synthetic history: {why}; start over with --fresh"
+        )),
     }
 }
 

@@ -17,9 +17,9 @@ use strowger_platform::fault::{Exit, Fault, code};
 use strowger_site::read;
 use strowger_site::{SiteRead, files};
 
-use super::company;
 use super::folder::{FILES, Folder, MARKER, write};
 use super::http::{Api, AskError};
+use super::{company, reviews};
 use crate::limits;
 
 /// The sample, with the template for companies that sell appliances: what is kept about customers, and what they are
@@ -29,7 +29,7 @@ const SAMPLE: &str = concat!(
     "\n",
     include_str!("../../../../docs/appliances.toml")
 );
-const SAMPLE_SOUNDS: [(&str, &[u8]); 9] = [
+const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
     ("hello.wav", include_bytes!("../../../demo/hello.wav")),
     ("hold.wav", include_bytes!("../../../demo/hold.wav")),
     ("menu.wav", include_bytes!("../../../demo/menu.wav")),
@@ -45,7 +45,11 @@ const SAMPLE_SOUNDS: [(&str, &[u8]); 9] = [
     ),
     ("sent-en.wav", include_bytes!("../../../demo/sent-en.wav")),
     ("sent-zh.wav", include_bytes!("../../../demo/sent-zh.wav")),
+    ("caller-1.wav", reviews::CALLER_1),
+    ("caller-2.wav", reviews::CALLER_2),
 ];
+
+const SAMPLE_FAQ: (&str, &[u8]) = ("faq.csv", include_bytes!("../../../demo/faq.csv"));
 
 /// A site with the files it names, checked.
 #[derive(Debug)]
@@ -64,8 +68,8 @@ impl DemoSite {
     /// # Errors
     /// `SW02xx` if the built-in sample is wrong.
     pub(super) fn sample() -> Result<Self, Fault> {
-        let sounds = SAMPLE_SOUNDS.iter();
-        let attachments = sounds.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
+        let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ]);
+        let attachments = files.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
         Self::of("site.toml", SAMPLE.to_owned(), attachments.collect())
     }
 
@@ -150,10 +154,15 @@ impl DemoSite {
     /// # Errors
     /// The exchange does not take them.
     pub(super) async fn add_customers(&self, api: &Api) -> Result<(), AskError> {
-        if self.text != SAMPLE {
+        if !self.is_sample() {
             return Ok(());
         }
         company::move_in(api).await
+    }
+
+    /// True for the unchanged sample.
+    pub(super) fn is_sample(&self) -> bool {
+        self.text == SAMPLE
     }
 
     /// The numbers that lead to a queue.
@@ -228,7 +237,7 @@ mod tests {
         );
         assert_eq!(sample.read.generated.len(), 20);
         assert_eq!(sample.menu_numbers(), ["4000"]);
-        assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len());
+        assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len() + 1);
         for agent in ["a1", "a2", "a3", "a4", "a5"] {
             assert!(
                 site.agents
@@ -262,7 +271,7 @@ mod tests {
         let text = SAMPLE.replace("\"hello.wav\"", "\"sounds/hi.wav\"");
         let path = dir.path().join("own.toml");
         fs::write(&path, &text).expect("write");
-        for (name, sound) in &SAMPLE_SOUNDS[1..] {
+        for (name, sound) in SAMPLE_SOUNDS[1..].iter().chain([&SAMPLE_FAQ]) {
             fs::write(dir.path().join(name), sound).expect("write");
         }
         let fault = DemoSite::load(&path).expect_err("hi.wav is missing");
@@ -271,7 +280,7 @@ mod tests {
         fs::create_dir(dir.path().join("sounds")).expect("folder");
         fs::write(dir.path().join("sounds/hi.wav"), SAMPLE_SOUNDS[0].1).expect("write");
         let whole = DemoSite::load(&path).expect("whole");
-        assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len());
+        assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len() + 1);
     }
 
     #[test]

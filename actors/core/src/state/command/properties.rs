@@ -56,6 +56,7 @@ impl Command {
             | Self::OutageStart(_)
             | Self::OutageEnd(_)
             | Self::Target(..)
+            | Self::SyntheticDay(_)
             | Self::Fax(..)
             | Self::LocalCallEnded(_)
             | Self::NodeUp { witness: true, .. } => 2,

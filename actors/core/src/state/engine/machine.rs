@@ -541,6 +541,7 @@ impl State {
             Command::WebCallback(request) => self.web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),
             Command::Target(tenant, name, change) => self.change_target((tenant, name), *change),
+            Command::SyntheticDay(day) => self.load_synthetic_day(rows, *day),
             Command::Fax(tenant, change) => self
                 .change_fax(rows, tenant, change)
                 .unwrap_or_else(Reply::Refused),

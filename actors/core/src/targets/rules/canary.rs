@@ -1,7 +1,5 @@
 //! Splits calls between the versions of a canary, and rolls it back in the commit that completes a breach.
 
-use std::collections::BTreeSet;
-
 use crate::call::cdr::CdrRow;
 use crate::call::rules::parties::known_number;
 use crate::call::{CallRow, Disposition};
@@ -85,25 +83,13 @@ impl State {
             let spec = self.site(&row.tenant)?.canaries.get(&row.name)?;
             let earlier = call.canaries.iter().find(|mark| mark.name == row.name);
             let is_candidate = match earlier {
-                _ if row.rollback.is_some() => false,
                 Some(mark) => mark.is_candidate,
                 None => row.takes_next(spec, known_number(self.served(call)).as_deref()),
-            };
-            let script = if is_candidate {
-                &spec.candidate
-            } else {
-                &spec.baseline
             };
             Some(CanaryChoice {
                 baseline: spec.baseline.clone(),
                 candidate: spec.candidate.clone(),
-                mark: CanaryMark {
-                    name: row.name.clone(),
-                    run: row.rollback.is_none().then_some(row.run),
-                    script: script.clone(),
-                    is_candidate,
-                    missed: BTreeSet::new(),
-                },
+                mark: row.mark(spec, is_candidate),
                 is_reached: false,
             })
         };

@@ -1,0 +1,290 @@
+//! Stores synthetic calls with their statistics, recordings and reviews. They reach no timeline or external CRM.
+
+use std::collections::BTreeSet;
+
+use crate::call::cdr::{CdrRow, record_of};
+use crate::call::{Cause, Disposition};
+use crate::crm::Direction;
+use crate::demo::{DOMAIN, SyntheticCall, SyntheticDay};
+use crate::desktop::notes::Summary;
+use crate::ids::{CdrId, NodeId, QueueName};
+use crate::ports::{Rows, Table};
+use crate::quality::ReviewChange;
+use crate::recording::RecordingRow;
+use crate::site::{QueueSpec, Site};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::statistics::counted::Counted;
+use crate::statistics::tally::{Fact, QUARTER_MS, Subject};
+use crate::targets::canary::CanaryMark;
+use crate::training::{Training, TrainingRow};
+use crate::transcript::TranscriptRow;
+
+impl State {
+    pub(crate) fn load_synthetic_day(&mut self, rows: &mut dyn Rows, day: SyntheticDay) -> Reply {
+        let refuse = |why: &str| Reply::Refused(Refusal::Conflict(why.to_owned()));
+        let site = self
+            .sites
+            .values()
+            .map(|row| row.site.clone())
+            .find(|site| site.domain == DOMAIN);
+        let Some((site, spec)) = site
+            .as_deref()
+            .and_then(|site| Some((site, site.queues.get(&day.queue)?)))
+        else {
+            return refuse("only a queue of the demo site accepts synthetic history");
+        };
+        if day.calls.iter().any(|call| {
+            call.ended_at() > self.meta.now || record_of(&*rows, call.call_id()).is_some()
+        }) {
+            return refuse("these calls are loaded already, or end in the future");
+        }
+        for (agent, at, busy_ms) in day.staffing {
+            let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
+            for (ms, busy) in [(busy, true), (QUARTER_MS - busy, false)] {
+                let fact = Fact::Staffed {
+                    ms,
+                    paused: busy_ms.is_none(),
+                    busy,
+                };
+                self.count(
+                    (site.tenant.clone(), Subject::Agent(agent.clone())),
+                    at,
+                    fact,
+                );
+            }
+        }
+        for call in day.calls {
+            if call.training.is_none() {
+                self.load_synthetic_cdr(rows, site, (&day.queue, spec), &call);
+            }
+            self.load_synthetic_recording(rows, site, &day.queue, &call);
+            self.load_synthetic_review(rows, call);
+        }
+        for name in site.targets.keys().filter(|_| day.is_last) {
+            self.targets.remove(&(site.tenant.clone(), name.clone()));
+        }
+        Reply::Done
+    }
+
+    fn load_synthetic_cdr(
+        &mut self,
+        rows: &mut dyn Rows,
+        site: &Site,
+        (queue, spec): (&QueueName, &QueueSpec),
+        call: &SyntheticCall,
+    ) {
+        let mut cdr = abandoned_cdr(site, call);
+        cdr.canaries.extend(self.synthetic_mark(site, call));
+        if matches!(call.canary, Some((_, true)))
+            && cdr.canaries.iter().any(|mark| mark.is_candidate)
+        {
+            cdr.started_at = cdr.ended_at.before(8_000);
+        } else {
+            (cdr.queue, cdr.queued_at, cdr.counted) =
+                (Some(queue.clone()), Some(call.at), facts(queue, spec, call));
+            if call.agent.is_some() {
+                (cdr.agent, cdr.answered_at, cdr.talk_ms) = (
+                    call.agent.clone(),
+                    Some(call.left_at()),
+                    call.talk_ms.into(),
+                );
+                (cdr.disposition, cdr.cause) = (Disposition::Answered, Cause::NORMAL);
+            }
+        }
+        for one in &cdr.counted {
+            for subject in one
+                .agent
+                .iter()
+                .cloned()
+                .map(Subject::Agent)
+                .chain([Subject::Queue(queue.clone())])
+            {
+                self.count((site.tenant.clone(), subject), one.at, one.fact);
+            }
+        }
+        self.count_for_canaries(&mut cdr);
+        let (key, mut writer) = (cdr.id.0.to_be_bytes(), self.writer(rows));
+        writer.put(Table::Cdr, &key, &cdr);
+        writer.put_bytes(Table::CdrByCall, &key, key.to_vec());
+    }
+
+    fn synthetic_mark(&mut self, site: &Site, call: &SyntheticCall) -> Option<CanaryMark> {
+        let (name, spec) = site.canaries.get_key_value(&call.canary.as_ref()?.0)?;
+        let row = self
+            .canaries
+            .get_mut(&(site.tenant.clone(), name.clone()))?;
+        let mark = row.mark(spec, row.takes_next(spec, Some(&call.from)));
+        row.started_at = row.started_at.min(call.at);
+        row.cohort_mut(mark.is_candidate).calls += u64::from(mark.run.is_some());
+        Some(mark)
+    }
+
+    fn load_synthetic_recording(
+        &mut self,
+        rows: &mut dyn Rows,
+        site: &Site,
+        queue: &QueueName,
+        call: &SyntheticCall,
+    ) -> Option<()> {
+        let (id, agent) = (call.recording_id()?, call.agent.as_ref()?);
+        let training = call.training.clone().map(|scenario| Training {
+            scenario,
+            agent: agent.clone(),
+            queues: [queue.clone()].into(),
+        });
+        self.batch
+            .training
+            .extend(training.clone().map(|training| TrainingRow {
+                call: call.call_id(),
+                training,
+                started_at: call.at,
+                duration_ms: call.talk_ms.into(),
+                recording: Some(id),
+            }));
+        let queue = training.is_none().then(|| queue.clone());
+        let recording = RecordingRow {
+            id,
+            call: call.call_id(),
+            tenant: site.tenant.clone(),
+            from: call.from.clone(),
+            to: call.to.clone(),
+            queues: queue.iter().cloned().collect(),
+            queue,
+            agents: [agent.clone()].into(),
+            began_at: call.left_at(),
+            ended_at: Some(call.ended_at()),
+            is_held: false,
+            review: None,
+            key: Vec::new(),
+            copies: BTreeSet::new(),
+            samples: 0,
+            is_message: false,
+            archive: None,
+            answers: None,
+            client: None,
+            training,
+        };
+        let transcript = TranscriptRow {
+            recording: id,
+            utterances: call.transcript.clone(),
+            ..TranscriptRow::default()
+        };
+        let mut writer = self.writer(rows);
+        writer.put(Table::Recording, &id.0.to_be_bytes(), &recording);
+        writer.put(Table::Transcript, &id.0.to_be_bytes(), &transcript);
+        Some(())
+    }
+
+    /// Runs the review rules as of the call's end, because scores count by the time of scoring.
+    fn load_synthetic_review(&mut self, rows: &mut dyn Rows, call: SyntheticCall) {
+        let at = call.ended_at();
+        let Some((request, actions)) = call.review else {
+            return;
+        };
+        let (now, author, events) = (
+            self.meta.now,
+            self.batch.author.take(),
+            self.batch.events.len(),
+        );
+        self.meta.now = at;
+        if let Reply::Review(id) = self.change_review(rows, ReviewChange::Open(request)) {
+            for (by, action) in actions {
+                self.batch.author = Some(by);
+                self.change_review(rows, ReviewChange::Act(id, action));
+            }
+        }
+        (self.meta.now, self.batch.author) = (now, author);
+        self.batch.events.truncate(events);
+    }
+}
+
+fn facts(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<Counted> {
+    let counted = |at, agent, fact| Counted {
+        at,
+        queue: Some(queue.clone()),
+        agent,
+        fact,
+    };
+    let wait_ms = u64::from(call.wait_ms);
+    let in_target = wait_ms <= spec.sl_ms;
+    let mut all = vec![counted(call.at, None, Fact::Entered)];
+    all.extend(
+        call.is_repeat
+            .then(|| counted(call.at, None, Fact::CalledAgain)),
+    );
+    if call.agent.is_none() {
+        all.push(counted(
+            call.left_at(),
+            None,
+            Fact::Abandoned {
+                in_target,
+                short: wait_ms < spec.short_abandon_ms,
+            },
+        ));
+        return all;
+    }
+    let answer = [Fact::Offered, Fact::Answered { wait_ms, in_target }];
+    all.extend(answer.map(|fact| counted(call.left_at(), call.agent.clone(), fact)));
+    let end = [
+        Fact::Talked {
+            talk_ms: call.talk_ms.into(),
+            hold_ms: 0,
+        },
+        Fact::Wrapped(spec.wrap_ms),
+    ];
+    let end = end.into_iter().chain(
+        call.is_satisfied
+            .map(|satisfied| Fact::Surveyed { satisfied }),
+    );
+    all.extend(end.map(|fact| counted(call.ended_at(), call.agent.clone(), fact)));
+    all
+}
+
+/// The CDR of a call before it reaches a queue.
+fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
+    CdrRow {
+        id: CdrId(call.call_id().0),
+        call: call.call_id(),
+        tenant: site.tenant.clone(),
+        from: call.from.clone(),
+        to: call.to.clone(),
+        line: 0,
+        direction: Direction::In,
+        callback: None,
+        customer: None,
+        started_at: call.at,
+        queued_at: None,
+        answered_at: None,
+        ended_at: call.ended_at(),
+        talk_ms: 0,
+        queue: None,
+        agent: None,
+        node: NodeId(1),
+        disposition: Disposition::Abandoned,
+        cause: Cause::CANCELLED,
+        exits: Vec::new(),
+        transfers: Vec::new(),
+        segments: Vec::new(),
+        not_forwarded: Vec::new(),
+        legs: Vec::new(),
+        joined: None,
+        recording: call.recording_id(),
+        recording_refused: false,
+        menus: Vec::new(),
+        survey: None,
+        data: [("synthetic".to_owned(), "true".to_owned())].into(),
+        summary: Summary::default(),
+        client: None,
+        counted: Vec::new(),
+        hindrance: None,
+        outage: None,
+        canaries: Vec::new(),
+        trunk: site.trunks.keys().next().cloned(),
+        task: None,
+        is_erased: false,
+        has_outcome_per_agent: true,
+        is_withheld: false,
+        committed_at: None,
+    }
+}

@@ -1,0 +1,3 @@
+//! The demo's history: the rules that `apply` runs.
+
+pub(crate) mod history;

@@ -1,0 +1,227 @@
+//! Synthetic history for the sample site: shifts, and the calls that a queue with these shifts would have had.
+//!
+//! Yesterday is busy and short-staffed, so that it breaches the service level target. A canary ran in the days before.
+
+use std::num::NonZeroU16;
+use std::ops::Range;
+
+use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp, Zoned};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use serde_json::{Value, json};
+use strowger_core::demo::{SyntheticCall, SyntheticDay};
+use strowger_core::ids::{AgentId, CallId};
+use strowger_core::site::Site;
+use strowger_core::statistics::tally::{QUARTER_MS, quarter_of};
+use strowger_core::time::TimeMs;
+
+use super::company::Company;
+use super::http::{Api, AskError};
+use super::reviews::{self, Dialogue};
+use crate::limits::REQUEST_TIMEOUT;
+
+/// Enough for a forecast's backtest.
+const DAYS: i32 = 42;
+/// Shifts are imported for so many days before and after today.
+const SHIFT_DAYS: i32 = 7;
+const HOUR_MS: u64 = 3_600_000;
+/// Mean calls per hour from 08:00.
+const PROFILE: [u64; 10] = [7, 12, 18, 16, 10, 11, 15, 13, 8, 5];
+/// The volume of each day from Monday, in percent.
+const WEEK: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
+/// The start of each eight-hour shift and of its lunch break, in quarters after 08:00.
+const SHIFTS: [(&str, u64, u64); 4] = [("d1", 0, 16), ("d2", 0, 18), ("d3", 8, 20), ("a1", 8, 22)];
+const WRAP_MS: u64 = 10_000;
+
+/// An agent's day.
+struct Shift {
+    agent: &'static str,
+    work: Range<u64>,
+    lunch: Range<u64>,
+}
+
+/// Loads the history unless an earlier start has done so.
+///
+/// # Errors
+/// The cluster's refusal.
+pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
+    if api.says_yes(&format!("/v1/cdrs/{}", CallId(1))).await {
+        return Ok(());
+    }
+    let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
+    let (callers, dialogue, mut number) =
+        (Company::now().numbers(), Dialogue::new(), NonZeroU16::MIN);
+    for offset in -DAYS..0 {
+        let Some((opens, volume)) = opening(&now, offset) else {
+            continue;
+        };
+        let mut rng = StdRng::seed_from_u64(offset.unsigned_abs().into());
+        let is_last = offset == -1;
+        let mut shifts = shifts(opens);
+        shifts.retain(|shift| !is_last || shift.agent != "a1");
+        let mut calls = arrivals(
+            &mut rng,
+            opens,
+            if is_last { 150 } else { volume },
+            &callers,
+        );
+        answer(&mut rng, &mut calls, &shifts);
+        for call in calls
+            .iter_mut()
+            .step_by(2)
+            .filter(|_| (-6..-1).contains(&offset))
+        {
+            (call.to, call.canary) = (
+                "4077".to_owned(),
+                Some(("ask-number".to_owned(), rng.random_bool(0.3))),
+            );
+        }
+        if is_last {
+            dialogue.record(&mut calls);
+        }
+        calls.sort_by_key(SyntheticCall::ended_at);
+        for call in &mut calls {
+            (call.number, number) = (number, number.saturating_add(1));
+        }
+        reviews::add(&mut rng, &mut calls);
+        let day = SyntheticDay {
+            queue: "main".into(),
+            staffing: staffing(&shifts, &calls),
+            calls,
+            is_last,
+        };
+        let body =
+            json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
+        api.post::<Value>("/v1/demo/history", &body, REQUEST_TIMEOUT)
+            .await?;
+    }
+    api.post::<Value>(
+        "/v1/shifts",
+        &json!({ "shifts": roster(&now) }),
+        REQUEST_TIMEOUT,
+    )
+    .await
+    .map(drop)
+}
+
+/// 08:00 on a day relative to today, and that day's volume.
+fn opening(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
+    let day = now.date().checked_add(Span::new().days(offset)).ok()?;
+    let opens = day.at(8, 0, 0, 0).to_zoned(now.time_zone().clone()).ok()?;
+    let volume = WEEK.get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
+    Some((opens.timestamp().as_millisecond().unsigned_abs(), *volume))
+}
+
+fn shifts(opens: u64) -> Vec<Shift> {
+    let quarters =
+        |first: u64, count: u64| opens + first * QUARTER_MS..opens + (first + count) * QUARTER_MS;
+    SHIFTS
+        .map(|(agent, start, lunch)| Shift {
+            agent,
+            work: quarters(start, 32),
+            lunch: quarters(lunch, 2),
+        })
+        .into()
+}
+
+/// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
+fn roster(now: &Zoned) -> Vec<Value> {
+    let row = |agent: &str, span: Range<u64>, activity: Option<&str>| json!({ "agent": agent, "start": TimeMs(span.start).rfc3339(), "end": TimeMs(span.end).rfc3339(), "activity": activity });
+    let start = quarter_of(TimeMs(now.timestamp().as_millisecond().unsigned_abs())).0;
+    let mut rows: Vec<Value> = SHIFTS
+        .map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None))
+        .into();
+    let days = (-SHIFT_DAYS..0)
+        .chain(1..=SHIFT_DAYS)
+        .filter_map(|offset| opening(now, offset));
+    for Shift { agent, work, lunch } in days.flat_map(|(opens, _)| shifts(opens)) {
+        rows.extend([row(agent, work, None), row(agent, lunch, Some("lunch"))]);
+    }
+    rows
+}
+
+/// Nearly Poisson arrivals, each abandoned after the caller's patience until [`answer`] finds an agent.
+fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Vec<SyntheticCall> {
+    const SLOTS: u64 = 120;
+    let mut calls = Vec::new();
+    for (hour, rate) in (0..).zip(PROFILE) {
+        for slot in hour * SLOTS..(hour + 1) * SLOTS {
+            if rng.random_range(0..SLOTS * 100) >= rate * volume {
+                continue;
+            }
+            calls.push(SyntheticCall {
+                number: NonZeroU16::MIN,
+                from: callers
+                    .get(rng.random_range(0..callers.len().max(1)))
+                    .cloned()
+                    .unwrap_or_default(),
+                to: "4008".to_owned(),
+                at: TimeMs(opens + slot * HOUR_MS / SLOTS + rng.random_range(0..HOUR_MS / SLOTS)),
+                wait_ms: rng.random_range(10_000..400_000),
+                agent: None,
+                talk_ms: 0,
+                is_satisfied: None,
+                is_repeat: rng.random_bool(0.15),
+                canary: None,
+                training: None,
+                transcript: Vec::new(),
+                review: None,
+            });
+        }
+    }
+    calls
+}
+
+/// First come, first served, by the agent who has been idle longest.
+fn answer(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
+    let mut idle_since: Vec<u64> = shifts.iter().map(|shift| shift.work.start).collect();
+    for call in calls {
+        let offers = shifts
+            .iter()
+            .zip(&mut idle_since)
+            .filter_map(|(shift, idle)| {
+                let at = call.at.0.max(*idle);
+                let at = if shift.lunch.contains(&at) {
+                    shift.lunch.end
+                } else {
+                    at
+                };
+                shift.work.contains(&at).then_some((at, idle, shift.agent))
+            });
+        let Some((at, idle, agent)) = offers.min().filter(|(at, ..)| *at < call.left_at().0) else {
+            continue;
+        };
+        call.wait_ms = u32::try_from(at - call.at.0).unwrap_or(0) + rng.random_range(2_000..7_000);
+        call.talk_ms = rng.random_range(40_000..300_000) + rng.random_range(0..240_000);
+        call.agent = Some(agent.into());
+        let satisfaction = if call.wait_ms < 60_000 { 0.96 } else { 0.75 };
+        call.is_satisfied = rng.random_bool(0.3).then(|| rng.random_bool(satisfaction));
+        *idle = call.ended_at().0 + WRAP_MS;
+    }
+}
+
+fn staffing(shifts: &[Shift], calls: &[SyntheticCall]) -> Vec<(AgentId, TimeMs, Option<u32>)> {
+    let mut all = Vec::new();
+    for shift in shifts {
+        let agent = AgentId::from(shift.agent);
+        let own: Vec<&SyntheticCall> = calls
+            .iter()
+            .filter(|call| call.agent.as_ref() == Some(&agent))
+            .collect();
+        for from in (shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS)
+            .map(|index| index * QUARTER_MS)
+        {
+            let overlaps = own.iter().map(|call| {
+                (call.ended_at().0 + WRAP_MS)
+                    .min(from + QUARTER_MS)
+                    .saturating_sub(call.left_at().0.max(from))
+            });
+            let busy_ms = u32::try_from(overlaps.sum::<u64>())
+                .ok()
+                .filter(|_| !shift.lunch.contains(&from));
+            all.push((agent.clone(), TimeMs(from), busy_ms));
+        }
+    }
+    all
+}
