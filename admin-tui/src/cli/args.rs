@@ -897,6 +897,9 @@ pub struct AuditArgs {
     /// Optional; accepted for consistency with other commands
     #[arg(value_name = "list", value_parser = ["list"], hide = true)]
     _list: Option<String>,
+    /// List security findings in the configuration instead
+    #[arg(long, conflicts_with_all = ["last", "from", "to", "by"])]
+    pub findings: bool,
     /// Show the latest N entries (default 100)
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,

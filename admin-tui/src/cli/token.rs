@@ -106,6 +106,9 @@ fn replace(file: &Path, token: &str) -> io::Result<()> {
 
 /// Lists commands of people and programs, newest first, read page by page.
 pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
+    if asked.findings {
+        return session.list("/v1/audit/findings", &shape::AUDIT_FINDING);
+    }
     let now = jiff::Timestamp::now();
     let time = |text: &Option<String>| text.as_deref().map(|text| moment(text, now));
     let wanted = asked.last.unwrap_or(limits::RECORDS_USUAL);

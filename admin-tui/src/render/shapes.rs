@@ -113,6 +113,8 @@ shapes! {
     FAX: ["ID" "id", "TIME" "at", "LINE" "line", "DIRECTION" "direction", "NUMBER" "number", "STATE" "state",
         "PAGES" "pages", "ATTEMPTS" "attempts", "ERROR" "error"],
         csv ["id" "at" "line" "direction" "number" "state" "pages" "attempts" "error" "transport" "bit_rate" "call"];
+    /// A finding of the configuration audit.
+    AUDIT_FINDING: ["FINDING" "what", "ACTION" "next", "AFFECTED" "about"], csv ["what" "about" "next"];
     /// A target.
     TARGET: ["NAME" "name", "METRIC" "metric", "GOAL" "goal_permille", "STATE" "state", "DAY" "day",
         "RESULT" "value_permille", "SAMPLE" "sample", "TODAY" "today_permille", "OWNER" "owner"],

@@ -423,6 +423,7 @@ pub static OPERATIONS: &[Operation] = &[
     op("token revoke", "DELETE", "/v1/tokens/{id}", [ClientAdmin, No, No]),
     op("token renew-admin", "POST", "/v1/tokens/renew-admin", [No, No, No]),
     op("audit", "GET", "/v1/audit", [No, No, No]),
+    op("audit findings", "GET", "/v1/audit/findings", [No, No, No]),
     op("backup", "GET", "/v1/backup", [No, No, No]),
     op("description of the interface", "GET", "/v1/openapi.json", [Yes, Yes, Yes]),
 ];

@@ -40,7 +40,12 @@ pub fn unsent(site: &Site) -> Option<String> {
     let reports = site.reports.values().flat_map(|report| &report.email);
     let mailboxes = site.mailboxes.all.values();
     let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
-    let all: BTreeSet<&str> = reports.chain(mailboxes).map(String::as_str).collect();
+    let owners = site.targets.values().flat_map(|target| &target.email);
+    let all: BTreeSet<&str> = reports
+        .chain(mailboxes)
+        .chain(owners)
+        .map(String::as_str)
+        .collect();
     let first = all.first()?;
     let others = match all.len() {
         1 => String::new(),

@@ -55,6 +55,10 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     let mailbox = mailbox.expect("the mail server runs");
     await_output(&cluster, "alarm list", "target answer-fast breached");
     results_match_statistics_and_calls(&cluster);
+    assert_eq!(
+        list(&cluster, "audit --findings")[2]["about"][0],
+        "1001-1020"
+    );
     run(
         &cluster,
         "target add strict metric=abandonment percent=0.5 days=7 min_sample=2 owner=王芳 email=wang@example.com",

@@ -7,6 +7,7 @@
 mod actors;
 mod at_hand;
 mod audit;
+mod audit_findings;
 mod auth;
 mod backup;
 mod backward;
@@ -411,6 +412,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .merge(login::routes())
         .merge(reviews::routes())
         .route("/v1/audit", get(audit::list))
+        .route("/v1/audit/findings", get(audit_findings::list))
         .route("/v1/openapi.json", get(openapi::document))
         .route("/metrics", get(health::metrics))
         .merge(of_customers())

@@ -256,6 +256,7 @@ use super::{
         tokens::revoke,
         tokens::renew_admin,
         audit::list,
+        super::audit_findings::list,
         health::live,
         health::ready,
         health::files,
