@@ -141,6 +141,7 @@ impl State {
                 started_at: call.at,
                 duration_ms: call.talk_ms.into(),
                 recording: Some(id),
+                final_score: None,
             }));
         let queue = training.is_none().then(|| queue.clone());
         let recording = RecordingRow {
@@ -163,7 +164,7 @@ impl State {
             archive: None,
             answers: None,
             client: None,
-            training,
+            training: training.map(Box::new),
         };
         let transcript = TranscriptRow {
             recording: id,

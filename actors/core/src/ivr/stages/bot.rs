@@ -39,6 +39,7 @@ impl State {
         let ivr = call.guided().filter(|ivr| ivr.run.prompt == prompt)?;
         let (bot, mut run) = (ivr.bot.clone()?, ivr.run.clone());
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
+        run.canaries = self.canary_choices(id);
         let (status, next) = run.apply_bot_report(self.site(&call.tenant)?, &is_open, &bot, report);
         let outcome = status.as_str();
         let visit = self.calls.get_mut(&id)?.menus.last_mut();
