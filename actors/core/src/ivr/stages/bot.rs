@@ -56,6 +56,7 @@ impl State {
             self.clear_call(id, ending);
         } else {
             self.attach_flow_data(id, &mut run);
+            self.mark_canaries(id, &mut run);
             if let Stage::Ivr(ivr) = &mut self.calls.get_mut(&id)?.stage {
                 ivr.run = run;
             }
