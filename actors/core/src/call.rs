@@ -660,6 +660,14 @@ impl CallRow {
         }
     }
 
+    /// The variables of the running IVR flow.
+    pub(crate) fn flow_values_mut(&mut self) -> Option<&mut data::Variables> {
+        match &mut self.stage {
+            Stage::Ivr(ivr) => Some(&mut ivr.run.values),
+            _ => None,
+        }
+    }
+
     /// True while the caller waits in a queue.
     pub fn is_waiting(&self) -> bool {
         matches!(self.stage, Stage::Waiting)

@@ -499,6 +499,9 @@ pub const LOOK_UP_FIELDS: usize = 16;
 /// Bytes of each of these values; the rest is cut. They stand in the row of the call.
 pub const LOOK_UP_VALUE_BYTES: usize = 256;
 
+/// A command cannot bring a call to more variables. They are rewritten with every change of its row.
+pub const CALL_VARIABLES: usize = 64;
+
 /// Bytes of the key that is looked up; a longer one counts as unknown.
 pub const LOOK_UP_KEY_BYTES: usize = 256;
 

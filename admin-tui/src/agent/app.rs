@@ -732,6 +732,7 @@ impl App {
                 extension: self.desk.extension.clone().unwrap_or_default(),
                 to: text,
                 auto_answer: true,
+                data: Default::default(),
             },
         };
         vec![Effect::Give(vec![action])]

@@ -309,6 +309,7 @@ fn keys_give_the_commands_of_their_stage() {
         extension: "1007".to_owned(),
         to: "01062345678".to_owned(),
         auto_answer: true,
+        data: Default::default(),
     };
     let end = ended("complaint/late delivery", None);
     let record = |on| Action::CallRecord { call: call(), on };

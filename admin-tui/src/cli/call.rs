@@ -210,6 +210,7 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
                 extension: from,
                 to,
                 auto_answer,
+                data: Default::default(),
             })?;
             match outcome.get("call").and_then(Value::as_str) {
                 Some(call) if session.output == Output::Table => {

@@ -55,6 +55,15 @@ pub enum QueueVerb {
         /// Queue name
         name: String,
     },
+    /// Print finished queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
+    Log {
+        /// Start: today, yesterday, a date or an RFC 3339 time
+        #[arg(long, value_name = "TIME", default_value = "today")]
+        from: String,
+        /// End, exclusive; defaults to now
+        #[arg(long, value_name = "TIME")]
+        to: Option<String>,
+    },
     /// Add an agent to a queue, permanently or as a loan
     AddAgent {
         /// Queue name
@@ -194,6 +203,16 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
         QueueVerb::RemoveAgent { queue, agent } => by_name(session, &agent, Fits::Name, |agent| {
             site_edit::remove_agent(session, &queue, agent)
         }),
+        QueueVerb::Log { from, to } => {
+            let to = to
+                .map(|to| format!("&to={}", crate::client::segment(&to)))
+                .unwrap_or_default();
+            let path = format!("/v1/queue-log?from={}{to}", crate::client::segment(&from));
+            session
+                .client
+                .download(&path, &mut std::io::stdout().lock())?;
+            Ok(Exit::Done)
+        }
         QueueVerb::Edit(verb) => site_edit::run_in(session, "queue", verb),
         QueueVerb::Show { name } => session.show("/v1/queues", &name, &shape::QUEUE),
     }

@@ -690,6 +690,7 @@ impl App {
                     extension: answer,
                     to,
                     auto_answer: false,
+                    data: Default::default(),
                 };
                 Plan::Now(deed(what, action, None))
             }

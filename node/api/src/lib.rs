@@ -433,6 +433,17 @@ pub enum Action {
         /// Requests auto-answer from the extension's phones.
         #[serde(default)]
         auto_answer: bool,
+        /// Initial call data.
+        #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+        data: std::collections::BTreeMap<String, String>,
+    },
+    /// Sets call data. An empty value removes its variable.
+    CallData {
+        /// Call id.
+        call: String,
+        /// Variables by name.
+        #[serde(default)]
+        data: std::collections::BTreeMap<String, String>,
     },
     /// Hangs up a call. An agent token disconnects only the agent; other parties may stay connected.
     CallHangup {

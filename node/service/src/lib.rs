@@ -34,6 +34,7 @@ pub mod planning;
 pub mod playback_audit;
 pub mod principal;
 pub mod provisioning;
+pub mod queue_log;
 pub mod quorum;
 pub mod rate_limit;
 pub mod response_cache;

@@ -29,6 +29,7 @@ fn dial(world: &mut World, extension: &str, to: &str) -> Reply {
             auto_answer: true,
             plays: None,
             says: None,
+            data: Default::default(),
         },
     });
     world.run();

@@ -144,6 +144,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/outage",
             "acd/rules/treatment",
             "call/rules/data",
+            "call/rules/set_data",
             "acd/stages/hot_desk",
             "call/stages/announcement",
             "call/stages/clearing",

@@ -643,6 +643,7 @@ fn message_that_a_phone_could_not_play_is_new_again() {
             auto_answer: false,
             plays: Some(sound),
             says: None,
+            data: Default::default(),
         },
     });
     let Reply::Call { call, leg } = reply else {

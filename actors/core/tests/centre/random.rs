@@ -514,6 +514,7 @@ fn play(world: &mut World, step: &Step) {
                     auto_answer: false,
                     plays: None,
                     says: None,
+                    data: Default::default(),
                 },
             });
             if let Reply::Call { call, .. } = reply {

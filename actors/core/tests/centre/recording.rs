@@ -435,6 +435,7 @@ fn a_recording_is_played_at_a_phone_and_keys_skip() {
             auto_answer: false,
             plays: Some(plays),
             says: None,
+            data: Default::default(),
         },
     };
     let mut others = kept(&world).remove(0);

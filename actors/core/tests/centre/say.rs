@@ -134,6 +134,7 @@ fn a_text_is_spoken_at_a_phone_and_the_call_ends() {
             auto_answer: false,
             plays: None,
             says: Some(text.clone()),
+            data: Default::default(),
         },
     });
     let Reply::Call { call, leg } = reply else {

@@ -20,6 +20,7 @@ fn calls(world: &mut World, to: &str) -> CallId {
             auto_answer: false,
             plays: None,
             says: None,
+            data: Default::default(),
         },
     });
     let Reply::Call { call, .. } = reply else {

@@ -143,6 +143,7 @@ fn acts_on_things() -> Vec<(&'static str, Action, Option<Action>)> {
         extension: own(extension),
         to: own(to),
         auto_answer: false,
+        data: Default::default(),
     };
     vec![
         ("9b", take, Some(cancel("call_9"))),

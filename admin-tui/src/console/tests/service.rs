@@ -276,6 +276,7 @@ fn changes() -> Vec<(&'static str, Order, Option<Order>)> {
         extension: "1002".to_owned(),
         to: "+861062345761".to_owned(),
         auto_answer: false,
+        data: Default::default(),
     });
     let listed = |why: Value| {
         let mut wish = json!({ "campaign": "check", "customer": "c1" });

@@ -45,6 +45,7 @@ pub async fn command(
     }
     context.permit_command(&action)?;
     context.count_command(&action)?;
+    super::call_data::validate(&context, &action)?;
     let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
     if let api::Action::CallCustomer { call, customer } = action {
         let with = (call_named(call)?, customer.map(CustomerId::from));
@@ -55,9 +56,10 @@ pub async fn command(
         extension,
         to,
         auto_answer,
+        data,
     } = action
     {
-        return dial::dial(&context, (id, tenant), (extension, to), auto_answer).await;
+        return dial::dial(&context, (id, tenant), (extension, to), auto_answer, data).await;
     }
     if workplace::writes(&action) {
         workplace::write(&context, (id.clone(), tenant), action).await?;
@@ -301,6 +303,10 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         api::Action::CallPrioritize { call, weight } => Action::Prioritize {
             call: call_named(call)?,
             weight,
+        },
+        api::Action::CallData { call, data } => Action::SetData {
+            call: call_named(call)?,
+            data,
         },
         api::Action::CallPrefer { call, agent } => Action::Prefer {
             call: call_named(call)?,

@@ -3,6 +3,7 @@
 use axum::Json;
 use strowger_api::CommandOutcome;
 use strowger_core::call::Caller;
+use strowger_core::call::data::Variables;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::pbx::dial_plan::FeatureCode;
 use strowger_core::security::access::Role;
@@ -85,6 +86,7 @@ pub async fn dial(
     (id, tenant): (String, TenantId),
     (extension, to): (String, String),
     auto_answer: bool,
+    data: Variables,
 ) -> Result<Json<CommandOutcome>, Refused> {
     let bearer = Bearer::present()?;
     if auto_answer && !may_open(context, &bearer, &extension) {
@@ -112,6 +114,7 @@ pub async fn dial(
         auto_answer,
         plays: None,
         says: None,
+        data,
     };
     let command = Command::Dial {
         id: id.clone(),

@@ -13,6 +13,7 @@ mod backup;
 mod backward;
 mod blocklist;
 mod board;
+mod call_data;
 mod call_history;
 mod campaigns;
 mod cards;
@@ -45,6 +46,7 @@ mod leads;
 mod listen;
 mod listening;
 mod loans;
+pub mod local;
 mod login;
 mod logins;
 mod look_ups;
@@ -57,6 +59,7 @@ mod pages;
 mod passwords;
 mod phones;
 mod planning;
+mod queue_log;
 mod reads;
 mod recordings;
 mod records;
@@ -377,6 +380,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/messages/{id}/forward", post(mailboxes::forward))
         .route("/v1/figures", get(reports::figures))
         .route("/v1/figures/intervals", get(reports::intervals))
+        .route("/v1/queue-log", get(queue_log::export_queue_log))
         .route("/v1/figures/file", get(reports::file))
         .route("/v1/reports", get(reports::list))
         .route(

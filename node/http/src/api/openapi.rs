@@ -213,6 +213,7 @@ use super::{
         campaigns::show,
         campaigns::trial,
         compliance::compliance_report,
+        super::queue_log::export_queue_log,
         campaigns::pause,
         campaigns::resume,
         campaigns::import,

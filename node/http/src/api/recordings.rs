@@ -454,6 +454,7 @@ pub(super) async fn play_at(
         auto_answer: false,
         plays: Some(id),
         says: None,
+        data: Default::default(),
     };
     ring(context, tenant, wish).await
 }

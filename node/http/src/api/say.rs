@@ -114,6 +114,7 @@ pub async fn play(
         auto_answer: false,
         plays: None,
         says: Some(text),
+        data: Default::default(),
     };
     ring(&context, tenant, wish).await
 }

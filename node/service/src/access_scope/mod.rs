@@ -356,7 +356,8 @@ impl AccessScope {
         }
     }
 
-    fn has_queue(&self, queue: &QueueName) -> bool {
+    /// True if a queue is in scope.
+    pub fn has_queue(&self, queue: &QueueName) -> bool {
         match self {
             Self::Everything => true,
             Self::Queues(queues) => queues.contains(queue),
@@ -375,7 +376,8 @@ impl AccessScope {
         }
     }
 
-    fn has_call(&self, state: &State, call: &CallRow) -> bool {
+    /// True if a call is in scope. Its row need not be in the state any more.
+    pub fn has_call(&self, state: &State, call: &CallRow) -> bool {
         if let Some(training) = &call.training {
             return self.sees_training(training);
         }

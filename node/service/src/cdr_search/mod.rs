@@ -394,7 +394,7 @@ fn number_of(key: &[u8]) -> u64 {
 }
 
 /// Records from this key on.
-fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row> {
+pub(crate) fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row> {
     let after = key.checked_sub(1).map(u64::to_be_bytes);
     let after = after.as_ref().map(<[u8; 8]>::as_slice);
     rows.scan(Table::Cdr, &[], after, limit)
@@ -411,7 +411,7 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
 }
 
 /// The key within `keys` from which on every call ended at `time` or later.
-fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let Range { mut start, mut end } = keys;
     while start < end {
         let middle = start + (end - start) / 2;

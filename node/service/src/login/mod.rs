@@ -61,6 +61,20 @@ pub async fn with_password(
     start_session(context, &user, source, step, None).await
 }
 
+/// Verifies the token of a CTI connection under the rate limits. Failures count per address and token id, so that one
+/// misconfigured application does not lock out the others.
+pub fn with_token(context: &NodeContext, token: &str, source: IpAddr) -> Result<Bearer, Refused> {
+    let id = token.split_once('.').map_or("", |(id, _)| id);
+    let attempt = Attempt::new(&format!("{source} {id}"), 0, source);
+    let throttle = &context.logins.throttle;
+    throttle.lock().check(attempt, Instant::now())?;
+    context.bearer(token).ok_or_else(|| {
+        throttle.lock().count_failure(attempt, Instant::now());
+        tracing::warn!(code = code::UNAUTHORIZED, %source, "CTI login failed");
+        crate::principal::unauthorized("invalid, expired or revoked token")
+    })
+}
+
 /// Confirms the password of the logged-in user before a change of credentials.
 pub async fn reauthenticate(
     context: &Arc<NodeContext>,

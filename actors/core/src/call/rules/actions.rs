@@ -272,6 +272,7 @@ impl State {
             Action::Forget { node } => self.forget(node),
             Action::Prioritize { call, weight } => self.prioritize(tenant, call, weight),
             Action::Prefer { call, agent } => self.prefer(tenant, call, agent),
+            Action::SetData { call, data } => self.set_call_data(tenant, call, data),
             Action::ExtendWrapUp { agent, by_ms } => {
                 self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
             }

@@ -11,3 +11,4 @@ pub(crate) mod legs;
 pub(crate) mod lifecycle;
 pub(crate) mod parties;
 pub(crate) mod segments;
+mod set_data;

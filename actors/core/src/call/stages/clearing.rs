@@ -289,6 +289,8 @@ impl State {
         if !call.recorded {
             self.record(&call, ending);
         }
+        call.ending = Some(ending);
+        self.batch.closed_calls.push(call);
     }
 
     /// Takes a call out of its queue and counts how it left; returns the fact counted.

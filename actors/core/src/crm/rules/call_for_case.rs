@@ -52,6 +52,7 @@ impl State {
             auto_answer: answers,
             plays: None,
             says: None,
+            data: Default::default(),
         };
         let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.anchor())?;
         let site = self.site(tenant).cloned();

@@ -99,7 +99,7 @@ impl CallRow {
     }
 
     /// The two whose talk goes on as soon as one of them has typed secret digits.
-    pub(crate) fn apart(&self) -> impl Iterator<Item = &LegRow> {
+    pub fn apart(&self) -> impl Iterator<Item = &LegRow> {
         let far = self.confiding().map(|confiding| confiding.far);
         let first = self.caller().filter(|_| far.is_some());
         first.into_iter().chain(far.and_then(|far| self.leg(far)))

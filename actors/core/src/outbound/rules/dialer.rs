@@ -72,6 +72,7 @@ impl State {
             auto_answer: answers,
             plays: None,
             says: None,
+            data: Default::default(),
         };
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;

@@ -108,7 +108,7 @@ impl State {
             checkpoint: None,
             replaces: None,
             known_as: Vec::new(),
-            data: Default::default(),
+            data: wish.data.clone(),
             is_stranger: false,
             source: None,
             ack: Default::default(),

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::acd::monitoring::Listens;
+use crate::call::data::Variables;
 use crate::crm::OfferResult;
 use crate::ids::{
     AgentId, CallId, Extension, HoursName, LegId, MailboxName, NodeId, RecordingId, TrunkName,
@@ -82,6 +83,13 @@ pub enum Action {
         call: CallId,
         /// The agent.
         agent: AgentId,
+    },
+    /// Sets variables of a call; an empty value removes one.
+    SetData {
+        /// The call.
+        call: CallId,
+        /// The variables.
+        data: Variables,
     },
     /// Lengthens the wrap-up an agent is in.
     ExtendWrapUp {
@@ -335,6 +343,9 @@ pub struct Dial {
     /// Nobody is called, but this text is spoken to the extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
+    /// The initial call data.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub data: Variables,
 }
 
 /// Changes of a recording that is kept. Decisions.

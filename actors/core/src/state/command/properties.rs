@@ -77,6 +77,11 @@ impl Command {
                 ..
             } if wish.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
+            Self::Dial { wish, .. } if !wish.data.is_empty() => 2,
+            Self::Act {
+                action: super::Action::SetData { .. },
+                ..
+            } => 2,
             Self::Crm {
                 change:
                     super::CrmChange::Task(

@@ -6,12 +6,14 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use serde::Serialize;
 
+use crate::call::CallRow;
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::conversation::Topic;
 use crate::crm::Person;
 use crate::encoding::encode_in_order;
 use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::limits;
+use crate::operations::event::EventRow;
 use crate::pbx::registration::{Binding, Register};
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
 use crate::security::access::{AuditRow, Author};
@@ -75,6 +77,34 @@ pub trait WakeSink: Send + 'static {
     fn wake(&mut self, wakes: Vec<Wake>);
 }
 
+/// The rows that a log entry has changed, as far as CTI clients follow them.
+pub struct Changes<'s> {
+    /// Live calls.
+    pub calls: Vec<&'s CallRow>,
+    /// The final rows of the calls that it ended.
+    pub closed: &'s [CallRow],
+    /// Agents.
+    pub agents: Vec<&'s Of<AgentId>>,
+    /// Extensions whose registrations or DND changed.
+    pub extensions: Vec<&'s Of<Extension>>,
+    /// Its events.
+    pub events: &'s [EventRow],
+    /// A site was applied.
+    pub has_site: bool,
+    /// A token may have been revoked.
+    pub has_tokens: bool,
+}
+
+/// Sees the result of every log entry, whereas wake-ups coalesce. It runs under the state's write lock, and must not block.
+pub trait Observer: Send + Sync + 'static {
+    /// False while it needs no entries.
+    fn is_active(&self) -> bool;
+    /// An entry has been applied.
+    fn applied(&self, state: &State, changes: &Changes<'_>);
+    /// A snapshot has replaced the state.
+    fn restored(&self, state: &State);
+}
+
 /// Replies to one incarnation of one proposer.
 #[derive(Default)]
 struct Window {
@@ -87,6 +117,7 @@ pub struct ExchangeMachine {
     state: SharedState,
     windows: BTreeMap<NodeNumber, Window>,
     sink: Box<dyn WakeSink>,
+    observer: Option<Arc<dyn Observer>>,
     wakes: Vec<Wake>,
     level: u32,
     /// The node of this machine, if it is woken only for calls that concern it.
@@ -100,6 +131,7 @@ impl ExchangeMachine {
             state,
             windows: BTreeMap::new(),
             sink,
+            observer: None,
             wakes: Vec::new(),
             level: FEATURE_LEVEL,
             node: None,
@@ -112,6 +144,19 @@ impl ExchangeMachine {
     pub fn of_node(mut self, node: NodeId) -> Self {
         self.node = Some(node);
         self
+    }
+
+    /// The same machine with an observer.
+    #[must_use]
+    pub fn observed_by(mut self, observer: Arc<dyn Observer>) -> Self {
+        self.observer = Some(observer);
+        self
+    }
+
+    fn active_observer(&self) -> Option<&Arc<dyn Observer>> {
+        self.observer
+            .as_ref()
+            .filter(|observer| observer.is_active())
     }
 
     /// The same machine in a program that reads another feature level.
@@ -219,6 +264,9 @@ impl Machine for ExchangeMachine {
             self.keep(rows, proposal, &reply);
             replies.push(reply);
         }
+        if let Some(observer) = self.active_observer() {
+            observer.applied(&state, &state.entry_changes());
+        }
         let (wakes, node) = (state.finish(rows), self.node);
         let concerns_it = |wake: &Wake| {
             let Wake::Call(call) = wake else { return true };
@@ -246,6 +294,9 @@ impl Machine for ExchangeMachine {
     fn restore(&mut self, rows: &dyn RowsRead) {
         let loaded = State::load(rows);
         *self.state.0.write().unwrap_or_else(PoisonError::into_inner) = loaded;
+        if let Some(observer) = self.active_observer() {
+            observer.restored(&self.state.read());
+        }
         self.windows.clear();
         let mut after: Option<Vec<u8>> = None;
         loop {
@@ -289,6 +340,31 @@ impl State {
         self.meta.now = before.max(TimeMs(meta.stamp_ms));
         self.leave_standstill_out(before);
         self.complete_wrap_ups(rows);
+    }
+
+    fn entry_changes(&self) -> Changes<'_> {
+        Changes {
+            calls: self
+                .calls
+                .changed()
+                .filter_map(|id| self.calls.get(id))
+                .collect(),
+            closed: &self.batch.closed_calls,
+            agents: self.agents.changed().collect(),
+            extensions: self
+                .registrations
+                .changed()
+                .chain(self.forwarding.changed())
+                .collect(),
+            events: &self.batch.events,
+            has_site: self.sites.changed().next().is_some(),
+            has_tokens: self.tokens.changed().next().is_some()
+                || self
+                    .batch
+                    .events
+                    .iter()
+                    .any(|event| event.kind.starts_with("token.")),
+        }
     }
 
     /// Closes an entry: notes changed agent states, writes rows, returns wake-ups.

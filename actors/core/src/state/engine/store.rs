@@ -90,6 +90,8 @@ pub(crate) struct Batch {
     /// Sealed secrets to keep, or to delete.
     pub(crate) secrets: Vec<(Of<Extension>, Option<Vec<u8>>)>,
     pub(crate) cdrs: Vec<CdrRow>,
+    /// The final rows of ended calls, for the machine's observer.
+    pub(crate) closed_calls: Vec<CallRow>,
     /// Recordings that begin, or whose calls end.
     pub(crate) recordings: Vec<RecordingRow>,
     /// Recordings that a caller has refused.

@@ -1,0 +1,40 @@
+//! The handlers that CTI protocols call in-process, so that every interface has the same checks.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use strowger_api as api;
+use strowger_service::NodeContext;
+use strowger_service::error::{Body, Refused};
+
+use super::{changes, loans};
+
+type Pending<T> = Pin<Box<dyn Future<Output = Result<T, Refused>> + Send>>;
+
+/// `POST /v1/commands`.
+pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api::CommandOutcome> {
+    Box::pin(async move {
+        changes::command(State(context), Body(command))
+            .await
+            .map(|outcome| outcome.0)
+    })
+}
+
+/// `POST /v1/loans`.
+pub fn start_loan(context: Arc<NodeContext>, loan: api::NewLoan) -> Pending<()> {
+    Box::pin(async move {
+        loans::start_loan(State(context), Body(loan))
+            .await
+            .map(drop)
+    })
+}
+
+/// `DELETE /v1/loans/{queue}/{agent}`.
+pub fn end_loan(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
+    Box::pin(async move {
+        loans::end_loan(State(context), Path(queue_and_agent))
+            .await
+            .map(drop)
+    })
+}
