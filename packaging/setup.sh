@@ -12,6 +12,7 @@
 #   packaging/setup.sh browser       a browser for the pages of agents; prints its program
 #   packaging/setup.sh axe           axe-core, an accessibility checker; prints the path of its script
 #   packaging/setup.sh oidc          npm's oidc-provider; prints the path of its module
+#   packaging/setup.sh ami           the AMI clients panoramisk and asterisk-manager; prints their directory
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh whisper       whisper.cpp and openai/whisper-tiny; prints their directory
 #   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
@@ -501,6 +502,17 @@ smpp)
     [ -f "$prefix/package-lock.json" ] \
         || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts smpp@0.5.1 >&2
     echo "$prefix/node_modules/smpp/lib/smpp.js"
+    ;;
+ami)
+    prefix=$cache/tools/ami-clients-1.4-0.2.0
+    command -v npm >/dev/null || need_packages "AMI clients" npm
+    [ -f "$prefix/package-lock.json" ] \
+        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts asterisk-manager@0.2.0 >&2
+    if [ ! -d "$prefix/python/panoramisk" ]; then
+        python3 -m pip --version >/dev/null 2>&1 || need_packages "AMI clients" python3-pip
+        python3 -m pip install --quiet --target "$prefix/python" panoramisk==1.4 >&2
+    fi
+    echo "$prefix"
     ;;
 kannel)
     [ -x /usr/sbin/bearerbox ] || need_idle "an SMS gateway" kannel kannel

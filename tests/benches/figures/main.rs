@@ -2,6 +2,7 @@
 //!
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
+mod ami;
 mod bots;
 mod centre;
 mod chat;
@@ -31,7 +32,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 13] = [
+const PARTS: [Part; 14] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -39,6 +40,7 @@ const PARTS: [Part; 13] = [
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),
+    ("ami", ami::measure),
     ("clients", clients::measure),
     ("pacing", pacing::measure),
     ("rehearse", rehearse::measure),

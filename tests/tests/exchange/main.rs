@@ -10,6 +10,7 @@ mod agentless;
 mod alarm_delivery;
 mod alarms;
 mod amd;
+mod ami;
 mod apart;
 mod archive;
 mod backup;

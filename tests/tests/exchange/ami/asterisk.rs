@@ -1,0 +1,355 @@
+//! The same calls and actions on Asterisk and on Strowger. `fixtures/ami/trace.txt` is what both must report.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+
+use strowger_tests::asterisk::Asterisk;
+use strowger_tests::poll::eventually;
+use strowger_tests::programs::fixture;
+use strowger_tests::unpacked::Unpacked;
+
+use super::client::{Client, LIBRARIES, Message};
+use super::{CALLER, Phones, TIMEOUT, follower, start};
+
+/// The events whose overall order is compared, with their headers.
+const ORDERED: [(&str, &str); 14] = [
+    (
+        "Newchannel",
+        "channel channelstatedesc context exten uniqueid linkedid",
+    ),
+    (
+        "DialBegin",
+        "channel calleridnum exten destchannel destcalleridnum destuniqueid destlinkedid dialstring",
+    ),
+    ("DialEnd", "channel destchannel destcalleridnum dialstatus"),
+    (
+        "BlindTransfer",
+        "result transfererchannel transfereechannel transfereelinkedid extension",
+    ),
+    (
+        "QueueCallerJoin",
+        "channel calleridnum queue position count",
+    ),
+    (
+        "QueueCallerAbandon",
+        "channel queue position originalposition",
+    ),
+    ("QueueCallerLeave", "channel queue position count"),
+    (
+        "AgentCalled",
+        "channel destchannel destconnectedlinenum queue interface membername",
+    ),
+    (
+        "AgentConnect",
+        "channel connectedlinenum destchannel queue interface membername",
+    ),
+    (
+        "AgentComplete",
+        "channel destchannel queue interface reason",
+    ),
+    (
+        "QueueMemberAdded",
+        "queue interface membername paused status",
+    ),
+    ("QueueMemberPause", "queue interface paused pausedreason"),
+    ("QueueMemberRemoved", "queue interface"),
+    ("VarSet", "channel value"),
+];
+
+#[test]
+fn calls_match_asterisks_trace() {
+    let cluster = start();
+    let phones = Phones::of(&cluster);
+    compare(
+        "Strowger",
+        &mut Client::login(follower(&cluster), cluster.token()),
+        &phones,
+    );
+    let log = eventually(TIMEOUT, "the sign-out is logged", || {
+        Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1)
+            .filter(|log| log.contains("REMOVEMEMBER"))
+    });
+    let events = log.lines().map(|line| {
+        let fields: Vec<&str> = line.split('|').skip(2).collect();
+        let is_number = |field: &str| {
+            field.len() != 4 && field.starts_with(|first: char| first.is_ascii_digit())
+        };
+        fields
+            .iter()
+            .map(|&field| if is_number(field) { "#" } else { field })
+            .collect::<Vec<_>>()
+            .join("|")
+    });
+    let enter = format!("main|NONE|ENTERQUEUE||{CALLER}|#");
+    let expected = [
+        enter.as_str(),
+        "main|NONE|ABANDON|#|#|#",
+        "main|PJSIP/1001|ADDMEMBER|",
+        enter.as_str(),
+        "main|PJSIP/1001|CONNECT|#|#|#",
+        "main|PJSIP/1001|COMPLETECALLER|#|#|#",
+        enter.as_str(),
+        "main|PJSIP/1001|CONNECT|#|#|#",
+        "main|PJSIP/1001|BLINDTRANSFER|1002|from-internal|#|#|#",
+        "main|PJSIP/1001|PAUSE|lunch",
+        "main|PJSIP/1001|UNPAUSE|",
+        "main|PJSIP/1001|REMOVEMEMBER|",
+    ];
+    assert_eq!(events.collect::<Vec<_>>(), expected, "{log}");
+    assert!(cluster.panics().is_empty());
+}
+
+#[test]
+#[ignore = "downloads Asterisk, panoramisk and asterisk-manager"]
+fn libraries_see_the_same_on_both() {
+    let package = Unpacked::new("asterisk").expect("Asterisk");
+    super::install_libraries();
+    let cluster = start();
+    let files = [
+        "manager.conf",
+        "queues.conf",
+        "extensions.conf",
+        "pjsip.conf",
+    ]
+    .map(|name| (name, read(name)));
+    let _asterisk = Asterisk::start_quiet(package, &files);
+    let mut phones = Phones::of(&cluster);
+    let asterisk = SocketAddr::from(([127, 0, 0, 52], 5060));
+    for (name, server, secret) in [
+        ("Asterisk", asterisk, "secret"),
+        ("Strowger", cluster.service(0), cluster.token()),
+    ] {
+        phones.register(server);
+        for library in LIBRARIES {
+            compare(
+                &format!("{name} with {}", library.1),
+                &mut Client::library(library, server.ip(), secret),
+                &phones,
+            );
+        }
+    }
+}
+
+fn read(name: &str) -> String {
+    std::fs::read_to_string(fixture("fixtures/ami").join(name)).expect("a fixture")
+}
+
+type Scenario = fn(&mut Client, &Phones);
+
+fn compare(name: &str, client: &mut Client, phones: &Phones) {
+    let scenarios: [(&str, Scenario); 8] = [
+        ("inbound, redirected", inbound),
+        ("missed", missed),
+        ("outbound", outbound),
+        ("originated", originated),
+        ("abandoned", abandoned),
+        ("queued", queued),
+        ("transferred", transferred),
+        ("pause", pause),
+    ];
+    let mut seen = String::new();
+    for (title, scenario) in scenarios {
+        client.take();
+        scenario(client, phones);
+        for _ in 0..client
+            .log
+            .iter()
+            .filter(|message| header(message, "event") == "Newchannel")
+            .count()
+        {
+            client.event("Hangup");
+        }
+        let _ = write!(seen, "# {title}\n{}", trace(&client.log));
+    }
+    assert!(
+        seen == read("trace.txt"),
+        "{name} differs from trace.txt:\n{seen}"
+    );
+}
+
+fn inbound(client: &mut Client, phones: &Phones) {
+    let call = phones.carrier.call(phones.server, "1001");
+    let channel = phones.answer(client, "1001")["channel"].clone();
+    client.ok(&format!(
+        "Setvar Channel={channel} Variable=TICKET Value=crm-工单"
+    ));
+    client.event("VarSet value=crm-");
+    assert_eq!(
+        client.ok(&format!("Getvar Channel={channel} Variable=TICKET"))["value"],
+        "crm-工单"
+    );
+    assert_eq!(
+        client.ok("ExtensionState Exten=1001 Context=from-internal")["status"],
+        "1"
+    );
+    assert_eq!(client.list("CoreShowChannels").len(), 2);
+    let status = client.list(&format!("Status Channel={channel}")).remove(0);
+    assert_eq!(
+        ["calleridnum", "connectedlinenum", "application", "data"]
+            .map(|name| header(&status, name)),
+        [CALLER, "1001", "Dial", "PJSIP/1001"]
+    );
+    client.ok(&format!(
+        "Redirect Channel={channel} Exten=1002 Context=from-internal Priority=1"
+    ));
+    phones.answer(client, "1002");
+    // Only Strowger reports a Redirect as a transfer.
+    client
+        .log
+        .retain(|message| header(message, "event") != "BlindTransfer");
+    call.hang_up();
+}
+
+fn missed(client: &mut Client, phones: &Phones) {
+    let call = phones.carrier.call(phones.server, "1002");
+    phones.ringing("1002");
+    client.event("Newstate channelstate=5");
+    call.hang_up();
+}
+
+fn outbound(client: &mut Client, phones: &Phones) {
+    let call = phones.desks[0].call(phones.server, "0305550");
+    phones.answer(client, "carrier");
+    assert!(call.answered(TIMEOUT));
+    call.hang_up();
+}
+
+fn originated(client: &mut Client, phones: &Phones) {
+    client.send("Originate Channel=PJSIP/1001 Exten=0305550 Context=from-internal Priority=1 CallerID=1001 Async=true Variable=LEAD=crm-7|x");
+    let own = phones.ringing("1001");
+    client.event("Newstate channelstate=5");
+    own.answer();
+    client.response();
+    let result = client.event("OriginateResponse response=Success reason=4");
+    assert_eq!(
+        phones.answer(client, "carrier")["linkedid"],
+        result["uniqueid"]
+    );
+    client.ok(&format!("Hangup Channel={}", result["channel"]));
+    client.fails("Hangup Channel=PJSIP/none", "No such channel");
+}
+
+fn abandoned(client: &mut Client, phones: &Phones) {
+    let call = phones.carrier.call(phones.server, "4000");
+    let joined = client.event("QueueCallerJoin");
+    let status = client.list("QueueStatus Queue=main");
+    assert_eq!(
+        ["calls", "strategy"].map(|name| header(&status[0], name)),
+        ["1", "leastrecent"]
+    );
+    assert_eq!(status[1]["uniqueid"], joined["uniqueid"]);
+    assert!(call.answered(TIMEOUT));
+    call.hang_up();
+    client.event("QueueCallerLeave");
+}
+
+fn queued(client: &mut Client, phones: &Phones) {
+    client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
+    client.fails("QueueAdd Queue=main Interface=PJSIP/1001", "Already there");
+    let call = phones.carrier.call(phones.server, "4000");
+    phones.answer(client, "1001");
+    assert!(call.answered(TIMEOUT));
+    call.hang_up();
+    client.event("AgentComplete");
+}
+
+fn transferred(client: &mut Client, phones: &Phones) {
+    let call = phones.carrier.call(phones.server, "4000");
+    assert!(call.answered(TIMEOUT));
+    let agent = phones.answer(client, "1001")["destchannel"].clone();
+    client.ok(&format!(
+        "BlindTransfer Channel={agent} Exten=1002 Context=from-internal"
+    ));
+    phones.answer(client, "1002");
+    call.hang_up();
+}
+
+fn pause(client: &mut Client, _: &Phones) {
+    client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
+    let summary = client.list("QueueSummary Queue=main").remove(0);
+    assert_eq!(
+        ["loggedin", "available", "callers"].map(|name| header(&summary, name)),
+        ["1", "0", "0"]
+    );
+    let member = client.list("QueueStatus Queue=main").remove(1);
+    assert_eq!(
+        ["location", "callstaken", "paused"].map(|name| header(&member, name)),
+        ["PJSIP/1001", "2", "1"]
+    );
+    client.ok("QueuePause Interface=PJSIP/1001 Paused=false");
+    client.ok("QueueRemove Queue=main Interface=PJSIP/1001");
+    client.event("QueueMemberRemoved");
+}
+
+fn header<'m>(message: &'m Message, name: &str) -> &'m str {
+    message
+        .get(name)
+        .map(String::as_str)
+        .filter(|value| !value.is_empty())
+        .unwrap_or("-")
+}
+
+/// The ordered events, each channel's life, and the messages of the responses, with ids replaced by numbers. Asterisk
+/// runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
+pub fn trace(log: &[Message]) -> String {
+    let channels: Vec<&Message> = log
+        .iter()
+        .filter(|message| header(message, "event") == "Newchannel")
+        .collect();
+    let alias = |value: &str| match channels
+        .iter()
+        .position(|new| new["channel"] == value || new["uniqueid"] == value)
+    {
+        Some(index) => format!("{}#{index}", value.rsplit_once('-').unwrap_or_default().0),
+        None => value.to_owned(),
+    };
+    let mut text = String::new();
+    for message in log {
+        let Some((event, names)) = ORDERED
+            .into_iter()
+            .find(|(event, _)| *event == header(message, "event"))
+        else {
+            continue;
+        };
+        if event != "VarSet" || header(message, "value").starts_with("crm-") {
+            let values: Vec<String> = names
+                .split(' ')
+                .map(|name| alias(header(message, name)))
+                .collect();
+            let _ = writeln!(text, "{event} {}", values.join(" "));
+        }
+    }
+    for new in &channels {
+        let own = log
+            .iter()
+            .filter(|message| message.get("channel") == new.get("channel"));
+        let steps =
+            own.filter_map(
+                |message| match (header(message, "event"), header(message, "cause")) {
+                    ("Newstate", _) => Some(message["channelstatedesc"].clone()),
+                    (event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect"), _) => {
+                        Some(event.to_owned())
+                    }
+                    // Asterisk has no cause for a caller who abandons, and 127 for a CANCEL.
+                    ("Hangup", "0" | "127") => Some("Hangup 16".to_owned()),
+                    ("Hangup", cause) => Some(format!("Hangup {cause}")),
+                    _ => None,
+                },
+            );
+        let _ = writeln!(
+            text,
+            "{}: {}",
+            alias(new["channel"].as_str()),
+            steps.collect::<Vec<_>>().join(", ")
+        );
+    }
+    for response in log.iter().filter(|message| !message.contains_key("event")) {
+        let _ = writeln!(
+            text,
+            "{}: {}",
+            header(response, "response"),
+            header(response, "message")
+        );
+    }
+    text
+}
