@@ -24,6 +24,7 @@ use strowger_core::site::Site;
 use strowger_core::state::engine::machine::is_own_affair;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_crm::{connector, segmentation, sync};
+use strowger_cti::{Feed, Handlers};
 use strowger_http::api;
 use strowger_lookup::LookUps;
 use strowger_media::EngineConfig;
@@ -297,9 +298,20 @@ impl Node {
         let state = SharedState::default();
         let wakes = WakeHub::default();
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+        let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
+        let machine = machine.observed_by(feed.clone());
         let cluster = open(config, machine.of_node(NodeId(config.id))).await?;
         let parts = (identity, vault, state, wakes);
         let started = Self::serve(config, cluster.clone(), parts).await;
+        if let Ok(node) = &started {
+            let handlers = Handlers {
+                command: api::local::command,
+                start_loan: api::local::start_loan,
+                end_loan: api::local::end_loan,
+            };
+            let _office = node.side.handle().enter();
+            strowger_cti::start(&node.context, &config.listen, feed, &moves, handlers);
+        }
         if started.is_err() {
             // The store must be closed before the process ends.
             close(cluster).await;

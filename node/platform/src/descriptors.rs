@@ -28,6 +28,8 @@ const AMPLE: usize = 65_536;
 const OWN: usize = 224;
 /// Web chat visitors per node. Each takes a task and TLS buffers.
 const CHAT_MAX: usize = 4_096;
+/// AMI and CSTA connections per node. Each gets its own copy of the events.
+const CTI_MAX: usize = 512;
 /// Files the store writes and locks, besides those it keeps open for reading.
 const STORE_WRITES: usize = 32;
 /// Descriptors that can be closed last: those of the sockets for neighbours, in IPv4 and IPv6.
@@ -44,6 +46,8 @@ pub struct Shares {
     pub http: usize,
     /// WebSockets of web chat visitors.
     pub chat: usize,
+    /// AMI and CSTA connections.
+    pub cti: usize,
     /// Connections of phones that fetch their settings.
     pub phone_files: usize,
     /// TCP connections of phones and trunks.
@@ -60,8 +64,9 @@ impl Shares {
         let phone_files = (limit / 40).min(limits::PHONE_FILE_CONNECTIONS);
         // A small limit is left to telephony.
         let chat = (limit.saturating_sub(1_000) / 14).min(CHAT_MAX);
+        let cti = (limit.saturating_sub(1_000) / 48).min(CTI_MAX);
         // The interface may listen at two addresses.
-        let web = 2 * (http + limits::CONNECTIONS_KEPT) + phone_files + chat;
+        let web = 2 * (http + limits::CONNECTIONS_KEPT) + phone_files + cti + chat;
         let left = limit.saturating_sub(OWN + STORE_WRITES + store_files + web);
         // The audio of a call takes four descriptors, a phone over TCP one.
         let sip = (left / 4).min(SIP_CONNECTIONS_MAX);
@@ -70,6 +75,7 @@ impl Shares {
             store_files,
             http,
             chat,
+            cti,
             phone_files,
             sip,
             rtp_pairs: (left - sip) / 2,
@@ -161,7 +167,7 @@ mod tests {
         for limit in [LEAST, 1_024, 4_096, 20_000, AMPLE, 1 << 20, 1 << 30] {
             let shares = Shares::of(limit);
             let web = 2 * (shares.http + limits::CONNECTIONS_KEPT) + shares.phone_files;
-            let outsiders = web + shares.sip + shares.chat;
+            let outsiders = web + shares.sip + shares.cti + shares.chat;
             let taken = outsiders + 2 * shares.rtp_pairs + shares.store_files + STORE_WRITES;
             assert!(taken + OWN <= limit, "{limit}: {shares:?}");
             assert!(

@@ -271,6 +271,8 @@ pub mod code {
     pub const WEBHOOK_DOWN: &str = "SW0672";
     /// The connector of a channel account is failing.
     pub const CONNECTOR_DOWN: &str = "SW0810";
+    /// An AMI or CSTA port cannot be bound.
+    pub const CTI_LISTEN: &str = "SW0940";
     /// The archive of recordings is failing.
     pub const ARCHIVE: &str = "SW0648";
     /// A webhook or CRM has rejected messages.

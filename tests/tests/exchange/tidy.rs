@@ -24,6 +24,7 @@ const TIERS: &[&[&str]] = &[
         "backup",
         "channels",
         "crm",
+        "cti",
         "gdpr",
         "notifications",
         "transcription",

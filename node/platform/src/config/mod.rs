@@ -110,6 +110,14 @@ pub struct Listen {
     pub cluster: u16,
     /// Settings for phones over HTTP, on every service address held and on the node's own.
     pub provisioning: u16,
+    /// AMI, on the same addresses; 0 = off.
+    pub ami: u16,
+    /// AMI over TLS, on the same addresses; 0 = off.
+    pub ami_tls: u16,
+    /// CSTA, on the same addresses; 0 = off.
+    pub csta: u16,
+    /// CSTA over TLS, on the same addresses; 0 = off.
+    pub csta_tls: u16,
     /// RTP and RTCP ports of every service address.
     pub rtp: RangeInclusive<u16>,
     /// The kernel relays the sound of ordinary talks, where the daemon may ask it to.
@@ -384,7 +392,8 @@ fn read_voice(section: &mut Section<'_, '_>) -> Result<String, Fault> {
 fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
     let address = section.required("address")?;
     let mut port = |key: &'static str, default: u16| -> Result<u16, Fault> {
-        let port = section.number(key, 1..=u64::from(u16::MAX))?;
+        // Only a listener that is off by default can be turned off.
+        let port = section.number(key, u64::from(default.min(1))..=u64::from(u16::MAX))?;
         Ok(port
             .and_then(|port| u16::try_from(port.value).ok())
             .unwrap_or(default))
@@ -406,6 +415,10 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
         api: port("api", 8080)?,
         cluster: port("cluster", 7400)?,
         provisioning: port("provisioning", 8088)?,
+        ami: port("ami", 0)?,
+        ami_tls: port("ami_tls", 0)?,
+        csta: port("csta", 0)?,
+        csta_tls: port("csta_tls", 0)?,
         rtp: 20_000..=29_999,
         rtp_in_kernel: true,
     };

@@ -148,6 +148,10 @@ fn ports(config: &NodeConfig) -> Check {
         (listen.address, listen.api),
         (listen.address, listen.cluster),
         (listen.address, listen.provisioning),
+        (listen.address, listen.ami),
+        (listen.address, listen.ami_tls),
+        (listen.address, listen.csta),
+        (listen.address, listen.csta_tls),
         (ANY, listen.sip_tcp),
     ];
     let udp = [(listen.address, listen.cluster), (ANY, listen.sip_udp)];

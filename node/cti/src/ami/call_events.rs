@@ -1,0 +1,523 @@
+//! Derives channel, dial, bridge, transfer and queue events from a call's state before and after a log entry, in
+//! Asterisk's order. It keeps no state of its own.
+
+use std::collections::BTreeMap;
+
+use strowger_core::call::{Cause, Disposition, Visit};
+use strowger_core::ids::LegId;
+use strowger_core::pbx::transfer::{Progress, Transfer};
+use strowger_core::time::TimeMs;
+
+use super::channel::{
+    Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find, live_channels,
+    main_channel, variables,
+};
+use super::events::Events;
+use super::filter::Class;
+use super::message::Message;
+use super::queues::member_name;
+use crate::view::{Call, Update};
+
+/// Live channels over all calls of an update, since a leg may move between them.
+type Live<'u> = BTreeMap<LegId, Channel<'u>>;
+
+struct Transition<'u> {
+    at: TimeMs,
+    before: Option<&'u Call>,
+    after: &'u Call,
+    was_live: &'u Live<'u>,
+    is_live: &'u Live<'u>,
+    old_bridge: Vec<Channel<'u>>,
+    new_bridge: Vec<Channel<'u>>,
+}
+
+pub(super) fn translate(update: &Update, events: &mut Events) {
+    let was_live = live(
+        update
+            .calls
+            .iter()
+            .filter_map(|change| change.before.as_deref()),
+    );
+    let is_live = live(update.calls.iter().map(|change| &*change.after));
+    let transitions = update.calls.iter().map(|change| Transition {
+        at: update.at,
+        before: change.before.as_deref(),
+        after: &change.after,
+        was_live: &was_live,
+        is_live: &is_live,
+        old_bridge: change.before.as_deref().map(bridged).unwrap_or_default(),
+        new_bridge: bridged(&change.after),
+    });
+    let transitions: Vec<Transition<'_>> = transitions.collect();
+    // A channel leaves one bridge before it enters another.
+    for transition in &transitions {
+        let is_transfer = transition.transfer(events).is_some();
+        transition.agent_complete(is_transfer, events);
+        transition.leave_bridge(events);
+    }
+    for transition in &transitions {
+        transition.proceed(events);
+    }
+}
+
+fn live<'u>(calls: impl Iterator<Item = &'u Call>) -> Live<'u> {
+    calls
+        .flat_map(live_channels)
+        .map(|channel| (channel.leg.id, channel))
+        .collect()
+}
+
+impl<'u> Transition<'u> {
+    fn proceed(&self, events: &mut Events) {
+        let new: Vec<Channel<'u>> = channels(self.after)
+            .filter(|channel| self.is_new(*channel))
+            .collect();
+        let is_dialled = |channel: &Channel<'_>| {
+            channel.leg.is_outgoing
+                && main_channel(self.after).is_none_or(|main| main.leg.id != channel.leg.id)
+        };
+        for channel in new.iter().filter(|channel| !is_dialled(channel)) {
+            new_channel(*channel, events);
+        }
+        self.variables(events);
+        for channel in self.continuing().filter(|channel| !channel.is_ringing()) {
+            if self.previous(channel).is_some_and(Channel::is_ringing) {
+                self.end_dial(channel, events);
+            }
+        }
+        self.leave_queue(events);
+        for channel in live_channels(self.after)
+            .filter(|channel| !channel.leg.is_outgoing && channel.state == ChannelState::Up)
+        {
+            if self
+                .previous(channel)
+                .is_none_or(|old| old.state != ChannelState::Up)
+            {
+                events.add(Class::Call, "Newstate").channel("", channel);
+            }
+        }
+        self.join_queue(events);
+        for channel in new
+            .iter()
+            .copied()
+            .filter(|channel| channel.leg.is_outgoing)
+        {
+            if is_dialled(&channel) {
+                new_channel(channel, events);
+            }
+            begin_dial(channel, events);
+            if !channel.is_ringing() {
+                self.end_dial(channel, events);
+            }
+        }
+        self.agent_connect(events);
+        self.enter_bridge(events);
+        for channel in live_channels(self.after) {
+            if channel.is_holding() != self.previous(channel).is_some_and(Channel::is_holding) {
+                events
+                    .add(
+                        Class::Call,
+                        if channel.is_holding() {
+                            "Hold"
+                        } else {
+                            "Unhold"
+                        },
+                    )
+                    .channel("", channel);
+            }
+        }
+        for channel in self
+            .continuing()
+            .chain(new)
+            .filter(|channel| !self.is_live.contains_key(&channel.leg.id))
+        {
+            let cause = channel
+                .cleared_with()
+                .or(channel.leg.ended)
+                .unwrap_or(Cause::NORMAL)
+                .q850;
+            events
+                .add(Class::Call, "Hangup")
+                .channel("", channel)
+                .put("Cause", cause)
+                .put("Cause-txt", cause_text(cause));
+        }
+    }
+
+    fn previous(&self, channel: Channel<'_>) -> Option<Channel<'u>> {
+        self.was_live.get(&channel.leg.id).copied()
+    }
+
+    /// The latest state of a channel that this call had.
+    fn current(&self, old: Channel<'u>) -> Channel<'u> {
+        self.is_live
+            .get(&old.leg.id)
+            .copied()
+            .or_else(|| find(self.after, old.leg.id))
+            .unwrap_or(old)
+    }
+
+    /// The channels that were live before, as they are now.
+    fn continuing(&self) -> impl Iterator<Item = Channel<'u>> {
+        self.before
+            .into_iter()
+            .flat_map(live_channels)
+            .map(move |old| self.current(old))
+    }
+
+    /// A rejected call begins and ends in one entry.
+    fn is_new(&self, channel: Channel<'_>) -> bool {
+        let id = channel.leg.id;
+        let is_brief = channel.row.started_at == self.at
+            && !self.is_live.contains_key(&id)
+            && self.before.is_none_or(|call| call.leg(id).is_none());
+        !self.was_live.contains_key(&id) && (channel.leg.is_live() || is_brief)
+    }
+
+    fn variables(&self, events: &mut Events) {
+        let Some(channel) = main_channel(self.after) else {
+            return;
+        };
+        let old = self
+            .before
+            .filter(|call| main_channel(call).is_some())
+            .map(variables)
+            .unwrap_or_default();
+        let mut new = variables(self.after);
+        for name in old.keys() {
+            new.entry(name.clone()).or_default();
+        }
+        for (name, value) in new
+            .iter()
+            .filter(|(name, value)| old.get(*name) != Some(*value))
+        {
+            if name == RECORDING && !value.is_empty() {
+                application(channel, "MixMonitor", value, events);
+            }
+            events
+                .add(Class::Dialplan, "VarSet")
+                .channel("", channel)
+                .put("Variable", name)
+                .put("Value", value);
+        }
+    }
+
+    fn end_dial(&self, channel: Channel<'u>, events: &mut Events) {
+        let status = dial_status(channel);
+        if status == "ANSWER" {
+            events.add(Class::Call, "Newstate").channel("", channel);
+        }
+        let caller = self.previous(channel).map_or(channel.dialled_by(), |old| {
+            old.dialled_by().map(|caller| self.current(caller))
+        });
+        events
+            .add(Class::Call, "DialEnd")
+            .channel("", caller)
+            .channel("Dest", channel)
+            .put("DialStatus", status);
+        if !matches!(status, "ANSWER" | "CANCEL")
+            && let Some(mut event) = agent_event("AgentRingNoAnswer", channel, events)
+        {
+            event.put("RingTime", self.at.since(channel.leg.started_at));
+        }
+    }
+
+    fn leave_queue(&self, events: &mut Events) -> Option<()> {
+        let (before, after) = (self.before?, self.after);
+        let visit = waiting(before)
+            .filter(|old| waiting(after).is_none_or(|new| new.order != old.order))?;
+        let caller = self.current(channels(before).next()?);
+        let is_same_visit = after
+            .row
+            .visit
+            .as_ref()
+            .is_some_and(|new| new.order == visit.order);
+        let (position, count) = match is_same_visit {
+            true => (after.position, after.queue_length),
+            false => (before.position, before.queue_length.saturating_sub(1)),
+        };
+        if matches!(after.row.ending, Some((Disposition::Abandoned, _))) {
+            events
+                .add(Class::Agent, "QueueCallerAbandon")
+                .channel("", caller)
+                .put("Queue", &visit.queue)
+                .put("Position", position)
+                .put("OriginalPosition", before.first_position)
+                .put("HoldTime", self.at.since(visit.entered_at) / 1_000);
+        }
+        events
+            .add(Class::Agent, "QueueCallerLeave")
+            .channel("", caller)
+            .put("Queue", &visit.queue)
+            .put("Position", position)
+            .put("Count", count);
+        Some(())
+    }
+
+    fn join_queue(&self, events: &mut Events) -> Option<()> {
+        let visit = waiting(self.after).filter(|new| {
+            self.before
+                .and_then(waiting)
+                .is_none_or(|old| old.order != new.order)
+        })?;
+        let caller = channels(self.after).next()?;
+        application(caller, "Queue", visit.queue.as_str(), events);
+        events
+            .add(Class::Agent, "QueueCallerJoin")
+            .channel("", caller)
+            .put("Queue", &visit.queue)
+            .put("Position", self.after.position)
+            .put("Count", self.after.queue_length);
+        Some(())
+    }
+
+    fn agent_connect(&self, events: &mut Events) {
+        for agent in missing(&self.new_bridge, &self.old_bridge) {
+            if let Some(mut event) = agent_event("AgentConnect", agent, events) {
+                let answered_at = agent.row.answered_at.unwrap_or(self.at);
+                event
+                    .put("HoldTime", wait_s(agent.call))
+                    .put("RingTime", answered_at.since(agent.leg.started_at) / 1_000);
+            }
+        }
+    }
+
+    fn agent_complete(&self, is_transfer: bool, events: &mut Events) {
+        let has_caller_left = channels(self.after)
+            .next()
+            .is_some_and(|caller| !caller.leg.is_live() && caller.cleared_with().is_none());
+        let reason = match (is_transfer, has_caller_left) {
+            (true, _) => "transfer",
+            (false, true) => "caller",
+            (false, false) => "agent",
+        };
+        for agent in missing(&self.old_bridge, &self.new_bridge) {
+            if let Some(mut event) = agent_event("AgentComplete", agent, events) {
+                let talk_ms = self.at.since(agent.call.row.answered_at.unwrap_or(self.at));
+                event
+                    .put("HoldTime", wait_s(agent.call))
+                    .put("TalkTime", talk_ms / 1_000)
+                    .put("Reason", reason);
+            }
+        }
+    }
+
+    fn leave_bridge(&self, events: &mut Events) {
+        let mut size = self.old_bridge.len();
+        for channel in missing(&self.old_bridge, &self.new_bridge) {
+            size -= 1;
+            events
+                .add(Class::Call, "BridgeLeave")
+                .bridge("", self.after, size)
+                .channel("", channel);
+        }
+        if !self.old_bridge.is_empty() && self.new_bridge.is_empty() {
+            events
+                .add(Class::Call, "BridgeDestroy")
+                .bridge("", self.after, 0);
+        }
+    }
+
+    fn enter_bridge(&self, events: &mut Events) {
+        if self.old_bridge.is_empty() && !self.new_bridge.is_empty() {
+            events
+                .add(Class::Call, "BridgeCreate")
+                .bridge("", self.after, 0);
+        }
+        let mut entering = missing(&self.new_bridge, &self.old_bridge);
+        while let Some(channel) = entering.pop() {
+            events
+                .add(Class::Call, "BridgeEnter")
+                .bridge("", self.after, self.new_bridge.len() - entering.len())
+                .channel("", channel);
+        }
+    }
+
+    /// Reports a transfer once the transferor has handed over.
+    fn transfer(&self, events: &mut Events) -> Option<()> {
+        let old = handed_over(self.before?);
+        let transfer = handed_over(self.after)
+            .filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
+        let transferor = *self
+            .old_bridge
+            .iter()
+            .find(|channel| channel.leg.id == transfer.leg)?;
+        let transferee = *self
+            .old_bridge
+            .iter()
+            .find(|channel| channel.leg.id != transfer.leg)?;
+        if !transfer.asks_first && transfer.consult.is_none() {
+            events
+                .add(Class::Call, "BlindTransfer")
+                .put("Result", "Success")
+                .channel("Transferer", transferor)
+                .channel("Transferee", transferee)
+                .bridge("", self.after, 2)
+                .put("IsExternal", "Yes")
+                .put("Context", INTERNAL)
+                .put("Extension", &self.after.transferred_to);
+        } else if !self.after.row.is_over() {
+            // Of two merged calls, the one that continues reports it.
+            let mut consult = self
+                .was_live
+                .values()
+                .copied()
+                .filter(|channel| Some(channel.call.id) == transfer.consult);
+            let second = consult
+                .find(|channel| channel.leg.extension == transferor.leg.extension)
+                .unwrap_or(transferor);
+            let target = live_channels(self.after)
+                .filter(|channel| ![transfer.leg, transferee.leg.id].contains(&channel.leg.id))
+                .max_by_key(|channel| channel.leg.is_answered);
+            events
+                .add(Class::Call, "AttendedTransfer")
+                .put("Result", "Success")
+                .channel("OrigTransferer", transferor)
+                .bridge("Orig", self.after, 2)
+                .channel("SecondTransferer", second)
+                .bridge("Second", second.call, 2)
+                .channel("Transferee", transferee)
+                .channel("TransferTarget", target)
+                .put("IsExternal", "Yes")
+                .put("DestType", "Bridge")
+                .put("DestBridgeUniqueid", bridge_id(self.after));
+        }
+        Some(())
+    }
+}
+
+fn new_channel(channel: Channel<'_>, events: &mut Events) {
+    // Connectors recognise a dialled channel by the extension `s`.
+    let fresh = match channel.leg.is_outgoing {
+        true => Channel {
+            exten: "s",
+            ..channel.with(ChannelState::Down)
+        },
+        false => channel.with(ChannelState::Ring),
+    };
+    events.add(Class::Call, "Newchannel").channel("", fresh);
+}
+
+fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Events) {
+    events
+        .add(Class::Dialplan, "Newexten")
+        .channel("", channel)
+        .put("Extension", channel.exten)
+        .put("Application", name)
+        .put("AppData", argument);
+}
+
+fn begin_dial(channel: Channel<'_>, events: &mut Events) {
+    let (caller, fresh) = (channel.dialled_by(), channel.with(ChannelState::Down));
+    agent_event("AgentCalled", fresh, events);
+    events
+        .add(Class::Call, "DialBegin")
+        .channel("", caller)
+        .channel("Dest", fresh)
+        .put("DialString", channel.dial_string());
+    // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
+    events
+        .add(Class::Call, "Newstate")
+        .channel("", channel.with(ChannelState::Ringing));
+}
+
+/// Begins an event if the channel is that of a queue's agent.
+fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Option<Message<'e>> {
+    let visit = agent
+        .call
+        .row
+        .visit
+        .as_ref()
+        .filter(|_| agent.leg.agent.is_some())?;
+    let interface = format!("PJSIP/{}", agent.endpoint());
+    let mut event = events.add(Class::Agent, name);
+    event
+        .channel("", agent.dialled_by())
+        .channel("Dest", agent)
+        .put("Queue", &visit.queue)
+        .put("Interface", &interface)
+        .put("MemberName", member_name(&agent.leg.name, &interface));
+    Some(event)
+}
+
+fn missing<'u>(channels: &[Channel<'u>], from: &[Channel<'_>]) -> Vec<Channel<'u>> {
+    channels
+        .iter()
+        .copied()
+        .filter(|channel| from.iter().all(|other| other.leg.id != channel.leg.id))
+        .collect()
+}
+
+fn waiting(call: &Call) -> Option<&Visit> {
+    call.row.visit.as_ref().filter(|_| call.queue.is_some())
+}
+
+fn wait_s(call: &Call) -> u64 {
+    call.row
+        .answered_at
+        .zip(call.row.visit.as_ref())
+        .map_or(0, |(answered_at, visit)| {
+            answered_at.since(visit.entered_at) / 1_000
+        })
+}
+
+fn handed_over(call: &Call) -> Option<&Transfer> {
+    call.row.transfers.last().filter(|last| {
+        call.row.asking().is_none()
+            && matches!(
+                last.progress,
+                Progress::Rings | Progress::Over(Cause::NORMAL)
+            )
+    })
+}
+
+/// The `DialStatus` of a channel that has stopped ringing.
+pub(super) fn dial_status(channel: Channel<'_>) -> &'static str {
+    let has_caller_left = channel.call.row.ending.is_some_and(|(disposition, cause)| {
+        disposition != Disposition::NoAnswer && cause != Cause::NO_ANSWER
+    });
+    let is_replaced = channel
+        .call
+        .row
+        .legs
+        .iter()
+        .any(|other| other.after == Some(channel.leg.id));
+    match (
+        channel.cleared_with(),
+        channel.leg.ended.map(|cause| cause.status),
+    ) {
+        (Some(Cause::ELSEWHERE), _) => "CANCEL",
+        _ if channel.leg.is_answered && !channel.row.late => "ANSWER",
+        (_, Some(486 | 600 | 603)) => "BUSY",
+        (Some(_), _) if has_caller_left || is_replaced => "CANCEL",
+        (Some(_), _) | (None, Some(480)) => "NOANSWER",
+        (None, None | Some(200..=399 | 487)) => "CANCEL",
+        (None, Some(500..=599)) => "CONGESTION",
+        (None, Some(_)) => "CHANUNAVAIL",
+    }
+}
+
+/// The name of a Q.850 cause.
+fn cause_text(cause: u16) -> &'static str {
+    match cause {
+        1 => "Unallocated (unassigned) number",
+        3 => "No route to destination",
+        16 => "Normal Clearing",
+        17 => "User busy",
+        18 => "No user responding",
+        19 => "User alerting, no answer",
+        20 => "Subscriber absent",
+        21 => "Call Rejected",
+        22 => "Number changed",
+        26 => "Answered elsewhere",
+        28 => "Invalid number format",
+        29 => "Facility rejected",
+        31 => "Normal, unspecified",
+        34 => "Circuit/channel congestion",
+        38 => "Network out of order",
+        41 => "Temporary failure",
+        102 => "Recovery on timer expiry",
+        127 => "Interworking, unspecified",
+        _ => "Unknown",
+    }
+}

@@ -1,0 +1,298 @@
+//! A leg as an Asterisk channel, and a conversation as a bridge.
+
+use strowger_core::call::data::Variables;
+use strowger_core::call::{Cause, Desired, LegRole, LegRow};
+use strowger_core::ids::LegId;
+use strowger_service::queue_log::unique_id;
+
+use super::message::Message;
+use crate::view::{Call, Leg};
+
+/// FreePBX's contexts, which connectors expect by default.
+pub(super) const INTERNAL: &str = "from-internal";
+const EXTERNAL: &str = "from-trunk";
+
+/// The variable that holds the id of the recording.
+pub(super) const RECORDING: &str = "MIXMONITOR_FILENAME";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ChannelState {
+    Down = 0,
+    Ring = 4,
+    Ringing = 5,
+    Up = 6,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Channel<'c> {
+    pub(super) call: &'c Call,
+    pub(super) leg: &'c Leg,
+    pub(super) row: &'c LegRow,
+    pub(super) state: ChannelState,
+    pub(super) exten: &'c str,
+}
+
+/// All channels of a call, including ended ones.
+pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
+    let rows = call.row.legs.iter().filter(|row| !row.is_supervisors());
+    let is_transferred = call
+        .row
+        .transfers
+        .last()
+        .is_some_and(|last| last.talk.is_some() || call.row.is_transferring());
+    let exten = if is_transferred {
+        call.transferred_to.as_str()
+    } else {
+        call.dialled.as_str()
+    };
+    call.legs.iter().zip(rows).map(move |(leg, row)| {
+        let state = match leg.is_outgoing {
+            _ if leg.is_answered => ChannelState::Up,
+            true => ChannelState::Ringing,
+            false if row.want == Desired::Answer => ChannelState::Up,
+            false => ChannelState::Ring,
+        };
+        Channel {
+            call,
+            leg,
+            row,
+            state,
+            exten,
+        }
+    })
+}
+
+pub(super) fn live_channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
+    channels(call).filter(|channel| channel.leg.is_live())
+}
+
+pub(super) fn find(call: &Call, leg: LegId) -> Option<Channel<'_>> {
+    channels(call)
+        .filter(|channel| channel.leg.id == leg)
+        .max_by_key(|channel| channel.leg.is_live())
+}
+
+/// The channel that began a call, and gives it its `Linkedid`. While a click-to-dial rings several phones, there is none yet.
+fn root(call: &Call) -> Option<Channel<'_>> {
+    let originating = || channels(call).filter(|channel| channel.is_originating());
+    match originating().count() {
+        0 => channels(call)
+            .filter(|channel| channel.row.epochs == 0)
+            .min_by_key(|channel| channel.leg.id),
+        1 => originating().next(),
+        _ => originating().find(|channel| channel.row.role == LegRole::Caller),
+    }
+}
+
+/// The channel on which a call's variables are reported.
+pub(super) fn main_channel(call: &Call) -> Option<Channel<'_>> {
+    Some(root(call)?)
+        .filter(|root| root.leg.is_live())
+        .or_else(|| live_channels(call).next())
+}
+
+/// Call data and the recording.
+pub(super) fn variables(call: &Call) -> Variables {
+    let mut variables = call.variables.clone();
+    variables.extend(
+        call.row
+            .recording
+            .id
+            .map(|id| (RECORDING.to_owned(), id.to_string())),
+    );
+    variables
+}
+
+/// The channels in a call's bridge. During a consult, these are still the first two parties.
+pub(super) fn bridged(call: &Call) -> Vec<Channel<'_>> {
+    let legs: Vec<LegId> = match call.row.asking() {
+        Some(consulting) => call
+            .row
+            .caller()
+            .map(|first| first.id)
+            .into_iter()
+            .chain([consulting])
+            .collect(),
+        None => call
+            .row
+            .talking()
+            .chain(call.row.apart())
+            .map(|leg| leg.id)
+            .collect(),
+    };
+    legs.into_iter()
+        .filter_map(|leg| find(call, leg))
+        .filter(|channel| channel.leg.is_live())
+        .collect()
+}
+
+pub(super) fn bridge_id(call: &Call) -> String {
+    format!(
+        "00000000-0000-0000-{:04x}-{:012x}",
+        call.id.0 >> 48,
+        call.id.0 & 0xffff_ffff_ffff
+    )
+}
+
+/// The extension or agent in `PJSIP/1001`, `SIP/1001`, `Local/1001@context/n` or `Agent/ann`.
+pub(super) fn endpoint_in(interface: &str) -> &str {
+    let resource = interface.split('/').nth(1).unwrap_or(interface);
+    resource.split('@').next().unwrap_or(resource)
+}
+
+impl<'c> Channel<'c> {
+    pub(super) fn with(self, state: ChannelState) -> Self {
+        Self { state, ..self }
+    }
+
+    pub(super) fn endpoint(self) -> &'c str {
+        match (&self.leg.extension, &self.leg.trunk, &self.leg.agent) {
+            (Some(extension), ..) => extension.as_str(),
+            (None, Some(trunk), _) => trunk.as_str(),
+            (None, None, Some(agent)) => agent.as_str(),
+            (None, None, None) => "anonymous",
+        }
+    }
+
+    pub(super) fn name(self) -> String {
+        format!("PJSIP/{}-{:08x}", self.endpoint(), self.leg.id.0)
+    }
+
+    pub(super) fn unique_id(self) -> String {
+        unique_id(self.leg.started_at, self.leg.id)
+    }
+
+    pub(super) fn linked_id(self) -> String {
+        root(self.call)
+            .filter(|_| !self.is_originating())
+            .unwrap_or(self)
+            .unique_id()
+    }
+
+    pub(super) fn context(self) -> &'static str {
+        if self.leg.extension.is_some() || self.leg.agent.is_some() {
+            INTERNAL
+        } else {
+            EXTERNAL
+        }
+    }
+
+    /// True for a phone that click-to-dial rings first.
+    pub(super) fn is_originating(self) -> bool {
+        let call = &self.call.row;
+        let is_own = self.leg.extension.is_some() && self.leg.extension == call.from.extension;
+        let is_first = self.row.role == LegRole::Caller || self.row.started_at == call.started_at;
+        self.leg.is_outgoing
+            && is_own
+            && is_first
+            && !call
+                .legs
+                .iter()
+                .any(|leg| leg.role == LegRole::Caller && leg.target.is_none())
+    }
+
+    /// The cause with which we are ending it; `None` also if its party hung up first.
+    pub(super) fn cleared_with(self) -> Option<Cause> {
+        match self.row.want {
+            Desired::End(cause) => Some(cause),
+            Desired::Alert | Desired::Answer => None,
+        }
+    }
+
+    pub(super) fn is_ringing(self) -> bool {
+        self.state == ChannelState::Ringing && self.leg.is_live() && self.cleared_with().is_none()
+    }
+
+    pub(super) fn is_holding(self) -> bool {
+        self.leg.is_held || self.call.row.asking() == Some(self.leg.id)
+    }
+
+    /// The channel for which this one was dialled.
+    pub(super) fn dialled_by(self) -> Option<Self> {
+        if !self.leg.is_outgoing || self.is_originating() {
+            return None;
+        }
+        let consulting = self.call.row.asking().and_then(|leg| find(self.call, leg));
+        let mut candidates = consulting.into_iter().chain(channels(self.call));
+        candidates.find(|other| other.leg.id != self.leg.id && other.state != ChannelState::Ringing)
+    }
+
+    /// The connected line.
+    pub(super) fn peer(self) -> Option<Self> {
+        let is_first = self
+            .call
+            .legs
+            .first()
+            .is_some_and(|first| first.id == self.leg.id);
+        if !is_first {
+            return self.dialled_by().or_else(|| channels(self.call).next());
+        }
+        let answered = channels(self.call)
+            .skip(1)
+            .filter(|other| other.leg.is_answered && !other.row.late);
+        let bridged = bridged(self.call)
+            .into_iter()
+            .find(|other| other.leg.id != self.leg.id);
+        bridged.or_else(|| answered.last())
+    }
+
+    pub(super) fn dial_string(self) -> String {
+        match &self.leg.trunk {
+            Some(trunk) => format!("{}@{trunk}", self.leg.number),
+            None => self.endpoint().to_owned(),
+        }
+    }
+}
+
+pub(super) fn or_unknown(text: &str) -> &str {
+    if text.is_empty() { "<unknown>" } else { text }
+}
+
+impl Message<'_> {
+    /// Adds the standard headers of a channel, if there is one.
+    pub(super) fn channel<'c>(
+        &mut self,
+        prefix: &str,
+        channel: impl Into<Option<Channel<'c>>>,
+    ) -> &mut Self {
+        let Some(channel) = channel.into() else {
+            return self;
+        };
+        let (number, name) = channel.peer().map_or(("", ""), |peer| {
+            (peer.leg.number.as_str(), peer.leg.name.as_str())
+        });
+        self.put_as(prefix, "Channel", channel.name())
+            .put_as(prefix, "ChannelState", channel.state as u8)
+            .put_as(prefix, "ChannelStateDesc", format!("{:?}", channel.state))
+            .put_as(prefix, "CallerIDNum", or_unknown(&channel.leg.number))
+            .put_as(prefix, "CallerIDName", or_unknown(&channel.leg.name))
+            .put_as(prefix, "ConnectedLineNum", or_unknown(number))
+            .put_as(prefix, "ConnectedLineName", or_unknown(name))
+            .put_as(
+                prefix,
+                "AccountCode",
+                channel
+                    .call
+                    .row
+                    .client
+                    .as_ref()
+                    .map_or("", |client| client.as_str()),
+            )
+            .put_as(prefix, "Context", channel.context())
+            .put_as(prefix, "Exten", channel.exten)
+            .put_as(prefix, "Priority", 1)
+            .put_as(prefix, "Uniqueid", channel.unique_id())
+            .put_as(prefix, "Linkedid", channel.linked_id())
+    }
+
+    pub(super) fn bridge(&mut self, prefix: &str, call: &Call, size: usize) -> &mut Self {
+        self.put_as(prefix, "BridgeUniqueid", bridge_id(call))
+            .put_as(prefix, "BridgeType", "basic")
+            .put_as(
+                prefix,
+                "BridgeTechnology",
+                if size > 2 { "softmix" } else { "simple_bridge" },
+            )
+            .put_as(prefix, "BridgeNumChannels", size)
+    }
+}

@@ -1,0 +1,58 @@
+//! Serialised events, shared by the sessions of an audience.
+
+use super::filter::{Class, Filters};
+use super::message::Message;
+use super::{call_events, extensions, queues};
+use crate::view::Update;
+
+#[derive(Default)]
+pub(crate) struct Events {
+    text: String,
+    starts: Vec<(Class, usize)>,
+}
+
+impl Events {
+    pub(super) fn of(update: &Update) -> Self {
+        let mut events = Self::default();
+        // A member is added or unpaused before being called.
+        for change in &update.agents {
+            queues::membership_events(change, &mut events);
+        }
+        call_events::translate(update, &mut events);
+        for (number, presence) in &update.extensions {
+            extensions::put_status(
+                &mut events.add(Class::Call, "ExtensionStatus"),
+                number.as_str(),
+                None,
+                Some(*presence),
+            );
+        }
+        for change in &update.agents {
+            queues::status_events(change, &mut events);
+        }
+        events
+    }
+
+    pub(super) fn add(&mut self, class: Class, name: &str) -> Message<'_> {
+        self.starts.push((class, self.text.len()));
+        let mut message = Message::new(&mut self.text, "Event", name);
+        message.put("Privilege", class.privilege());
+        message
+    }
+
+    /// Appends those that pass the filters.
+    pub(super) fn select(&self, filters: &Filters, output: &mut String) {
+        let ends = self
+            .starts
+            .iter()
+            .skip(1)
+            .map(|(_, start)| *start)
+            .chain([self.text.len()]);
+        for (&(class, start), end) in self.starts.iter().zip(ends) {
+            let event = &self.text[start..end];
+            if filters.passes(class, event) {
+                output.push_str(event);
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The events that a session has selected, by class (`Events`) and by pattern (`Filter`).
+
+use regex::bytes::{Regex, RegexBuilder};
+
+use super::message::boolean;
+
+/// Filters per session. Each one scans every event.
+const FILTERS_MAX: usize = 32;
+/// Memory for a compiled pattern, and again for its cache.
+const PATTERN_BYTES: usize = 128 * 1_024;
+
+/// The classes that we send, by their bit in Asterisk's numeric mask.
+#[derive(Clone, Copy)]
+pub(super) enum Class {
+    System = 1,
+    Call = 1 << 1,
+    Agent = 1 << 5,
+    Dialplan = 1 << 11,
+}
+
+impl Class {
+    const ALL: [Self; 4] = [Self::System, Self::Call, Self::Agent, Self::Dialplan];
+
+    pub(super) fn privilege(self) -> &'static str {
+        match self {
+            Self::System => "system,all",
+            Self::Call => "call,all",
+            Self::Agent => "agent,all",
+            Self::Dialplan => "dialplan,all",
+        }
+    }
+}
+
+/// A session's selection. The default passes everything.
+#[derive(Default)]
+pub struct Filters {
+    muted: u32,
+    include: Vec<Regex>,
+    exclude: Vec<Regex>,
+}
+
+impl Filters {
+    /// Adds a pattern for the whole text of an event; a leading `!` excludes.
+    ///
+    /// # Errors
+    /// It is invalid, too complex, or one too many.
+    pub fn add(&mut self, filter: &str) -> Result<(), String> {
+        if self.include.len() + self.exclude.len() >= FILTERS_MAX {
+            return Err(format!("Too many filters: the maximum is {FILTERS_MAX}"));
+        }
+        let (list, pattern) = match filter.strip_prefix('!') {
+            Some(pattern) => (&mut self.exclude, pattern),
+            None => (&mut self.include, filter),
+        };
+        let regex = RegexBuilder::new(pattern)
+            .unicode(false)
+            .dot_matches_new_line(true)
+            .size_limit(PATTERN_BYTES)
+            .dfa_size_limit(PATTERN_BYTES)
+            .build();
+        list.push(regex.map_err(|error| format!("Filter did not compile: {error}"))?);
+        Ok(())
+    }
+
+    /// Sets the classes from a boolean, a number or a list. Returns whether any is on.
+    pub(super) fn set_mask(&mut self, mask: &str) -> bool {
+        let is_listed = |class: &Class| {
+            mask.split(',').any(|name| {
+                class
+                    .privilege()
+                    .split(',')
+                    .any(|own| own.eq_ignore_ascii_case(name.trim()))
+            })
+        };
+        let bits: u32 = match (mask.parse::<u32>(), boolean(mask)) {
+            (Ok(bits), _) => bits,
+            (Err(_), Some(true)) => u32::MAX,
+            (Err(_), _) => Class::ALL
+                .into_iter()
+                .filter(is_listed)
+                .map(|class| class as u32)
+                .sum(),
+        };
+        self.muted = !bits;
+        bits != 0
+    }
+
+    pub(super) fn passes(&self, class: Class, event: &str) -> bool {
+        let matches = |regex: &Regex| regex.is_match(event.as_bytes());
+        self.muted & (class as u32) == 0
+            && (self.include.is_empty() || self.include.iter().any(matches))
+            && !self.exclude.iter().any(matches)
+    }
+}

@@ -1,0 +1,145 @@
+//! The AMI wire format: `Name: value` lines, ended by an empty line.
+
+use std::fmt::{Display, Write as _};
+use std::io;
+
+use bytes::{Buf, BytesMut};
+
+/// A longer request closes the connection.
+pub const REQUEST_BYTES: usize = 16 * 1_024;
+
+/// An action with its headers.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Request(Vec<(String, String)>);
+
+/// Takes the next complete request from the buffer. Like Asterisk, it accepts bare line feeds and skips lines without a colon.
+///
+/// # Errors
+/// The request is too long, or not UTF-8.
+pub fn decode(buffer: &mut BytesMut) -> io::Result<Option<Request>> {
+    let blank = buffer
+        .iter()
+        .take_while(|byte| matches!(byte, b'\r' | b'\n'))
+        .count();
+    buffer.advance(blank);
+    let mut length = 0;
+    let is_complete = buffer.split_inclusive(|byte| *byte == b'\n').any(|line| {
+        length += line.len();
+        matches!(line, [b'\n'] | [b'\r', b'\n'])
+    });
+    let invalid = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
+    if length > REQUEST_BYTES {
+        return Err(invalid(format!("Message exceeds {REQUEST_BYTES} bytes")));
+    }
+    if !is_complete {
+        return Ok(None);
+    }
+    let bytes = buffer.split_to(length);
+    let text = std::str::from_utf8(&bytes)
+        .map_err(|_| invalid("Message is not valid UTF-8".to_owned()))?;
+    let headers = text.lines().filter_map(|line| line.split_once(':'));
+    Ok(Some(Request(
+        headers
+            .map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()))
+            .collect(),
+    )))
+}
+
+impl Request {
+    /// The non-empty values of a header. Names are case-insensitive.
+    pub fn all(&self, name: &'static str) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .filter(move |(key, value)| key.eq_ignore_ascii_case(name) && !value.is_empty())
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// The first of them.
+    pub fn get(&self, name: &'static str) -> Option<&str> {
+        self.all(name).next()
+    }
+}
+
+/// Asterisk's spellings of a boolean.
+pub fn boolean(value: &str) -> Option<bool> {
+    match value.to_ascii_lowercase().as_str() {
+        "yes" | "true" | "y" | "t" | "1" | "on" => Some(true),
+        "no" | "false" | "n" | "f" | "0" | "off" => Some(false),
+        _ => None,
+    }
+}
+
+/// Appends a message to a buffer, and ends it when dropped.
+pub struct Message<'b>(&'b mut String);
+
+impl<'b> Message<'b> {
+    /// Begins with `Response` or `Event`.
+    pub fn new(buffer: &'b mut String, kind: &str, name: &str) -> Self {
+        let mut message = Self(buffer);
+        message.put(kind, name);
+        message
+    }
+
+    /// Adds a header. Whatever a client might take for a line break becomes a space.
+    pub fn put(&mut self, name: &str, value: impl Display) -> &mut Self {
+        self.0.extend([name, ": "]);
+        let start = self.0.len();
+        let _ = write!(self.0, "{value}");
+        let is_break =
+            |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
+        if self.0[start..].contains(is_break) {
+            let value = self.0.split_off(start);
+            self.0.push_str(&value.replace(is_break, " "));
+        }
+        self.0.push_str("\r\n");
+        self
+    }
+
+    /// Adds a header whose name has a prefix, such as `Dest`.
+    pub fn put_as(&mut self, prefix: &str, name: &str, value: impl Display) -> &mut Self {
+        self.0.push_str(prefix);
+        self.put(name, value)
+    }
+}
+
+impl Drop for Message<'_> {
+    fn drop(&mut self) {
+        self.0.push_str("\r\n");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_survive_any_fragmentation() {
+        let wire = "\r\nACTION:Setvar\r\nValue: 王: 伟\r\nnoise\r\n\r\naction: Ping\n\n".as_bytes();
+        for size in 1..wire.len() {
+            let (mut buffer, mut requests) = (BytesMut::new(), Vec::new());
+            for chunk in wire.chunks(size) {
+                buffer.extend_from_slice(chunk);
+                requests.extend(std::iter::from_fn(|| decode(&mut buffer).expect("valid")));
+            }
+            let values: Vec<_> = requests
+                .iter()
+                .map(|request| (request.get("Action"), request.get("Value")))
+                .collect();
+            assert_eq!(
+                values,
+                [(Some("Setvar"), Some("王: 伟")), (Some("Ping"), None)]
+            );
+        }
+    }
+
+    #[test]
+    fn a_value_cannot_inject_a_header() {
+        let mut text = String::new();
+        Message::new(&mut text, "Event", "Newchannel")
+            .put("CallerIDName", "王\r\nEvent: Hangup\u{2028}");
+        assert_eq!(
+            text,
+            "Event: Newchannel\r\nCallerIDName: 王  Event: Hangup \r\n\r\n"
+        );
+    }
+}

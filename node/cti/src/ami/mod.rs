@@ -1,0 +1,324 @@
+//! The Asterisk Manager Interface, as of Asterisk 22. Clients interpret the wording of `Message`, so it is Asterisk's
+//! wherever Asterisk has the same case.
+
+mod call_actions;
+mod call_events;
+mod channel;
+mod events;
+mod extensions;
+pub mod filter;
+pub mod message;
+mod originate;
+mod queues;
+mod response;
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use strowger_platform::fault::code;
+use tokio::time::{Instant, sleep_until};
+
+pub(crate) use self::events::Events;
+use self::filter::{Class, Filters};
+use self::message::{Request, decode};
+use self::originate::Originate;
+use self::response::{Failure, Outcome, Response};
+use crate::Cti;
+use crate::connection::Connection;
+use crate::session::Session;
+use crate::view::Batch;
+
+const VERSION: &str = "11.0.0";
+/// Every item of a list repeats the id.
+const ACTION_ID_BYTES: usize = 256;
+
+/// For `ListCommands`.
+const ACTIONS: [(&str, &str); 25] = [
+    ("Atxfer", "Start an attended transfer"),
+    ("BlindTransfer", "Transfer the other party"),
+    ("CancelAtxfer", "Cancel an attended transfer"),
+    ("CoreSettings", "Show the versions"),
+    ("CoreShowChannels", "List channels"),
+    ("Events", "Select event classes"),
+    ("ExtensionState", "Show an extension's state"),
+    ("ExtensionStateList", "List extension states"),
+    ("Filter", "Add an event filter"),
+    ("Getvar", "Read call data"),
+    ("Hangup", "Hang up a channel"),
+    ("ListCommands", "List actions"),
+    ("Login", "Log in with a token"),
+    ("Logoff", "End the session"),
+    ("Originate", "Click-to-dial"),
+    ("PJSIPShowEndpoints", "List extensions"),
+    ("Ping", "Keepalive"),
+    ("QueueAdd", "Sign in or lend an agent"),
+    ("QueuePause", "Set an agent to Not ready or Ready"),
+    ("QueueRemove", "End a loan or sign out an agent"),
+    ("QueueStatus", "List queues, members and callers"),
+    ("QueueSummary", "Summarise queues"),
+    ("Redirect", "Transfer a channel"),
+    ("Setvar", "Set call data"),
+    ("Status", "Show channel status"),
+];
+
+/// A client that has logged in.
+struct Manager {
+    cti: Arc<Cti>,
+    session: Session,
+    filters: Filters,
+    /// Bounded by the number of calls that extensions may have.
+    originates: Vec<Originate>,
+}
+
+/// Serves one connection.
+pub(crate) async fn serve(cti: Arc<Cti>, mut connection: Connection) -> io::Result<()> {
+    let result = converse(cti, &mut connection).await;
+    if let Err(error) = &result
+        && error.kind() == io::ErrorKind::InvalidData
+    {
+        let mut response = Response::default();
+        response.error(error);
+        connection.write(response.text.as_bytes()).await?;
+    }
+    result
+}
+
+async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> {
+    connection
+        .write(format!("Asterisk Call Manager/{VERSION}\r\n").as_bytes())
+        .await?;
+    let mut input = BytesMut::new();
+    let Some(mut manager) = log_in(cti, connection, &mut input).await? else {
+        return Ok(());
+    };
+    loop {
+        let deadline = manager
+            .originates
+            .iter()
+            .filter_map(|originate| originate.deadline)
+            .min();
+        let output = tokio::select! {
+            // Events first: a stream of requests must not make a client fall behind.
+            biased;
+            batch = manager.session.next() => manager.events(batch?.as_ref()),
+            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                manager.expire_originates().await;
+                continue;
+            }
+            request = next_request(connection, &mut input) => {
+                let Some(request) = request? else { return Ok(()) };
+                let mut response = Response::to(&request);
+                if action(&request) == "logoff" {
+                    return log_off(connection, response).await;
+                }
+                if let Err(Failure(message)) = manager.execute(&request, &mut response).await {
+                    response.error(message);
+                }
+                response.text
+            }
+        };
+        connection.write(output.as_bytes()).await?;
+    }
+}
+
+/// `None` at the end of the stream. Cancel-safe.
+async fn next_request(
+    connection: &mut Connection,
+    input: &mut BytesMut,
+) -> io::Result<Option<Request>> {
+    loop {
+        let request = decode(input)?;
+        if request.is_some() || connection.read(input).await? == 0 {
+            return Ok(request);
+        }
+    }
+}
+
+fn action(request: &Request) -> String {
+    request
+        .get("Action")
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+}
+
+/// Answers requests up to the Login. A failed one closes the connection.
+async fn log_in(
+    cti: Arc<Cti>,
+    connection: &mut Connection,
+    input: &mut BytesMut,
+) -> io::Result<Option<Manager>> {
+    while let Some(request) = next_request(connection, input).await? {
+        let mut response = Response::to(&request);
+        match action(&request).as_str() {
+            "login" => {
+                let login = cti.login(connection, request.get("Secret").unwrap_or_default());
+                let manager = match login {
+                    Ok(session) => Some(Manager::welcome(cti, session, &request, &mut response)),
+                    Err(refused) => {
+                        match refused.0.code == code::UNAUTHORIZED {
+                            true => response.error("Authentication failed"),
+                            false => response.error(format!(
+                                "Authentication failed: {}",
+                                Failure::from(refused).0
+                            )),
+                        }
+                        None
+                    }
+                };
+                connection.write(response.text.as_bytes()).await?;
+                return Ok(manager);
+            }
+            "logoff" => return log_off(connection, response).await.map(|()| None),
+            "challenge" => {
+                response.error("MD5 authentication is not supported: send the token as Secret")
+            }
+            _ => response.error("Permission denied"),
+        }
+        connection.write(response.text.as_bytes()).await?;
+    }
+    Ok(None)
+}
+
+async fn log_off(connection: &mut Connection, mut response: Response) -> io::Result<()> {
+    response
+        .begin("Response", "Goodbye")
+        .put("Message", "Thanks for all the fish.");
+    connection.write(response.text.as_bytes()).await
+}
+
+impl Manager {
+    fn welcome(cti: Arc<Cti>, session: Session, login: &Request, response: &mut Response) -> Self {
+        let mut filters = Filters::default();
+        filters.set_mask(login.get("Events").unwrap_or("on"));
+        response.success().put("Message", "Authentication accepted");
+        let mut events = Events::default();
+        events
+            .add(Class::System, "FullyBooted")
+            .put("Status", "Fully Booted");
+        events.select(&filters, &mut response.text);
+        Self {
+            cti,
+            session,
+            filters,
+            originates: Vec::new(),
+        }
+    }
+
+    fn events(&mut self, batch: &Batch) -> String {
+        let mut output = String::new();
+        for update in &batch.updates {
+            for call in &update.originated {
+                self.finish_originate(call, &mut output);
+            }
+            update
+                .ami
+                .get_or_init(|| Events::of(update))
+                .select(&self.filters, &mut output);
+        }
+        output
+    }
+
+    async fn execute(&mut self, request: &Request, response: &mut Response) -> Outcome {
+        if request
+            .get("ActionID")
+            .is_some_and(|id| id.len() > ACTION_ID_BYTES)
+        {
+            return Err(Failure(format!("ActionID exceeds {ACTION_ID_BYTES} bytes")));
+        }
+        match action(request).as_str() {
+            "originate" => self.originate(request, response).await,
+            "hangup" => self.hang_up(request, response).await,
+            "redirect" => self.redirect(request, response).await,
+            "blindtransfer" => self
+                .transfer(request, false)
+                .await
+                .and_then(|()| response.done("Transfer succeeded")),
+            "atxfer" => self
+                .transfer(request, true)
+                .await
+                .and_then(|()| response.done("Atxfer successfully queued")),
+            "cancelatxfer" => self.cancel_transfer(request, response).await,
+            "status" => self.status(request, response),
+            "coreshowchannels" => self.show_channels(response),
+            "getvar" => self.get_variable(request, response),
+            "setvar" => self.set_variable(request, response).await,
+            "extensionstate" => self.extension_state(request, response),
+            "extensionstatelist" => self.extension_states(response),
+            "pjsipshowendpoints" => self.endpoints(response),
+            "queueadd" => self.queue_add(request, response).await,
+            "queueremove" => self.queue_remove(request, response).await,
+            "queuepause" => self.queue_pause(request, response).await,
+            "queuestatus" => self.queue_status(request, response),
+            "queuesummary" => self.queue_summary(request, response),
+            "filter" => self.add_filter(request, response),
+            "events" => {
+                let is_on = self
+                    .filters
+                    .set_mask(request.get("EventMask").ok_or("Invalid event mask")?);
+                response
+                    .success()
+                    .put("Events", if is_on { "On" } else { "Off" });
+                Ok(())
+            }
+            "ping" => {
+                let now = self.cti.context.now().0;
+                response.success().put("Ping", "Pong").put(
+                    "Timestamp",
+                    format!("{}.{:03}000", now / 1_000, now % 1_000),
+                );
+                Ok(())
+            }
+            "coresettings" => {
+                response
+                    .success()
+                    .put("AMIversion", VERSION)
+                    .put("AsteriskVersion", "22.0.0")
+                    .put(
+                        "SystemName",
+                        format!("Strowger {}", strowger_platform::VERSION),
+                    );
+                Ok(())
+            }
+            "listcommands" => {
+                let mut message = response.success();
+                for (name, synopsis) in ACTIONS {
+                    message.put(name, synopsis);
+                }
+                Ok(())
+            }
+            "login" => response.done("Already authenticated"),
+            _ => {
+                let name = request.get("Action").ok_or("Missing action in request")?;
+                Err(Failure(format!(
+                    "Invalid/unknown command: {name}. Use Action: ListCommands to show available commands."
+                )))
+            }
+        }
+    }
+
+    fn add_filter(&mut self, request: &Request, response: &mut Response) -> Outcome {
+        if !request
+            .get("Operation")
+            .is_some_and(|operation| operation.eq_ignore_ascii_case("add"))
+        {
+            return Err("Unknown operation".into());
+        }
+        unsupported(request, &["MatchCriteria"])?;
+        self.filters
+            .add(request.get("Filter").ok_or("Filter not specified")?)
+            .map_err(Failure)?;
+        response.done("Success")
+    }
+}
+
+/// Rejects headers that would change the meaning of an action.
+fn unsupported(request: &Request, headers: &[&'static str]) -> Outcome {
+    let found = headers
+        .iter()
+        .copied()
+        .find(|&name| request.get(name).is_some());
+    found.map_or(Ok(()), |name| {
+        Err(Failure(format!("{name} is not supported")))
+    })
+}

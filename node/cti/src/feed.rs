@@ -1,0 +1,162 @@
+//! Copies changed rows out of `apply`. Stored events would not do: they lack the legs, and by the time they are read
+//! the row has moved on. Nothing is copied while no client is connected.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use strowger_core::ids::Extension;
+use strowger_core::state::engine::machine::{Changes, Observer};
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use tokio::sync::{Notify, oneshot};
+
+use crate::limits;
+use crate::view::{Agent, Call, Presence};
+
+/// The state machine's observer for CTI.
+#[derive(Default)]
+pub struct Feed {
+    is_active: AtomicBool,
+    entries: Mutex<Vec<Entry>>,
+    /// The commands in progress, by id.
+    awaited: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
+    pub(crate) ready: Notify,
+}
+
+/// The result of a log entry, neither scoped nor masked.
+pub(crate) struct Entry {
+    pub(crate) at: TimeMs,
+    pub(crate) calls: Vec<Call>,
+    pub(crate) agents: Vec<Agent>,
+    pub(crate) extensions: Vec<(Extension, Presence)>,
+    /// It lists everything: what is missing is gone.
+    pub(crate) is_complete: bool,
+    /// Sessions have to check their tokens.
+    pub(crate) has_tokens: bool,
+}
+
+impl Entry {
+    fn complete(state: &State) -> Self {
+        let extensions = state.sites.iter().flat_map(|(tenant, row)| {
+            row.site.extensions.keys().map(move |number| {
+                (
+                    number.clone(),
+                    Presence::of(state, &(tenant.clone(), number.clone())),
+                )
+            })
+        });
+        Self {
+            at: state.meta.now,
+            calls: state
+                .calls
+                .values()
+                .map(|row| Call::of(state, row, false))
+                .collect(),
+            agents: state
+                .agents
+                .values()
+                .map(|row| Agent::of(state, row))
+                .collect(),
+            extensions: extensions.collect(),
+            is_complete: true,
+            has_tokens: true,
+        }
+    }
+}
+
+impl Feed {
+    /// Starts with the current state. The caller's lock on it keeps entries from slipping in between.
+    pub(crate) fn start(&self, state: &State) {
+        *self.entries.lock() = vec![Entry::complete(state)];
+        self.is_active.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn stop(&self) {
+        self.is_active.store(false, Ordering::Relaxed);
+    }
+
+    /// Resolves once this node has applied the command with this id.
+    pub(crate) fn outcome(&self, id: String) -> oneshot::Receiver<()> {
+        let (sender, receiver) = oneshot::channel();
+        let mut awaited = self.awaited.lock();
+        awaited.retain(|_, sender| !sender.is_closed());
+        awaited.insert(id, sender);
+        receiver
+    }
+
+    pub(crate) fn take(&self) -> Vec<Entry> {
+        std::mem::take(&mut *self.entries.lock())
+    }
+
+    fn push(&self, state: &State, entry: Entry) {
+        let mut entries = self.entries.lock();
+        if entries.len() < limits::ENTRIES {
+            entries.push(entry);
+        } else {
+            tracing::warn!("CTI events fell behind the log; skipping to the current state");
+            *entries = vec![Entry::complete(state)];
+        }
+        self.ready.notify_one();
+    }
+}
+
+impl Observer for Feed {
+    fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Relaxed)
+    }
+
+    fn applied(&self, state: &State, changes: &Changes<'_>) {
+        let closed = changes.closed.iter().map(|row| Call::of(state, row, true));
+        let calls: Vec<Call> = closed
+            .chain(changes.calls.iter().map(|row| Call::of(state, row, false)))
+            .collect();
+        let mut extensions: BTreeSet<Of<Extension>> =
+            changes.extensions.iter().copied().cloned().collect();
+        for call in &calls {
+            extensions.extend(
+                call.legs
+                    .iter()
+                    .filter_map(|leg| Some((call.row.tenant.clone(), leg.extension.clone()?))),
+            );
+        }
+        if !calls.is_empty()
+            || !changes.agents.is_empty()
+            || !extensions.is_empty()
+            || changes.has_tokens
+        {
+            let agents = changes
+                .agents
+                .iter()
+                .filter_map(|key| state.agents.get(*key));
+            let entry = Entry {
+                at: state.meta.now,
+                calls,
+                agents: agents.map(|row| Agent::of(state, row)).collect(),
+                extensions: extensions
+                    .iter()
+                    .map(|key| (key.1.clone(), Presence::of(state, key)))
+                    .collect(),
+                is_complete: false,
+                has_tokens: changes.has_tokens,
+            };
+            self.push(state, entry);
+        }
+        if changes.has_site {
+            self.restored(state);
+        }
+        for event in changes
+            .events
+            .iter()
+            .filter(|event| event.kind == "command.outcome")
+        {
+            if let Some(sender) = self.awaited.lock().remove(&event.entity) {
+                let _ = sender.send(());
+            }
+        }
+    }
+
+    fn restored(&self, state: &State) {
+        self.push(state, Entry::complete(state));
+    }
+}

@@ -1,0 +1,325 @@
+//! Turns the feed into batches, once for each audience: the sessions with the same role and scope.
+//!
+//! An audience that has seen a call also sees its end, even if the call only leaves its scope.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strowger_core::ids::{AgentId, CallId, Extension};
+use strowger_core::security::access::Role;
+use strowger_core::state::{SharedState, State};
+use strowger_platform::masking::Mask;
+use strowger_service::access_scope::{AccessScope, Thing};
+use strowger_service::principal::Bearer;
+use tokio::sync::broadcast;
+
+use crate::feed::{Entry, Feed};
+use crate::limits;
+use crate::view::{Agent, Batch, Call, Change, Presence, Update};
+
+pub(crate) type AudienceId = u64;
+
+pub(crate) struct Hub {
+    pub(crate) feed: Arc<Feed>,
+    state: SharedState,
+    /// Locked before the state.
+    inner: Mutex<Inner>,
+}
+
+#[derive(Default)]
+struct Inner {
+    /// Neither scoped nor masked.
+    all: View,
+    presence: BTreeMap<Extension, Presence>,
+    audiences: BTreeMap<AudienceId, Audience>,
+}
+
+#[derive(Default)]
+pub(crate) struct View {
+    pub(crate) calls: BTreeMap<CallId, Arc<Call>>,
+    pub(crate) agents: BTreeMap<AgentId, Arc<Agent>>,
+}
+
+struct Audience {
+    role: Role,
+    scope: AccessScope,
+    mask: Mask,
+    view: View,
+    batches: broadcast::Sender<Arc<Batch>>,
+}
+
+impl Hub {
+    pub(crate) fn new(feed: Arc<Feed>, state: SharedState) -> Self {
+        Self {
+            feed,
+            state,
+            inner: Mutex::default(),
+        }
+    }
+
+    pub(crate) async fn run(&self) {
+        loop {
+            self.feed.ready.notified().await;
+            let sessions: usize = {
+                let mut inner = self.inner.lock();
+                self.flush(&mut inner);
+                inner
+                    .audiences
+                    .retain(|_, audience| audience.batches.receiver_count() > 0);
+                if inner.audiences.is_empty() {
+                    self.feed.stop();
+                    *inner = Inner::default();
+                }
+                inner
+                    .audiences
+                    .values()
+                    .map(|audience| audience.batches.receiver_count())
+                    .sum()
+            };
+            let pause = limits::PAUSE_PER_SESSION * u32::try_from(sessions).unwrap_or(u32::MAX);
+            tokio::time::sleep(pause.min(limits::PAUSE_MAX)).await;
+        }
+    }
+
+    pub(crate) fn subscribe(
+        &self,
+        bearer: &Bearer,
+    ) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
+        let mut inner = self.inner.lock();
+        if inner.audiences.is_empty() {
+            self.feed.start(&self.state.read());
+        }
+        self.flush(&mut inner);
+        let (sender, receiver) = broadcast::channel(limits::BATCHES);
+        let mut audience = Audience {
+            role: bearer.role,
+            scope: bearer.scope.clone(),
+            mask: bearer.mask.clone(),
+            view: View::default(),
+            batches: sender,
+        };
+        let state = self.state.read();
+        audience.refresh(&state);
+        if let Some((id, same)) = inner
+            .audiences
+            .iter()
+            .find(|(_, other)| other.role == audience.role && other.scope == audience.scope)
+        {
+            return (*id, same.batches.subscribe());
+        }
+        for call in inner.all.calls.values() {
+            audience.call(&state, call);
+        }
+        for agent in inner.all.agents.values() {
+            audience.agent(&state, agent);
+        }
+        let id = inner.audiences.last_key_value().map_or(0, |(id, _)| id + 1);
+        inner.audiences.insert(id, audience);
+        (id, receiver)
+    }
+
+    /// Reads an audience's view as of the last applied entry.
+    pub(crate) fn read<T: Default>(&self, id: AudienceId, read: impl FnOnce(&View) -> T) -> T {
+        let mut inner = self.inner.lock();
+        self.flush(&mut inner);
+        inner
+            .audiences
+            .get(&id)
+            .map(|audience| read(&audience.view))
+            .unwrap_or_default()
+    }
+
+    fn flush(&self, inner: &mut Inner) {
+        let entries = self.feed.take();
+        if entries.is_empty() {
+            return;
+        }
+        let has_tokens = entries.iter().any(|entry| entry.has_tokens);
+        let updates: Vec<Update> = entries
+            .into_iter()
+            .map(|entry| inner.merge(entry))
+            .collect();
+        for audience in inner.audiences.values_mut() {
+            let updates: Vec<Update> = {
+                let state = self.state.read();
+                audience.refresh(&state);
+                updates
+                    .iter()
+                    .filter_map(|update| audience.project(&state, update))
+                    .collect()
+            };
+            if has_tokens || !updates.is_empty() {
+                // It fails only if the last session has gone.
+                let _ = audience.batches.send(Arc::new(Batch { updates }));
+            }
+        }
+    }
+}
+
+impl Inner {
+    fn merge(&mut self, mut entry: Entry) -> Update {
+        let mut update = Update {
+            at: entry.at,
+            ..Update::default()
+        };
+        if entry.is_complete {
+            let calls: BTreeSet<CallId> = entry.calls.iter().map(|call| call.id).collect();
+            entry.calls.extend(
+                self.all
+                    .calls
+                    .values()
+                    .filter(|call| !calls.contains(&call.id))
+                    .map(|call| call.ended()),
+            );
+            let agents: BTreeSet<&AgentId> = entry.agents.iter().map(|agent| &agent.id).collect();
+            let gone: Vec<Arc<Agent>> = self
+                .all
+                .agents
+                .values()
+                .filter(|agent| !agents.contains(&agent.id))
+                .cloned()
+                .collect();
+            update.agents.extend(
+                gone.iter()
+                    .filter_map(|agent| self.all.remove_agent(&agent.id)),
+            );
+        }
+        for call in &mut entry.calls {
+            self.carry_over(call);
+        }
+        for call in entry.calls {
+            let change = self.all.put_call(Arc::new(call));
+            let rings = |call: &Call| call.row.is_prompting() && !call.is_over;
+            if change.before.as_deref().is_some_and(rings) && !rings(&change.after) {
+                update.originated.push(Arc::clone(&change.after));
+            }
+            update.calls.push(change);
+        }
+        update.agents.extend(
+            entry
+                .agents
+                .into_iter()
+                .map(|agent| self.all.put_agent(agent)),
+        );
+        entry.extensions.retain(|(number, presence)| {
+            self.presence.insert(number.clone(), *presence) != Some(*presence)
+        });
+        update.extensions = entry.extensions;
+        update
+    }
+
+    /// Keeps what identifies a leg to clients, although its agent changes desks or it moves to another call.
+    fn carry_over(&self, call: &mut Call) {
+        let Some(before) = self.all.calls.get(&call.id) else {
+            return;
+        };
+        let order = |call: &Call| call.row.visit.as_ref().map(|visit| visit.order);
+        if order(before) == order(call) {
+            call.first_position = before.first_position;
+        }
+        let consult = call
+            .row
+            .transfers
+            .last()
+            .and_then(|last| self.all.calls.get(&last.consult?));
+        for leg in &mut call.legs {
+            if let Some(old) = before.leg(leg.id).or_else(|| consult?.leg(leg.id)) {
+                leg.started_at = old.started_at;
+                leg.extension.clone_from(&old.extension);
+                leg.trunk.clone_from(&old.trunk);
+            }
+        }
+    }
+}
+
+impl View {
+    fn put_call(&mut self, after: Arc<Call>) -> Change<Call> {
+        let before = match after.is_over {
+            true => self.calls.remove(&after.id),
+            false => self.calls.insert(after.id, Arc::clone(&after)),
+        };
+        Change { before, after }
+    }
+
+    fn put_agent(&mut self, agent: Agent) -> Change<Agent> {
+        let after = Arc::new(agent);
+        Change {
+            before: self.agents.insert(after.id.clone(), Arc::clone(&after)),
+            after,
+        }
+    }
+
+    fn remove_agent(&mut self, id: &AgentId) -> Option<Change<Agent>> {
+        let before = self.agents.remove(id)?;
+        Some(Change {
+            after: Arc::new(before.signed_out()),
+            before: Some(before),
+        })
+    }
+}
+
+impl Audience {
+    /// A client's queues and a role's mask depend on the site.
+    fn refresh(&mut self, state: &State) {
+        if let Some(client) = self.scope.client() {
+            self.scope = AccessScope::of_client(state, client);
+        }
+        if self.role != Role::Admin {
+            self.mask = Mask::of_role(state, self.role).hiding_content(self.mask.hides_content());
+        }
+    }
+
+    fn project(&mut self, state: &State, all: &Update) -> Option<Update> {
+        let update = Update {
+            at: all.at,
+            calls: all
+                .calls
+                .iter()
+                .filter_map(|change| self.call(state, &change.after))
+                .collect(),
+            agents: all
+                .agents
+                .iter()
+                .filter_map(|change| self.agent(state, &change.after))
+                .collect(),
+            extensions: all
+                .extensions
+                .iter()
+                .filter(|(number, _)| self.scope.sees(state, Thing::Extension(number.as_str())))
+                .cloned()
+                .collect(),
+            originated: all.originated.clone(),
+            ..Update::default()
+        };
+        let count = update.calls.len()
+            + update.agents.len()
+            + update.extensions.len()
+            + update.originated.len();
+        (count > 0).then_some(update)
+    }
+
+    fn call(&mut self, state: &State, call: &Arc<Call>) -> Option<Change<Call>> {
+        let after = match self.scope.is_everything() || self.scope.has_call(state, &call.row) {
+            true => call.masked(&self.scope, &self.mask),
+            false => Arc::new(self.view.calls.get(&call.id)?.ended()),
+        };
+        Some(self.view.put_call(after))
+    }
+
+    fn agent(&mut self, state: &State, agent: &Agent) -> Option<Change<Agent>> {
+        let exists = state
+            .sites
+            .values()
+            .any(|row| row.site.agents.contains_key(&agent.id));
+        if !exists || !self.scope.sees(state, Thing::Agent(agent.id.as_str())) {
+            return self.view.remove_agent(&agent.id);
+        }
+        let mut agent = agent.clone();
+        if !matches!(self.scope, AccessScope::Agent(_)) {
+            agent.queues.retain(|queue| self.scope.has_queue(queue));
+        }
+        Some(self.view.put_agent(agent))
+            .filter(|change| change.before.as_ref() != Some(&change.after))
+    }
+}

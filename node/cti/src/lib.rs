@@ -1,0 +1,96 @@
+//! CTI protocols for existing software. They are adapters without call logic: requests go through the REST API's
+//! handlers, and events are derived from the rows that each log entry changes.
+//!
+//! `feed` copies those rows, `hub` scopes and masks them once per audience, and each `session` reads its audience's batches.
+
+pub mod ami;
+mod connection;
+pub mod csta;
+mod feed;
+mod hub;
+mod limits;
+mod listener;
+mod session;
+pub mod view;
+
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use strowger_api as api;
+use strowger_platform::config::Listen;
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use tokio::sync::watch;
+
+use self::connection::Quota;
+pub use self::feed::Feed;
+use self::hub::Hub;
+use self::listener::{Port, Protocol};
+
+/// A REST handler. It runs as the bearer of the current task.
+pub type Handler<I, O> =
+    fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, Refused>> + Send>>;
+
+/// The REST handlers behind CTI requests.
+pub struct Handlers {
+    /// Executes a command.
+    pub command: Handler<api::Command, api::CommandOutcome>,
+    /// Lends an agent to a queue.
+    pub start_loan: Handler<api::NewLoan, ()>,
+    /// Ends the loan of a queue and agent.
+    pub end_loan: Handler<(String, String), ()>,
+}
+
+/// What all connections of a node share.
+pub(crate) struct Cti {
+    context: Arc<NodeContext>,
+    handlers: Handlers,
+    hub: Hub,
+    /// Connections that have not logged in, by source.
+    anonymous: Arc<Quota<IpAddr>>,
+    /// Sessions, by the name of their token.
+    sessions: Arc<Quota<String>>,
+}
+
+/// Starts the configured listeners on the current runtime. `moves` changes when service addresses may have moved.
+pub fn start(
+    context: &Arc<NodeContext>,
+    listen: &Listen,
+    feed: Arc<Feed>,
+    moves: &watch::Receiver<u64>,
+    handlers: Handlers,
+) {
+    let ports = [
+        ("ami", listen.ami, Protocol::Ami, false),
+        ("ami-tls", listen.ami_tls, Protocol::Ami, true),
+        ("csta", listen.csta, Protocol::Csta, false),
+        ("csta-tls", listen.csta_tls, Protocol::Csta, true),
+    ];
+    let ports: Vec<_> = ports.into_iter().filter(|port| port.1 != 0).collect();
+    if ports.is_empty() {
+        return;
+    }
+    let cti = Arc::new(Cti {
+        context: Arc::clone(context),
+        handlers,
+        hub: Hub::new(feed, context.state.clone()),
+        anonymous: Quota::new(limits::connections() / 2),
+        sessions: Quota::new(limits::connections() / 2),
+    });
+    for (name, number, protocol, is_tls) in ports {
+        let (cti, moves, own) = (Arc::clone(&cti), moves.clone(), listen.address);
+        let port = Port {
+            number,
+            protocol,
+            is_tls,
+        };
+        context.spawn(name, move |_| {
+            listener::run(Arc::clone(&cti), port, own, moves.clone())
+        });
+    }
+    context.spawn("cti-events", move |_| {
+        let cti = Arc::clone(&cti);
+        async move { cti.hub.run().await }
+    });
+}

@@ -1,0 +1,25 @@
+//! The limits of CTI connections.
+
+use std::time::Duration;
+
+use strowger_platform::descriptors;
+
+/// A connection without a login is closed after this time, including the TLS handshake.
+pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// A client that does not take a write within this time is disconnected.
+pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// So is one that falls this many batches behind.
+pub const BATCHES: usize = 512;
+/// Idle time before TCP keepalives look for a vanished client.
+pub const KEEPALIVE: Duration = Duration::from_secs(60);
+/// Log entries that may wait for the hub. Beyond that, they are replaced by the current state.
+pub const ENTRIES: usize = 8_192;
+/// Each session adds this to the pause between batches, which caps a node's event writes at 500 per second.
+pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(2);
+/// The longest pause, and so the longest delay of an event.
+pub const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+/// Connections per node: half for sessions, half for logins in progress.
+pub fn connections() -> usize {
+    descriptors::shares().cti.max(8)
+}

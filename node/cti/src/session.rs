@@ -1,0 +1,180 @@
+//! An authenticated client. Its token is checked again for every request and every batch of events.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_api as api;
+use strowger_core::ids::Extension;
+use strowger_core::security::access::Author;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::access_scope::Thing;
+use strowger_service::error::Refused;
+use strowger_service::login;
+use strowger_service::principal::{Bearer, unauthorized, within};
+use tokio::sync::broadcast;
+use tokio::time::timeout;
+
+use crate::connection::Connection;
+use crate::hub::AudienceId;
+use crate::view::{Agent, Batch, Call};
+use crate::{Cti, Handler};
+
+const REVOKED: &str = "the token has expired or was revoked";
+
+pub(crate) struct Session {
+    cti: Arc<Cti>,
+    author: Author,
+    audience: AudienceId,
+    batches: broadcast::Receiver<Arc<Batch>>,
+}
+
+impl Cti {
+    pub(crate) fn login(
+        self: &Arc<Self>,
+        connection: &mut Connection,
+        token: &str,
+    ) -> Result<Session, Refused> {
+        let bearer = login::with_token(&self.context, token, connection.source)?;
+        self.context.permit(&bearer, ("GET", "/v1/events"), &[])?;
+        let slot = self.sessions.take(bearer.name.clone());
+        let slot = slot.ok_or_else(|| {
+            Fault::new(
+                code::BUSY,
+                "too many CTI sessions",
+                "close unused connections, or use another node",
+            )
+        })?;
+        connection.authenticated(slot);
+        let (audience, batches) = self.hub.subscribe(&bearer);
+        Ok(Session {
+            cti: Arc::clone(self),
+            author: bearer.author,
+            audience,
+            batches,
+        })
+    }
+}
+
+impl Session {
+    /// The next batch; an error ends the session. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> io::Result<Arc<Batch>> {
+        loop {
+            let validity = self.validity()?;
+            if let Ok(batch) = timeout(validity, self.batches.recv()).await {
+                self.validity()?;
+                return batch.map_err(|_| io::Error::other("the client reads too slowly"));
+            }
+        }
+    }
+
+    fn validity(&self) -> io::Result<Duration> {
+        self.cti
+            .context
+            .valid_for(self.author)
+            .ok_or_else(|| io::Error::other(REVOKED))
+    }
+
+    /// The live calls in scope. They may be ahead of the batches read so far.
+    pub(crate) fn calls(&self) -> Vec<Arc<Call>> {
+        self.cti
+            .hub
+            .read(self.audience, |view| view.calls.values().cloned().collect())
+    }
+
+    /// The agents in scope.
+    pub(crate) fn agents(&self) -> Vec<Arc<Agent>> {
+        self.cti.hub.read(self.audience, |view| {
+            view.agents.values().cloned().collect()
+        })
+    }
+
+    pub(crate) fn bearer(&self) -> Result<Bearer, Refused> {
+        self.cti
+            .context
+            .bearer_of(self.author)
+            .ok_or_else(|| unauthorized(REVOKED))
+    }
+
+    /// Checks the role and quota as for a GET of this path.
+    pub(crate) fn permit(&self, path: &str) -> Result<Bearer, Refused> {
+        let bearer = self.bearer()?;
+        self.cti.context.permit(&bearer, ("GET", path), &[])?;
+        Ok(bearer)
+    }
+
+    /// True if the extension exists and is in scope.
+    pub(crate) fn sees_extension(&self, number: &str) -> bool {
+        let Ok(bearer) = self.bearer() else {
+            return false;
+        };
+        let is_hot_desk = self.cti.context.is_own_hot_desk(&bearer, number);
+        let state = self.cti.context.state.read();
+        let exists = state
+            .sites
+            .values()
+            .any(|row| row.site.extensions.contains_key(&Extension::from(number)));
+        exists && (is_hot_desk || bearer.scope.sees(&state, Thing::Extension(number)))
+    }
+
+    /// Executes a command, and waits for this node to apply it, so that the next request sees the result.
+    pub(crate) async fn command(
+        &self,
+        action: api::Action,
+    ) -> Result<api::CommandOutcome, Refused> {
+        let id = format!("cti-{:016x}", rand::random::<u64>());
+        let applied = self.cti.hub.feed.outcome(id.clone());
+        let outcome = self
+            .request(
+                ("POST", "/v1/commands"),
+                &[],
+                self.cti.handlers.command,
+                api::Command { id, action },
+            )
+            .await?;
+        // It is committed, even if this node lags.
+        let _ = timeout(strowger_service::limits::APPLY_WAIT, applied).await;
+        Ok(outcome)
+    }
+
+    pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), Refused> {
+        self.request(
+            ("POST", "/v1/loans"),
+            &[],
+            self.cti.handlers.start_loan,
+            loan,
+        )
+        .await
+    }
+
+    pub(crate) async fn end_loan(&self, queue: String, agent: String) -> Result<(), Refused> {
+        let named = [
+            ("queue".to_owned(), queue.clone()),
+            ("agent".to_owned(), agent.clone()),
+        ];
+        self.request(
+            ("DELETE", "/v1/loans/{queue}/{agent}"),
+            &named,
+            self.cti.handlers.end_loan,
+            (queue, agent),
+        )
+        .await
+    }
+
+    async fn request<I, O>(
+        &self,
+        route: (&str, &str),
+        named: &[(String, String)],
+        handler: Handler<I, O>,
+        input: I,
+    ) -> Result<O, Refused> {
+        let bearer = self.bearer()?;
+        let deed = self.cti.context.permit(&bearer, route, named)?;
+        let mask = bearer.mask.clone();
+        let result = within(bearer, deed, handler(Arc::clone(&self.cti.context), input)).await;
+        result.map_err(|mut refused| {
+            refused.0.what = mask.text(&refused.0.what).into_owned();
+            refused
+        })
+    }
+}

@@ -1,0 +1,325 @@
+//! Calls, agents and extensions as CTI clients see them. Everything follows from replicated rows, so all nodes show
+//! the same ids.
+
+use std::sync::{Arc, OnceLock};
+
+use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::call::data::Variables;
+use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
+use strowger_core::ids::{AgentId, CallId, Extension, LegId, QueueName, TrunkName};
+use strowger_core::pbx::blf::BlfToggle;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+use strowger_platform::masking::{HIDDEN, Mask};
+use strowger_service::access_scope::{ANONYMOUS, AccessScope};
+use strowger_service::view::agent_name;
+
+/// The updates since the last batch. It is empty if only tokens changed.
+pub struct Batch {
+    /// In log order.
+    pub updates: Vec<Update>,
+}
+
+/// What one log entry changed for an audience.
+#[derive(Default)]
+pub struct Update {
+    /// The time of the entry.
+    pub at: TimeMs,
+    /// Calls. A leg that moves ends in one and is live in another, with the same id.
+    pub calls: Vec<Change<Call>>,
+    /// Agents.
+    pub agents: Vec<Change<Agent>>,
+    /// Extensions.
+    pub extensions: Vec<(Extension, Presence)>,
+    /// Click-to-dial calls whose extension has stopped ringing. Not scoped or masked: only for the session that dialled.
+    pub(crate) originated: Vec<Arc<Call>>,
+    /// Serialised by the first AMI session that needs it.
+    pub(crate) ami: OnceLock<crate::ami::Events>,
+}
+
+/// A call or agent before and after an entry.
+pub struct Change<T> {
+    /// `None` if it is new, or has come into scope.
+    pub before: Option<Arc<T>>,
+    /// The new state.
+    pub after: Arc<T>,
+}
+
+/// A call.
+#[derive(Clone)]
+pub struct Call {
+    /// Its id.
+    pub id: CallId,
+    /// Its row, for the structure only: numbers and variables in it are not masked.
+    pub row: Arc<CallRow>,
+    /// Its legs, including ended ones, without monitoring supervisors.
+    pub legs: Vec<Leg>,
+    /// The dialled number.
+    pub dialled: String,
+    /// The target of the last transfer.
+    pub transferred_to: String,
+    /// Call data.
+    pub variables: Variables,
+    /// The queue in which it waits.
+    pub queue: Option<QueueName>,
+    /// Its position in its last queue when the row changed.
+    pub position: u64,
+    /// The first position that this node saw.
+    pub first_position: u64,
+    /// The number of callers in that queue.
+    pub queue_length: u64,
+    /// It has ended or left the scope; no change follows.
+    pub is_over: bool,
+}
+
+/// A leg and its party.
+#[derive(Clone)]
+pub struct Leg {
+    /// Its id.
+    pub id: LegId,
+    /// The party's number.
+    pub number: String,
+    /// The party's name, or empty.
+    pub name: String,
+    /// The party's extension.
+    pub extension: Option<Extension>,
+    /// The party's trunk.
+    pub trunk: Option<TrunkName>,
+    /// The agent to whom a queue offered the call.
+    pub agent: Option<AgentId>,
+    /// We called the party.
+    pub is_outgoing: bool,
+    /// When it began.
+    pub started_at: TimeMs,
+    /// It was answered.
+    pub is_answered: bool,
+    /// The party holds the others.
+    pub is_held: bool,
+    /// Why it ended.
+    pub ended: Option<Cause>,
+}
+
+/// An agent.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Agent {
+    /// The id in the site file.
+    pub id: AgentId,
+    /// The display name, or empty.
+    pub name: String,
+    /// The current extension.
+    pub extension: Option<Extension>,
+    /// True from sign-in to sign-out.
+    pub signed_in: bool,
+    /// The state.
+    pub state: AgentState,
+    /// The not-ready reason, which may wait for the end of a call.
+    pub paused: Option<String>,
+    /// The queues served, including loans.
+    pub queues: Vec<QueueName>,
+    /// Calls answered since sign-in.
+    pub calls: u64,
+    /// The time of sign-in.
+    pub signed_in_at: Option<TimeMs>,
+    /// The end of the last call.
+    pub last_call_at: Option<TimeMs>,
+    /// The start of the current pause.
+    pub paused_at: Option<TimeMs>,
+}
+
+/// The state of an extension.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Presence {
+    /// No phone is registered.
+    Unavailable,
+    /// No call.
+    Idle,
+    /// No call, and DND is on.
+    Dnd,
+    /// A call rings.
+    Ringing,
+    /// On a call.
+    InUse,
+    /// On a call, while another rings.
+    InUseRinging,
+}
+
+impl Call {
+    pub(crate) fn of(state: &State, row: &CallRow, is_over: bool) -> Self {
+        let is_waiting = row.is_waiting() && !is_over;
+        let (position, queue_length) = row.visit.as_ref().map_or((0, 0), |visit| {
+            let queue = (row.tenant.clone(), visit.queue.clone());
+            let is_earlier = |other: &&CallRow| {
+                other
+                    .visit
+                    .as_ref()
+                    .is_some_and(|other| other.order < visit.order)
+            };
+            let by_arrival = || state.waiting(&queue).take_while(is_earlier).count() as u64 + 1;
+            let position = is_waiting.then(|| state.position(row)).flatten();
+            (
+                position.unwrap_or_else(by_arrival),
+                state.waiting_count(&queue),
+            )
+        });
+        let parties = row.legs.iter().filter(|leg| !leg.is_supervisors());
+        Self {
+            id: row.id,
+            row: Arc::new(row.clone()),
+            legs: parties.map(|leg| Leg::of(state, row, leg)).collect(),
+            dialled: row.to.clone(),
+            transferred_to: row
+                .transfers
+                .last()
+                .map(|last| last.to.clone())
+                .unwrap_or_default(),
+            variables: row.data.variables.clone(),
+            queue: row
+                .visit
+                .as_ref()
+                .filter(|_| is_waiting)
+                .map(|visit| visit.queue.clone()),
+            position,
+            first_position: position,
+            queue_length,
+            is_over,
+        }
+    }
+
+    /// The leg with this id. One that has left the call and returned is there twice.
+    pub fn leg(&self, id: LegId) -> Option<&Leg> {
+        self.legs
+            .iter()
+            .filter(|leg| leg.id == id)
+            .max_by_key(|leg| leg.is_live())
+    }
+
+    /// The last state of a call that has left the scope, or whose end this node has skipped.
+    pub(crate) fn ended(&self) -> Self {
+        let mut call = Self {
+            is_over: true,
+            queue: None,
+            ..self.clone()
+        };
+        for leg in &mut call.legs {
+            leg.ended.get_or_insert(Cause::NORMAL);
+        }
+        call
+    }
+
+    /// The call without what a reader may not see.
+    pub(crate) fn masked(self: &Arc<Self>, scope: &AccessScope, mask: &Mask) -> Arc<Self> {
+        let withheld = scope.withheld_in_call(&self.row);
+        if mask.is_open()
+            && withheld.is_empty()
+            && (!mask.hides_content() || self.variables.is_empty())
+        {
+            return Arc::clone(self);
+        }
+        let hide =
+            |text: &mut String| *text = mask.text(&withheld.redact(text.clone())).into_owned();
+        let mut call = Self::clone(self);
+        hide(&mut call.dialled);
+        hide(&mut call.transferred_to);
+        for leg in &mut call.legs {
+            hide(&mut leg.number);
+            hide(&mut leg.name);
+            if leg.number == ANONYMOUS {
+                leg.extension = None;
+            }
+            if leg.number == ANONYMOUS
+                || mask.hides_names() && leg.extension.is_none() && leg.agent.is_none()
+            {
+                leg.name.clear();
+            }
+        }
+        for value in call.variables.values_mut() {
+            match mask.hides_content() || mask.hides_names() {
+                true => HIDDEN.clone_into(value),
+                false => hide(value),
+            }
+        }
+        Arc::new(call)
+    }
+}
+
+impl Leg {
+    fn of(state: &State, call: &CallRow, leg: &LegRow) -> Self {
+        let party = state.party(call, leg);
+        let agent = match &leg.role {
+            LegRole::Agent(agent) => Some(agent.clone()),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Trunk(..)
+            | LegRole::Supervisor(_) => None,
+        };
+        let configured = state.site(&call.tenant).and_then(|site| match &agent {
+            Some(agent) => agent_name(site, agent),
+            None => site.extensions.get(party.extension.as_ref()?)?.name.clone(),
+        });
+        Self {
+            id: leg.id,
+            number: party.number,
+            name: configured.unwrap_or(party.display),
+            extension: party.extension,
+            trunk: party.trunk.filter(|_| agent.is_none()),
+            agent,
+            is_outgoing: leg.target.is_some(),
+            started_at: leg.started_at,
+            is_answered: leg.answered_at.is_some(),
+            is_held: leg.held,
+            ended: (!leg.is_live()).then_some(leg.cause.unwrap_or(Cause::NORMAL)),
+        }
+    }
+
+    /// True until it has ended.
+    pub fn is_live(&self) -> bool {
+        self.ended.is_none()
+    }
+}
+
+impl Agent {
+    pub(crate) fn of(state: &State, row: &AgentRow) -> Self {
+        let site = state.site(&row.tenant);
+        Self {
+            id: row.id.clone(),
+            name: site
+                .and_then(|site| agent_name(site, &row.id))
+                .unwrap_or_default(),
+            extension: row.extension.clone(),
+            signed_in: row.signed_in,
+            state: row.shown,
+            paused: row.paused.clone(),
+            queues: row
+                .queues(site.and_then(|site| site.agents.get(&row.id)))
+                .cloned()
+                .collect(),
+            calls: row.calls,
+            signed_in_at: row.at_work_since,
+            last_call_at: row.workplace.last.as_ref().map(|last| last.ended_at),
+            paused_at: (row.shown == AgentState::Paused).then_some(row.since),
+        }
+    }
+
+    /// The last state of an agent who was removed, or has left the scope.
+    pub(crate) fn signed_out(&self) -> Self {
+        Self {
+            signed_in: false,
+            state: AgentState::SignedOut,
+            ..self.clone()
+        }
+    }
+}
+
+impl Presence {
+    pub(crate) fn of(state: &State, extension: &Of<Extension>) -> Self {
+        let activity = state.activity_of(extension);
+        match (activity.talks.is_some(), activity.rings.is_some()) {
+            (true, true) => Self::InUseRinging,
+            (true, false) => Self::InUse,
+            (false, true) => Self::Ringing,
+            (false, false) if !state.is_reachable(extension) => Self::Unavailable,
+            (false, false) if state.is_toggled(BlfToggle::Dnd, extension) => Self::Dnd,
+            (false, false) => Self::Idle,
+        }
+    }
+}
