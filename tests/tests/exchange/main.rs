@@ -36,6 +36,7 @@ mod console;
 mod conversations;
 mod corrections;
 mod crowded_menus;
+mod csta;
 mod customers;
 mod damage;
 mod databases;

@@ -1,0 +1,425 @@
+//! Call control events: the steps that lead from the connections before a log entry to those after it.
+
+use std::collections::BTreeMap;
+
+use strowger_core::call::{Cause, Disposition};
+use strowger_core::pbx::transfer::Progress;
+
+use super::model::{Call, Connection, State, connection_id, has_transferred, known, subject};
+use super::xml::Element;
+use crate::view::{self, Change};
+
+/// The element name of an event, and its name in monitor filters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Kind(pub &'static str, pub &'static str);
+
+const CONFERENCED: Kind = Kind("ConferencedEvent", "conferenced");
+const CLEARED: Kind = Kind("ConnectionClearedEvent", "connectionCleared");
+const DELIVERED: Kind = Kind("DeliveredEvent", "delivered");
+const DIVERTED: Kind = Kind("DivertedEvent", "diverted");
+const ESTABLISHED: Kind = Kind("EstablishedEvent", "established");
+const FAILED: Kind = Kind("FailedEvent", "failed");
+const HELD: Kind = Kind("HeldEvent", "held");
+const ORIGINATED: Kind = Kind("OriginatedEvent", "originated");
+const QUEUED: Kind = Kind("QueuedEvent", "queued");
+const RETRIEVED: Kind = Kind("RetrievedEvent", "retrieved");
+const INITIATED: Kind = Kind("ServiceInitiatedEvent", "serviceInitiated");
+/// The schema spells the element with one r.
+const TRANSFERRED: Kind = Kind("TransferedEvent", "transferred");
+
+/// All call control events, in the schema's order.
+pub(super) const KINDS: [Kind; 12] = [
+    CONFERENCED,
+    CLEARED,
+    DELIVERED,
+    DIVERTED,
+    ESTABLISHED,
+    FAILED,
+    HELD,
+    ORIGINATED,
+    QUEUED,
+    RETRIEVED,
+    INITIATED,
+    TRANSFERRED,
+];
+
+/// An event, before it is addressed to a monitor.
+pub(super) struct Event {
+    pub kind: Kind,
+    /// The parameters before `localConnectionInfo`.
+    pub head: Vec<Element>,
+    /// The parameters after it.
+    pub tail: Vec<Element>,
+    /// The devices whose monitors report it, each with its local connection state.
+    pub observers: Vec<(String, Option<State>)>,
+}
+
+/// The events of one log entry, for calls with a monitored device.
+pub(super) fn of_calls(
+    changes: &[Change<view::Call>],
+    is_monitored: impl Fn(&str) -> bool,
+) -> Vec<Event> {
+    let before = changes
+        .iter()
+        .filter_map(|change| change.before.as_ref())
+        .flat_map(Call::project);
+    let mut before: BTreeMap<String, Call> = before.map(|call| (call.id.clone(), call)).collect();
+    let after: Vec<Call> = changes
+        .iter()
+        .flat_map(|change| Call::project(&change.after))
+        .collect();
+    let mut devices = before
+        .values()
+        .chain(&after)
+        .flat_map(|call| &call.connections);
+    let mut events = Events(Vec::new());
+    if !devices.any(|connection| is_monitored(&connection.device)) {
+        return events.0;
+    }
+    // Merges come first: they take connections from calls that would otherwise be reported as cleared.
+    for target in after.iter().filter(|call| !call.is_consult) {
+        let Some(mut call) = before.remove(&target.id) else {
+            continue;
+        };
+        let mut consult = Call::project(&call.source)
+            .into_iter()
+            .find(|old| old.is_consult && after.iter().all(|new| new.id != old.id));
+        events.transfer(&mut call, &mut consult, &mut before, target);
+        if let Some(consult) = consult {
+            events.end_consult(&mut call, consult, target);
+        }
+        before.insert(call.id.clone(), call);
+    }
+    for target in &after {
+        let old = before.remove(&target.id);
+        let connections = old
+            .as_ref()
+            .map(|old| old.connections.clone())
+            .unwrap_or_default();
+        events.advance(
+            Call {
+                connections,
+                ..target.clone()
+            },
+            target,
+            old.as_ref(),
+        );
+    }
+    events.0
+}
+
+struct Events(Vec<Event>);
+
+impl Events {
+    /// Reports a transfer, if a party has made one, and absorbs its consult call.
+    fn transfer(
+        &mut self,
+        call: &mut Call,
+        consult: &mut Option<Call>,
+        others: &mut BTreeMap<String, Call>,
+        target: &Call,
+    ) {
+        let row = &target.source.row;
+        let has_left =
+            |connection: &&Connection| connection.leg.is_some_and(|leg| has_transferred(row, leg));
+        let by = call.connections.iter().find(has_left).cloned();
+        let Some(by) = by.filter(|_| !target.connections.is_empty()) else {
+            return;
+        };
+        let separate = || others.remove(&row.transfers.last()?.consult?.to_string());
+        let secondary = consult.take().or_else(separate);
+        let to = target.source.transferred_to.clone();
+        self.merge(TRANSFERRED, call, secondary, (&by, &to));
+    }
+
+    /// Reports a consult that ended without a transfer: its parties were merged into the call, or cleared.
+    fn end_consult(&mut self, call: &mut Call, mut consult: Call, target: &Call) {
+        let (by, consulted): (Vec<_>, Vec<_>) = consult
+            .connections
+            .iter()
+            .cloned()
+            .partition(|one| call.at(&one.device).is_some());
+        let added = consulted
+            .iter()
+            .find(|one| target.at(&one.device).is_some());
+        if let Some((by, added)) = by.first().zip(added) {
+            self.release(call, target);
+            return self.merge(CONFERENCED, call, Some(consult), (by, &added.number));
+        }
+        let progress = target.source.row.transfers.last().map(|last| last.progress);
+        if let Some(Progress::Over(cause)) = progress {
+            self.fail(&mut consult, cause);
+        }
+        for connection in consulted.iter().chain(&by) {
+            self.step(&mut consult, connection, CLEARED, "normalClearing");
+        }
+    }
+
+    fn merge(
+        &mut self,
+        kind: Kind,
+        call: &mut Call,
+        secondary: Option<Call>,
+        (by, to): (&Connection, &str),
+    ) {
+        let (names, causes, state) = match kind == TRANSFERRED {
+            true => (
+                [
+                    "transferringDevice",
+                    "transferredToDevice",
+                    "transferredConnections",
+                ],
+                ["singleStepTransfer", "transfer"],
+                State::Null,
+            ),
+            false => (
+                ["conferencingDevice", "addedParty", "conferenceConnections"],
+                ["singleStepConference", "conference"],
+                State::Connected,
+            ),
+        };
+        let mut head = vec![connection_id("primaryOldCall", &call.id, &by.device)];
+        if let Some(secondary) = &secondary {
+            head.push(connection_id("secondaryOldCall", &secondary.id, &by.device));
+            call.connections.extend(
+                secondary
+                    .connections
+                    .iter()
+                    .filter(|one| one.device != by.device)
+                    .cloned(),
+            );
+        }
+        let observers = set_state(call, by, state);
+        let items = call.connections.iter().map(|one| {
+            let old = secondary
+                .as_ref()
+                .filter(|old| old.at(&one.device).is_some());
+            Element::new("connectionListItem")
+                .with(connection_id("newConnection", &call.id, &one.device))
+                .with_all(old.map(|old| connection_id("oldConnection", &old.id, &one.device)))
+                .with(known("deviceID", &one.number).inside(&["endpoint"]))
+        });
+        head.extend([
+            subject(names[0], &by.number),
+            subject(names[1], to),
+            Element::new(names[2]).with_all(items),
+        ]);
+        let tail = vec![Element::leaf(
+            "cause",
+            causes[usize::from(secondary.is_some())],
+        )];
+        self.0.push(Event {
+            kind,
+            head,
+            tail,
+            observers,
+        });
+    }
+
+    /// Reports the remaining differences between a call's connections and the target's.
+    fn advance(&mut self, mut call: Call, target: &Call, old: Option<&Call>) {
+        let row = &target.source.row;
+        if let Some((
+            Disposition::Busy | Disposition::NoAnswer | Disposition::Rejected | Disposition::Failed,
+            cause,
+        )) = row.ending
+            && target.connections.is_empty()
+        {
+            self.fail(&mut call, cause);
+        }
+        // A queue's monitor learns who answered before the call leaves it.
+        for new in &target.connections {
+            let (kind, cause) = match (call.at(&new.device).map(|old| old.state), new.state) {
+                (Some(State::Initiated), State::Connected) => (ORIGINATED, "makeCall"),
+                (Some(State::Alerting), State::Connected) => (ESTABLISHED, "normal"),
+                (Some(State::Hold), State::Connected) => (RETRIEVED, "normal"),
+                (Some(State::Connected), State::Hold) if row.asking() == new.leg => {
+                    (HELD, "consultation")
+                }
+                (Some(State::Connected), State::Hold) => (HELD, "normal"),
+                _ => continue,
+            };
+            self.step(&mut call, new, kind, cause);
+        }
+        self.release(&mut call, target);
+        let is_queued = target.source.queue.is_some();
+        for new in &target.connections {
+            if call
+                .at(&new.device)
+                .is_some_and(|old| old.state == new.state)
+            {
+                continue;
+            }
+            let is_first = old.is_none() && call.connections.is_empty();
+            let returns = old
+                .zip(new.leg)
+                .is_some_and(|(old, leg)| has_transferred(&old.source.row, leg));
+            let (kind, cause) = match new.state {
+                State::Initiated => (INITIATED, "makeCall"),
+                State::Queued => (QUEUED, "enteringDistribution"),
+                State::Alerting if is_queued => (DELIVERED, "distributed"),
+                State::Alerting if row.conference().is_some() => {
+                    (DELIVERED, "singleStepConference")
+                }
+                State::Alerting => (DELIVERED, "newCall"),
+                State::Connected if is_first && target.is_consult => (ORIGINATED, "consultation"),
+                State::Connected if is_first => (ORIGINATED, "newCall"),
+                State::Connected | State::Hold if returns => (ESTABLISHED, "recall"),
+                State::Connected | State::Hold => (ESTABLISHED, "normal"),
+                State::Null | State::Fail => continue,
+            };
+            if row.conference().is_some() && call.connections.len() > 1 {
+                self.add_party(&mut call, new);
+            }
+            self.step(&mut call, new, kind, cause);
+            if new.state == State::Hold {
+                self.step(&mut call, new, HELD, "normal");
+            }
+        }
+    }
+
+    /// Reports a single-step conference. The row does not say who asked for it: the last connected extension is named.
+    fn add_party(&mut self, call: &mut Call, added: &Connection) {
+        let by = call
+            .connections
+            .iter()
+            .rfind(|one| one.state == State::Connected && one.device == one.number);
+        if let Some(by) = by.cloned() {
+            set_state(call, added, added.state);
+            self.merge(CONFERENCED, call, None, (&by, &added.number));
+        }
+    }
+
+    /// Reports the connections that the target lacks, beginning with the party that hung up.
+    fn release(&mut self, call: &mut Call, target: &Call) {
+        let mut gone = call.connections.clone();
+        gone.retain(|one| target.at(&one.device).is_none());
+        let row = &target.source.row;
+        gone.sort_by_key(|one| {
+            one.leg
+                .is_none_or(|leg| row.leg(leg).is_some_and(|leg| leg.is_live()))
+        });
+        for connection in &gone {
+            let mut others = target.connections.iter().skip(1);
+            let (next, cause) = match connection.state {
+                State::Queued if row.agent.is_some() => (others.next(), "distributed"),
+                State::Queued => (others.next(), "overflow"),
+                State::Alerting => (
+                    others.find(|one| {
+                        matches!(one.state, State::Alerting | State::Queued)
+                            && call.at(&one.device).is_none()
+                    }),
+                    "redirected",
+                ),
+                State::Null | State::Initiated | State::Connected | State::Hold | State::Fail => {
+                    (None, "normal")
+                }
+            };
+            let Some(next) = next else {
+                self.step(call, connection, CLEARED, "normalClearing");
+                continue;
+            };
+            let mut head = vec![
+                connection_id("connection", &call.id, &connection.device),
+                subject("divertingDevice", &connection.number),
+                subject("newDestination", &next.number),
+            ];
+            head.extend(route(call));
+            let mut observers = set_state(call, connection, State::Null);
+            // Clients take Diverted as the end of their own connection.
+            observers.retain(|(device, _)| *device == connection.device);
+            let tail = vec![Element::leaf("cause", cause)];
+            self.0.push(Event {
+                kind: DIVERTED,
+                head,
+                tail,
+                observers,
+            });
+        }
+    }
+
+    /// Reports that the destination was not reached, unless the call was cancelled.
+    fn fail(&mut self, call: &mut Call, cause: Cause) {
+        let cause = match cause.q850 {
+            _ if cause.status < 400 => return,
+            16 | 26 | 31 => return,
+            1 => "numberUnallocated",
+            17 => "busy",
+            18 | 19 => "callNotAnswered",
+            21 | 29 => "blocked",
+            34 => "networkCongestion",
+            _ => "destNotObtainable",
+        };
+        let alerting = call
+            .connections
+            .iter()
+            .find(|one| one.state == State::Alerting);
+        if let Some(connection) = alerting.or(call.connections.first()).cloned() {
+            self.step(call, &connection, FAILED, cause);
+        }
+    }
+
+    /// Applies and reports an event about one connection.
+    fn step(&mut self, call: &mut Call, connection: &Connection, kind: Kind, cause: &str) {
+        let (id, device, state) = match kind {
+            INITIATED => ("initiatedConnection", "initiatingDevice", State::Initiated),
+            ORIGINATED => ("originatedConnection", "callingDevice", State::Connected),
+            QUEUED => ("queuedConnection", "queue", State::Queued),
+            DELIVERED => ("connection", "alertingDevice", State::Alerting),
+            ESTABLISHED => ("establishedConnection", "answeringDevice", State::Connected),
+            HELD => ("heldConnection", "holdingDevice", State::Hold),
+            RETRIEVED => ("retrievedConnection", "retrievingDevice", State::Connected),
+            FAILED => ("failedConnection", "failingDevice", State::Fail),
+            _ => ("droppedConnection", "releasingDevice", State::Null),
+        };
+        let mut head = vec![
+            connection_id(id, &call.id, &connection.device),
+            subject(device, &connection.number),
+        ];
+        let mut tail = vec![Element::leaf("cause", cause), call.linkage()];
+        if kind == ORIGINATED {
+            head.push(subject("calledDevice", &call.called));
+        } else if matches!(kind, QUEUED | DELIVERED | ESTABLISHED | FAILED) {
+            head.extend(route(call));
+            tail.extend(call.data());
+        }
+        let observers = set_state(call, connection, state);
+        self.0.push(Event {
+            kind,
+            head,
+            tail,
+            observers,
+        });
+    }
+}
+
+fn route(call: &Call) -> impl Iterator<Item = Element> {
+    let redirection = Element::new("notSpecified").inside(&["lastRedirectionDevice"]);
+    call.parties().into_iter().chain([redirection])
+}
+
+/// Changes, adds or removes a connection, and returns the devices that observe it.
+fn set_state(
+    call: &mut Call,
+    connection: &Connection,
+    state: State,
+) -> Vec<(String, Option<State>)> {
+    match call
+        .connections
+        .iter_mut()
+        .find(|one| one.device == connection.device)
+    {
+        Some(known) => known.state = state,
+        None => call.connections.push(Connection {
+            state,
+            ..connection.clone()
+        }),
+    }
+    let observers = call
+        .connections
+        .iter()
+        .map(|one| (one.device.clone(), Some(one.state)))
+        .collect();
+    call.connections.retain(|one| one.state != State::Null);
+    observers
+}

@@ -1,0 +1,103 @@
+//! Negative acknowledgements: `CSTAErrorCode`.
+
+use strowger_platform::fault::code;
+use strowger_service::error::Refused;
+
+use super::xml::Element;
+
+/// Explanations quote the request, and must fit into a frame.
+const DETAIL_CHARS: usize = 400;
+/// The schema spells it so.
+const RESOURCE: &str = "systemResourceAvailibility";
+
+/// The response to a service request.
+pub(super) type Response = Result<Element, Failure>;
+
+/// An ECMA-269 error value, with an explanation.
+pub(super) struct Failure {
+    category: &'static str,
+    value: &'static str,
+    detail: String,
+}
+
+impl Failure {
+    /// The request is wrong.
+    pub fn operation(value: &'static str, detail: impl Into<String>) -> Self {
+        Self {
+            category: "operation",
+            value,
+            detail: detail.into(),
+        }
+    }
+
+    /// The request does not fit the state of its object.
+    pub fn state(value: &'static str, detail: impl Into<String>) -> Self {
+        Self {
+            category: "stateIncompatibility",
+            ..Self::operation(value, detail)
+        }
+    }
+
+    /// A limit is reached, or the cluster is unavailable.
+    pub fn resource(value: &'static str, detail: impl Into<String>) -> Self {
+        Self {
+            category: RESOURCE,
+            ..Self::operation(value, detail)
+        }
+    }
+
+    /// A mandatory parameter is absent.
+    pub fn missing(name: &str) -> Self {
+        Self::operation(
+            "invalidParameterValue",
+            format!("{name} is missing or empty"),
+        )
+    }
+
+    /// The message. The schema has no field for the explanation, so that is a comment.
+    pub fn element(self) -> Element {
+        let detail: String = self.detail.chars().take(DETAIL_CHARS).collect();
+        Element::new("CSTAErrorCode")
+            .with_text(self.category, self.value)
+            .with(Element::comment(&detail))
+    }
+}
+
+impl From<Refused> for Failure {
+    fn from(Refused(fault): Refused) -> Self {
+        let detail = format!("{}: {}; {}", fault.code, fault.what, fault.next);
+        match &*fault.code {
+            code::UNAUTHORIZED => Self::operation("securityViolation", detail),
+            code::FORBIDDEN => Self::operation("privilegeViolationSpecifiedDevice", detail),
+            code::NOT_FOUND => Self::operation("objectNotKnown", detail),
+            code::BAD_REQUEST => Self::operation("invalidParameterValue", detail),
+            code::REFUSED => Self::state("invalidObjectState", detail),
+            code::BUSY | code::API_QUOTA => Self::resource("resourceBusy", detail),
+            code::NO_QUORUM => Self::resource("resourceOutOfService", detail),
+            _ => Self::resource("generic", detail),
+        }
+    }
+}
+
+/// The text of a mandatory parameter.
+pub(super) fn required<'r>(request: &'r Element, name: &str) -> Result<&'r str, Failure> {
+    request.value(name).ok_or_else(|| Failure::missing(name))
+}
+
+/// Rejects optional parameters that would otherwise be dropped, each with its error value.
+pub(super) fn reject_unsupported(
+    request: &Element,
+    parameters: &[(&str, &'static str)],
+) -> Result<(), Failure> {
+    let is_set = |found: &Element| !found.children.is_empty() || !found.text.trim().is_empty();
+    match parameters
+        .iter()
+        .find(|(name, _)| request.find(name).is_some_and(is_set))
+    {
+        Some((name, value)) => Err(Failure::operation(
+            value,
+            format!("{name} is not supported: omit it"),
+        )),
+        None => Ok(()),
+    }
+}

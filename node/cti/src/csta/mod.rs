@@ -1,0 +1,150 @@
+//! A subset of CSTA Phase III (ECMA-269) in XML (ECMA-323, edition 3) over TCP.
+//!
+//! A connection handles one request at a time, so a response precedes the events that its request caused.
+
+mod agents;
+mod application;
+mod call_control;
+mod events;
+mod failure;
+mod frame;
+mod model;
+mod monitors;
+mod services;
+mod xml;
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use tokio::time::sleep_until;
+
+use self::application::Application;
+use self::failure::Failure;
+use self::frame::{EVENT, InvokeId};
+use self::monitors::Monitors;
+use self::services::Services;
+use self::xml::Element;
+use crate::Cti;
+use crate::connection::Connection;
+
+const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
+
+/// Serves one client until its session ends.
+pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
+    let mut link = Link {
+        connection,
+        input: BytesMut::new(),
+    };
+    while let Some((invoke, request)) = link.receive().await? {
+        let (response, started) = match request {
+            Ok(request) if request.name == application::START => {
+                Application::start(&cti, &mut link.connection, &request)
+            }
+            Ok(_) => (
+                Failure::operation("securityViolation", "send StartApplicationSession first")
+                    .element(),
+                None,
+            ),
+            Err(failure) => (failure.element(), None),
+        };
+        link.respond(invoke, response).await?;
+        if let Some((application, session)) = started {
+            let services = Services {
+                context: Arc::clone(&cti.context),
+                session,
+                monitors: Monitors::default(),
+            };
+            return run_session(link, application, services).await;
+        }
+    }
+    Ok(())
+}
+
+async fn run_session(
+    mut link: Link,
+    mut application: Application,
+    mut services: Services,
+) -> io::Result<()> {
+    let reason = loop {
+        tokio::select! {
+            // Pending events go first, so that they do not follow a newer snapshot.
+            biased;
+            () = sleep_until(application.expires) => {
+                break Element::leaf("definedTermReason", "sessionTimerExpired");
+            }
+            batch = services.session.next() => match batch {
+                Ok(batch) => {
+                    let mut reports = Vec::new();
+                    for update in &batch.updates {
+                        reports.extend(services.monitors.reports(update));
+                    }
+                    link.report(reports).await?;
+                }
+                Err(error) => break Element::leaf("serverTermReason", error),
+            },
+            received = link.receive() => {
+                let Some((invoke, request)) = received? else { return Ok(()) };
+                let response = match request {
+                    Ok(request) => match application.respond(&request) {
+                        Some(response) => response,
+                        None => services.respond(&request).await,
+                    },
+                    Err(failure) => failure.element(),
+                };
+                link.respond(invoke, response).await?;
+                if application.is_stopped {
+                    return Ok(());
+                }
+            }
+        }
+    };
+    link.report(vec![application.terminated(reason)]).await
+}
+
+/// A connection that carries framed XML.
+struct Link {
+    connection: Connection,
+    input: BytesMut,
+}
+
+impl Link {
+    /// The next request; `None` at the end of the stream. Cancel-safe.
+    async fn receive(&mut self) -> io::Result<Option<(InvokeId, Result<Element, Failure>)>> {
+        loop {
+            if let Some((invoke, document)) = frame::decode(&mut self.input)? {
+                let invalid =
+                    |error| Failure::operation("generic", format!("invalid XML: {error}"));
+                return Ok(Some((invoke, Element::parse(&document).map_err(invalid))));
+            }
+            if self.connection.read(&mut self.input).await? == 0 {
+                return Ok(None);
+            }
+        }
+    }
+
+    async fn respond(&mut self, invoke: InvokeId, response: Element) -> io::Result<()> {
+        let mut output = Vec::new();
+        if let Err(error) = encode(&mut output, invoke, response) {
+            let failure = Failure::resource("resourceLimitExceeded", error.to_string());
+            encode(&mut output, invoke, failure.element())?;
+        }
+        self.connection.write(&output).await
+    }
+
+    async fn report(&mut self, events: Vec<Element>) -> io::Result<()> {
+        if events.is_empty() {
+            return Ok(());
+        }
+        let mut output = Vec::new();
+        for event in events {
+            encode(&mut output, EVENT, event)?;
+        }
+        self.connection.write(&output).await
+    }
+}
+
+fn encode(output: &mut Vec<u8>, invoke: InvokeId, mut message: Element) -> io::Result<()> {
+    message.namespace.get_or_insert(NAMESPACE);
+    frame::encode(output, invoke, message.document().as_bytes())
+}

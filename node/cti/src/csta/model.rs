@@ -1,0 +1,235 @@
+//! The CSTA call model: calls, and connections between a call and a device.
+//!
+//! It is a pure function of the shared view, so every node reports the same IDs. A consult, which the switch keeps inside
+//! its call, is a call of its own here. The phones of one extension share a connection.
+
+use std::sync::Arc;
+
+use strowger_core::call::{CallRow, Cause, Desired};
+use strowger_core::ids::LegId;
+use strowger_core::pbx::transfer::Progress;
+
+use super::xml::Element;
+use crate::limits::CSTA_CALL_DATA_BYTES;
+use crate::view::{self, Leg};
+
+/// The prefix of a queue's device ID.
+pub(super) const QUEUE: &str = "queue:";
+
+/// A connection state of ECMA-269.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    Null,
+    Initiated,
+    Alerting,
+    Connected,
+    Hold,
+    Queued,
+    Fail,
+}
+
+impl State {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Initiated => "initiated",
+            Self::Alerting => "alerting",
+            Self::Connected => "connected",
+            Self::Hold => "hold",
+            Self::Queued => "queued",
+            Self::Fail => "fail",
+        }
+    }
+}
+
+/// A device's part in a call.
+#[derive(Clone)]
+pub(super) struct Connection {
+    /// An extension or queue. An external party has its leg ID, since its caller ID could name an extension.
+    pub device: String,
+    /// The number to display; empty if unknown.
+    pub number: String,
+    /// `None` for a queue.
+    pub leg: Option<LegId>,
+    pub state: State,
+}
+
+/// A call as CSTA clients see it.
+#[derive(Clone)]
+pub(super) struct Call {
+    pub id: String,
+    pub source: Arc<view::Call>,
+    pub is_consult: bool,
+    pub calling: String,
+    pub called: String,
+    pub connections: Vec<Connection>,
+}
+
+impl Call {
+    /// The call itself, then its consult if there is one.
+    pub fn project(source: &Arc<view::Call>) -> Vec<Self> {
+        let row = &source.row;
+        let first = source.legs.first();
+        let caller = first.filter(|leg| !leg.is_outgoing || leg.is_answered || row.is_prompting());
+        let mut main = Self {
+            id: source.id.to_string(),
+            source: Arc::clone(source),
+            is_consult: false,
+            calling: caller.map(number).unwrap_or_default(),
+            called: source.dialled.clone(),
+            connections: Vec::new(),
+        };
+        let consulting = row
+            .asking()
+            .filter(|leg| !source.is_over && !row.dials_number(*leg));
+        let mut consult = consulting.and_then(|leg| source.leg(leg)).map(|leg| Self {
+            id: consult_id(row),
+            is_consult: true,
+            calling: number(leg),
+            called: source.transferred_to.clone(),
+            ..main.clone()
+        });
+        for leg in source.legs.iter().filter(|leg| is_party(row, leg)) {
+            let state = match leg.is_outgoing && !leg.is_answered {
+                true if row.is_prompting() => State::Initiated,
+                true => State::Alerting,
+                false if leg.is_held => State::Hold,
+                false => State::Connected,
+            };
+            if row.asking() == Some(leg.id) {
+                main.add(leg, State::Hold);
+            }
+            let is_first = first.is_some_and(|first| first.id == leg.id);
+            consult
+                .as_mut()
+                .filter(|_| !is_first)
+                .unwrap_or(&mut main)
+                .add(leg, state);
+        }
+        if let Some(queue) = source.queue.as_ref().filter(|_| !source.is_over) {
+            let device = format!("{QUEUE}{queue}");
+            let queued = Connection {
+                number: device.clone(),
+                device,
+                leg: None,
+                state: State::Queued,
+            };
+            // Before the agents, so that Queued precedes Delivered.
+            main.connections
+                .insert(main.connections.len().min(1), queued);
+        }
+        std::iter::once(main).chain(consult).collect()
+    }
+
+    fn add(&mut self, leg: &Leg, state: State) {
+        let device = leg
+            .extension
+            .as_ref()
+            .map_or_else(|| leg.id.to_string(), ToString::to_string);
+        if self.at(&device).is_none() {
+            self.connections.push(Connection {
+                device,
+                number: number(leg),
+                leg: Some(leg.id),
+                state,
+            });
+        }
+    }
+
+    /// The connection of a device.
+    pub fn at(&self, device: &str) -> Option<&Connection> {
+        self.connections
+            .iter()
+            .find(|connection| connection.device == device)
+    }
+
+    /// `callingDevice` and `calledDevice`.
+    pub fn parties(&self) -> [Element; 2] {
+        [
+            subject("callingDevice", &self.calling),
+            subject("calledDevice", &self.called),
+        ]
+    }
+
+    /// The call's ID in the REST API and the CDR.
+    pub fn linkage(&self) -> Element {
+        Element::leaf("globallyUniqueCallLinkageID", self.source.id).inside(&[
+            "callLinkageData",
+            "globalCallData",
+            "globalCallLinkageID",
+        ])
+    }
+
+    /// The attached data, if any.
+    pub fn data(&self) -> Option<Element> {
+        let variables = &self.source.variables;
+        let items = variables.iter().map(|(name, value)| {
+            Element::new("variable")
+                .with_text("name", name)
+                .with_text("value", value)
+        });
+        let data = (!variables.is_empty()).then(|| Element::new("callData").with_all(items))?;
+        let fits = data.document().len() <= CSTA_CALL_DATA_BYTES;
+        Some(private(if fits {
+            data
+        } else {
+            Element::new("callDataTooLarge")
+        }))
+    }
+}
+
+/// The call ID of a call's latest consult.
+pub(super) fn consult_id(row: &CallRow) -> String {
+    format!("{}-{}", row.id, row.transfers.len())
+}
+
+/// True once a party has transferred the call. The switch keeps its leg until the target answers; CSTA drops it at once.
+pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
+    let last = row.transfers.iter().rfind(|transfer| transfer.leg == leg);
+    last.is_some_and(|transfer| match transfer.progress {
+        Progress::Rings => row.asking() != Some(leg),
+        Progress::Over(cause) => cause == Cause::NORMAL,
+        Progress::Returns(_) => false,
+    })
+}
+
+fn is_party(row: &CallRow, leg: &Leg) -> bool {
+    let is_ending = row
+        .legs
+        .iter()
+        .filter(|one| one.id == leg.id)
+        .all(|one| matches!(one.want, Desired::End(_)));
+    // The end of a leg in a consult decides what becomes of both calls, so it is reported with that result.
+    let decides = leg.is_answered && row.asking().is_some();
+    leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
+}
+
+fn number(leg: &Leg) -> String {
+    leg.extension
+        .as_ref()
+        .map_or_else(|| leg.number.clone(), ToString::to_string)
+}
+
+/// A `ConnectionID` parameter.
+pub(super) fn connection_id(name: &'static str, call: &str, device: &str) -> Element {
+    Element::new(name)
+        .with_text("callID", call)
+        .with_text("deviceID", device)
+}
+
+/// A `SubjectDeviceID` parameter.
+pub(super) fn subject(name: &'static str, number: &str) -> Element {
+    Element::new(name).with(known("deviceIdentifier", number))
+}
+
+/// A number under this name, or `notKnown`.
+pub(super) fn known(name: &'static str, number: &str) -> Element {
+    Element::leaf(if number.is_empty() { "notKnown" } else { name }, number)
+}
+
+/// The `extensions` parameter with our private data.
+pub(super) fn private(content: Element) -> Element {
+    content
+        .in_namespace("urn:strowger:csta")
+        .inside(&["extensions", "privateData", "private"])
+}

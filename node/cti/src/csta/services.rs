@@ -1,0 +1,226 @@
+//! Dispatches service requests, resolves their devices and connections, and answers the queries among them.
+
+use std::sync::Arc;
+
+use strowger_core::ids::{CallId, QueueName};
+use strowger_service::NodeContext;
+use strowger_service::access_scope::Thing;
+
+use super::agents;
+use super::events::{self, Kind};
+use super::failure::{Failure, Response, required};
+use super::model::{Call, Connection, QUEUE, connection_id, subject};
+use super::monitors::Monitors;
+use super::xml::Element;
+use crate::session::Session;
+
+/// The namespace of the DMCC device services.
+const AVAYA: &str = "http://www.avaya.com/csta";
+
+/// The services as `GetCSTAFeatures` lists them, in the schema's order.
+const FEATURES: [(&str, &[&str]); 6] = [
+    ("capExchangeServList", &["getCSTAFeatures"]),
+    (
+        "systemStatServList",
+        &["requestSystemStatus", "systemStatus"],
+    ),
+    ("monitoringServList", &["monitorStart", "monitorStop"]),
+    ("snapshotServList", &["snapshotCall", "snapshotDevice"]),
+    (
+        "callControlServList",
+        &[
+            "answerCall",
+            "clearCall",
+            "clearConnection",
+            "conferenceCall",
+            "consultationCall",
+            "holdCall",
+            "makeCall",
+            "reconnectCall",
+            "retrieveCall",
+            "singleStepConference",
+            "singleStepTransfer",
+            "transferCall",
+        ],
+    ),
+    ("logicalServList", &["getAgentState", "setAgentState"]),
+];
+
+/// The services of an authenticated client.
+pub(super) struct Services {
+    pub context: Arc<NodeContext>,
+    pub session: Session,
+    pub monitors: Monitors,
+}
+
+impl Services {
+    /// The positive or negative acknowledgement of a request.
+    pub async fn respond(&mut self, request: &Element) -> Element {
+        self.dispatch(request)
+            .await
+            .unwrap_or_else(Failure::element)
+    }
+
+    async fn dispatch(&mut self, request: &Element) -> Response {
+        let response = Element::new(format!("{}Response", request.name));
+        Ok(match &*request.name {
+            "GetCSTAFeatures" => response.with_all(features()),
+            "SystemStatus" => response,
+            "RequestSystemStatus" => {
+                let is_ready = self.context.unready().is_empty();
+                response.with_text("systemStatus", if is_ready { "normal" } else { "disabled" })
+            }
+            "MonitorStart" => self.start_monitor(request)?,
+            "MonitorStop" => self.monitors.stop(request)?,
+            "SnapshotDevice" => response.with(self.snapshot_device(request)?),
+            "SnapshotCall" => response.with_all(self.snapshot_call(request)?),
+            "GetAgentState" => self.agent_state(request)?,
+            "SetAgentState" => self.set_agent_state(request).await?,
+            // DMCC clients ask for a device ID before they use a number. Ours is the number itself.
+            "GetDeviceId" | "GetThirdPartyDeviceId" => response
+                .in_namespace(AVAYA)
+                .with_text("device", required(request, "extension")?),
+            "ReleaseDeviceId" => response.in_namespace(AVAYA),
+            "GetCallLinkageData" => response
+                .in_namespace(AVAYA)
+                .with(self.call(request, "call")?.linkage()),
+            _ => response.with_all(self.control(request).await?),
+        })
+    }
+
+    fn start_monitor(&mut self, request: &Element) -> Response {
+        self.session.permit("/v1/events")?;
+        if request.find("callObject").is_some()
+            || request
+                .value("monitorType")
+                .is_some_and(|kind| kind != "device")
+        {
+            return Err(Failure::operation(
+                "monitorTypeNotSupported",
+                "use a device-type monitor on a deviceObject",
+            ));
+        }
+        let device = self.device(request, "deviceObject")?;
+        self.monitors.start(device, request)
+    }
+
+    fn snapshot_device(&self, request: &Element) -> Response {
+        self.session.permit("/v1/calls")?;
+        let device = self.device(request, "snapshotObject")?;
+        let calls = self.session.calls();
+        let items = calls.iter().flat_map(Call::project).filter_map(|call| {
+            let others = call.connections.iter().filter(|one| one.device != device);
+            let states = std::iter::once(call.at(device)?).chain(others);
+            let states =
+                states.map(|one| Element::leaf("localConnectionState", one.state.as_str()));
+            let item = Element::new("snapshotDeviceResponseInfo")
+                .with(connection_id("connectionIdentifier", &call.id, device))
+                .with(
+                    Element::new("compoundCallState")
+                        .with_all(states)
+                        .inside(&["localCallState"]),
+                );
+            Some(item)
+        });
+        Ok(snapshot(items))
+    }
+
+    fn snapshot_call(&self, request: &Element) -> Result<Vec<Element>, Failure> {
+        self.session.permit("/v1/calls")?;
+        let call = self.call(request, "snapshotObject")?;
+        let items = call.connections.iter().map(|one| {
+            Element::new("snapshotCallResponseInfo")
+                .with(subject("deviceOnCall", &one.number))
+                .with(connection_id("callIdentifier", &call.id, &one.device))
+                .with_text("localConnectionInfo", one.state.as_str())
+        });
+        let mut parameters = vec![snapshot(items)];
+        parameters.extend(call.parties());
+        parameters.push(call.linkage());
+        parameters.extend(call.data());
+        Ok(parameters)
+    }
+
+    /// The extension or queue that a parameter names. One outside the token's scope does not exist.
+    pub fn device<'r>(&self, request: &'r Element, name: &str) -> Result<&'r str, Failure> {
+        let device = required(request, name)?;
+        let is_visible = match device.strip_prefix(QUEUE) {
+            Some(queue) => {
+                let scope = self.session.bearer()?.scope;
+                let state = self.context.state.read();
+                let exists = state
+                    .sites
+                    .values()
+                    .any(|row| row.site.queues.contains_key(&QueueName::from(queue)));
+                exists && scope.sees(&state, Thing::Queue(queue))
+            }
+            None => self.session.sees_extension(device) || self.agent_at(device).is_some(),
+        };
+        let unknown = || {
+            Failure::operation(
+                "invalidDeviceID",
+                format!(
+                    "no such device {device}: use an extension or queue:NAME within the token's scope"
+                ),
+            )
+        };
+        is_visible.then_some(device).ok_or_else(unknown)
+    }
+
+    /// The call of a `ConnectionID` parameter.
+    pub fn call(&self, request: &Element, name: &str) -> Result<Call, Failure> {
+        let id = required(
+            request.find(name).ok_or_else(|| Failure::missing(name))?,
+            "callID",
+        )?;
+        let source: Option<CallId> = id.split('-').next().and_then(|id| id.parse().ok());
+        let source = self
+            .session
+            .calls()
+            .into_iter()
+            .find(|call| Some(call.id) == source);
+        let call = source
+            .iter()
+            .flat_map(Call::project)
+            .find(|call| call.id == id && !call.connections.is_empty());
+        call.ok_or_else(|| Failure::operation("invalidCallID", format!("no such live call {id}")))
+    }
+
+    /// The connection of a `ConnectionID` parameter. An external party may also be named by its number.
+    pub fn connection(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
+        let call = self.call(request, name)?;
+        let device = required(
+            request.find(name).ok_or_else(|| Failure::missing(name))?,
+            "deviceID",
+        )?;
+        let by_number = || call.connections.iter().find(|one| one.number == device);
+        match call.at(device).or_else(by_number).cloned() {
+            Some(connection) => Ok((call, connection)),
+            None => Err(Failure::operation(
+                "invalidConnectionID",
+                format!("{device} is not in {}", call.id),
+            )),
+        }
+    }
+}
+
+fn snapshot(items: impl Iterator<Item = Element>) -> Element {
+    Element::new("snapshotData")
+        .with_all(items)
+        .inside(&["crossRefIDorSnapshotData"])
+}
+
+fn features() -> [Element; 2] {
+    let services = FEATURES.map(|(list, names)| {
+        Element::new(list).with_all(names.iter().map(|name| Element::new(*name)))
+    });
+    let list = |name: &'static str, kinds: &[Kind]| {
+        Element::new(name).with_all(kinds.iter().map(|kind| Element::new(kind.1)))
+    };
+    [
+        Element::new("supportedServices").with_all(services),
+        Element::new("supportedEvents")
+            .with(list("callControlEvtsList", &events::KINDS))
+            .with(list("logicalEvtsList", &agents::KINDS)),
+    ]
+}

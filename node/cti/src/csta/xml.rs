@@ -1,0 +1,167 @@
+//! CSTA documents as element trees. Requests are matched by local name, without attributes. DTDs are rejected.
+//!
+//! The fuzz target includes this file, so it imports nothing from the crate.
+
+use std::borrow::Cow;
+
+use quick_xml::Reader;
+use quick_xml::escape::{partial_escape, resolve_xml_entity};
+use quick_xml::events::Event;
+
+/// Bounds the recursion over a request. Vendor extensions reach about eight levels.
+const DEPTH_MAX: usize = 32;
+const COMMENT: &str = "#comment";
+
+/// An XML element.
+#[derive(Clone, Debug, Default)]
+pub struct Element {
+    /// The local name.
+    pub name: Cow<'static, str>,
+    /// The unescaped character data.
+    pub text: String,
+    /// The child elements, in order.
+    pub children: Vec<Element>,
+    /// The default namespace to declare when it is written.
+    pub namespace: Option<&'static str>,
+}
+
+impl Element {
+    /// An empty element.
+    pub fn new(name: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            name: name.into(),
+            ..Self::default()
+        }
+    }
+
+    /// An element with text.
+    pub fn leaf(name: &'static str, text: impl ToString) -> Self {
+        Self {
+            text: text.to_string(),
+            ..Self::new(name)
+        }
+    }
+
+    /// A comment, for the developer who reads a trace.
+    pub fn comment(text: &str) -> Self {
+        Self::leaf(COMMENT, text.replace("--", "- - "))
+    }
+
+    /// Appends a child.
+    pub fn with(self, child: Self) -> Self {
+        self.with_all([child])
+    }
+
+    /// Appends a child with text.
+    pub fn with_text(self, name: &'static str, text: impl ToString) -> Self {
+        self.with(Self::leaf(name, text))
+    }
+
+    /// Appends children.
+    pub fn with_all(mut self, children: impl IntoIterator<Item = Self>) -> Self {
+        self.children.extend(children);
+        self
+    }
+
+    /// Wraps it in parents, given outermost first.
+    pub fn inside(self, parents: &[&'static str]) -> Self {
+        parents
+            .iter()
+            .rfold(self, |child, name| Self::new(*name).with(child))
+    }
+
+    /// Declares its default namespace.
+    pub fn in_namespace(mut self, namespace: &'static str) -> Self {
+        self.namespace = Some(namespace);
+        self
+    }
+
+    /// The first descendant of this name.
+    pub fn find(&self, name: &str) -> Option<&Self> {
+        self.children.iter().find_map(|child| {
+            if child.name == name {
+                Some(child)
+            } else {
+                child.find(name)
+            }
+        })
+    }
+
+    /// The trimmed text of that descendant, unless it is empty.
+    pub fn value(&self, name: &str) -> Option<&str> {
+        Some(self.find(name)?.text.trim()).filter(|text| !text.is_empty())
+    }
+
+    /// Whether that descendant is the boolean true.
+    pub fn flag(&self, name: &str) -> bool {
+        matches!(self.value(name), Some("true" | "1"))
+    }
+
+    /// Parses a UTF-8 document.
+    pub fn parse(document: &[u8]) -> Result<Self, String> {
+        let text = std::str::from_utf8(document).map_err(|error| error.to_string())?;
+        // Clients written in C may count the terminator.
+        let mut reader = Reader::from_str(text.trim_end_matches('\0'));
+        reader.config_mut().expand_empty_elements = true;
+        Self::read(&mut reader)
+            .map_err(|error| format!("{error} near byte {}", reader.buffer_position()))
+    }
+
+    fn read(reader: &mut Reader<&[u8]>) -> Result<Self, Box<dyn std::error::Error>> {
+        let mut parents = Vec::new();
+        let mut current = Self::default();
+        loop {
+            match reader.read_event()? {
+                Event::Start(_) if parents.len() == DEPTH_MAX => {
+                    return Err(format!("more than {DEPTH_MAX} nested elements").into());
+                }
+                Event::Start(tag) => {
+                    parents.push(current);
+                    current = Self::new(tag.local_name().into_inner().to_owned());
+                }
+                Event::End(_) => current = parents.pop().ok_or("unmatched end tag")?.with(current),
+                Event::Text(text) => current.text.push_str(&text),
+                Event::CData(text) => current.text.push_str(&text),
+                Event::GeneralRef(entity) => match entity.resolve_char_ref()? {
+                    Some(character) => current.text.push(character),
+                    None => current
+                        .text
+                        .push_str(resolve_xml_entity(&entity).ok_or("unknown entity")?),
+                },
+                Event::DocType(_) => return Err("a DTD is not allowed".into()),
+                Event::Eof => break,
+                _ => {}
+            }
+        }
+        let is_complete =
+            parents.is_empty() && current.children.len() == 1 && current.text.trim().is_empty();
+        Ok(current
+            .children
+            .pop()
+            .filter(|_| is_complete)
+            .ok_or("expected one complete root element")?)
+    }
+
+    /// The document with this root.
+    pub fn document(&self) -> String {
+        let mut output = String::from(r#"<?xml version="1.0" encoding="UTF-8"?>"#);
+        self.write(&mut output);
+        output
+    }
+
+    fn write(&self, output: &mut String) {
+        // XML 1.0 §2.2 excludes these characters even as references.
+        let is_illegal = |character: char| matches!(character, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\u{fffe}' | '\u{ffff}');
+        let text = partial_escape(self.text.replace(is_illegal, "\u{fffd}"));
+        let (name, text): (&str, &str) = (&self.name, &text);
+        match self.namespace {
+            _ if name == COMMENT => return output.extend(["<!-- ", text, " -->"]),
+            Some(namespace) => output.extend(["<", name, " xmlns=\"", namespace, "\">", text]),
+            None => output.extend(["<", name, ">", text]),
+        }
+        for child in &self.children {
+            child.write(output);
+        }
+        output.extend(["</", name, ">"]);
+    }
+}

@@ -1,0 +1,433 @@
+//! CSTA from outside: sessions, call control with phones, agents, access control and failover.
+
+mod client;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::{Call, Phone, Policy};
+use strowger_tests::poll::eventually;
+
+use self::client::{Client, connection, login, monitor, tag, text};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[test]
+fn call_control() {
+    let cluster = start();
+    let phones = [3, 4].map(|number| phone(&cluster, number));
+    let mut third = Baresip::start(&Account {
+        address: [127, 0, 0, 75].into(),
+        port: 0,
+        server: Some(cluster.service(0)),
+        user: "1005",
+        password: &cluster.password("1005"),
+        transport: "udp",
+        tone_hz: 880,
+        answers: true,
+    });
+    assert!(third.registers(TIMEOUT));
+    let mut client = Client::monitoring(follower(&cluster), cluster.token(), "1003");
+    hold_and_conference(&mut client, &phones);
+    transfers(&mut client, &phones);
+    assert!(cluster.panics().is_empty());
+}
+
+fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
+    let call = make_call(client, "1004");
+    let far = phones[1].calls().pop().expect("a call");
+    client.fails(
+        "AnswerCall",
+        &connection("callToBeAnswered", &call, "1003"),
+        "noCallToAnswer",
+    );
+    client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
+    client.sees("Held 1003 hold");
+    client.ok(
+        "RetrieveCall",
+        &connection("callToBeRetrieved", &call, "1003"),
+    );
+    client.sees("Retrieved 1003 connected");
+
+    let both = consult(client, &call);
+    let snapshot = client.ok("SnapshotDevice", &tag("snapshotObject", "1003"));
+    assert_eq!(snapshot.matches("<callID>").count(), 2);
+    assert_eq!(text(&snapshot, "localConnectionState"), "hold");
+    client.ok("ReconnectCall", &both);
+    client.sees(
+        "ConnectionCleared 1005 connected, ConnectionCleared 1003 null, Retrieved 1003 connected",
+    );
+
+    let both = consult(client, &call);
+    client.ok("ConferenceCall", &both);
+    assert_eq!(
+        client
+            .sees("Conferenced 1003 connected")
+            .matches("<newConnection>")
+            .count(),
+        3
+    );
+    hears(&far, 880);
+    client.ok(
+        "ClearConnection",
+        &connection("connectionToBeCleared", &call, "1005"),
+    );
+    client.sees("ConnectionCleared 1005 connected");
+    client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
+    client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
+    assert!(far.ended(TIMEOUT).is_some());
+}
+
+fn transfers(client: &mut Client, phones: &[Phone; 2]) {
+    for way in ["blind", "consult", "second call"] {
+        let call = make_call(client, "1004");
+        let far = phones[1].calls().pop().expect("a call");
+        let (service, body) = match way {
+            "blind" => (
+                "SingleStepTransferCall",
+                connection("activeCall", &call, "1003") + &tag("transferredTo", "1005"),
+            ),
+            "consult" => ("TransferCall", consult(client, &call)),
+            _ => {
+                client.ok("HoldCall", &connection("callToBeHeld", &call, "1003"));
+                client.sees("Held 1003 hold");
+                ("TransferCall", pair(&call, &make_call(client, "1005")))
+            }
+        };
+        client.ok(service, &body);
+        let event = client.sees("Transfered 1003 null");
+        assert_eq!(
+            text(&event, "transferredToDevice"),
+            tag("deviceIdentifier", "1005")
+        );
+        assert_eq!(event.contains("<secondaryOldCall>"), way != "blind");
+        hears(&far, 880);
+        far.hang_up();
+    }
+    phones[1].set_policy(Policy::Refuse(486));
+    client.ok("MakeCall", &dial("1003", "1004"));
+    client.sees(
+        "ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected",
+    );
+    assert_eq!(text(&client.sees("Failed 1004 connected"), "cause"), "busy");
+    client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
+}
+
+#[test]
+fn sessions_agents_and_access() {
+    let cluster = start();
+    sessions(&cluster);
+    let host = follower(&cluster);
+    let desk = phone(&cluster, 1);
+    desk.set_policy(Policy::Ring);
+    let mut agent = Client::monitoring(
+        host,
+        &token(&cluster, json!({"role": "agent", "agent": "ann"})),
+        "1001",
+    );
+    let mut reader = Client::monitoring(
+        host,
+        &token(&cluster, json!({"role": "reader"})),
+        "queue:acme",
+    );
+    let mut zeta = Client::monitoring(
+        host,
+        &token(&cluster, json!({"role": "supervisor", "client": "zeta"})),
+        "1002",
+    );
+    let mut acme = Client::monitoring(
+        host,
+        &token(&cluster, json!({"role": "supervisor", "client": "acme"})),
+        "1001",
+    );
+    let state = |state| tag("device", "1001") + &tag("requestedAgentState", state);
+    agent.ok("SetAgentState", &state("loggedOn"));
+    agent.ok(
+        "SetAgentState",
+        &(state("notReady") + &tag("reasonCode", "午休 &lt;x&gt;")),
+    );
+    let current = agent.ok("GetAgentState", &tag("device", "1001"));
+    assert_eq!(text(&current, "agentState"), "agentNotReady");
+    assert!(current.contains(">午休 &lt;x&gt;</reasonCode>"));
+    for client in [&mut agent, &mut reader] {
+        client.sees("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
+    }
+
+    let customer = Phone::new([127, 0, 0, 80].into(), "+493012345678", "", 800);
+    let outside = customer.call(cluster.service(0), "4008");
+    let queued = reader.sees("Queued queue:acme queued");
+    assert!(queued.contains("*5678<") && !queued.contains("12345678"));
+    let call = text(&queued, "callID");
+    agent.ok("SetAgentState", &state("ready"));
+    assert!(
+        agent
+            .sees("Delivered 1001 alerting, AgentBusy 1001")
+            .contains(">+493012345678<")
+    );
+    let answer = connection("callToBeAnswered", call, "1001");
+    reader.fails(
+        "MakeCall",
+        &dial("1001", "1002"),
+        "privilegeViolationSpecifiedDevice",
+    );
+    acme.fails("AnswerCall", &answer, "privilegeViolationSpecifiedDevice");
+    zeta.fails("AnswerCall", &answer, "invalidCallID");
+    zeta.fails("MonitorStart", &monitor("1001"), "invalidDeviceID");
+    zeta.fails("MonitorStart", &monitor("queue:acme"), "invalidDeviceID");
+    agent.fails("MonitorStart", &monitor("1002"), "invalidDeviceID");
+    desk.incoming(0, TIMEOUT).expect("the offer");
+    agent.ok("AnswerCall", &answer);
+    let again = desk.incoming(1, TIMEOUT).expect("the auto-answer INVITE");
+    assert!(
+        again
+            .peer_message()
+            .header("Call-Info")
+            .is_some_and(|info| info.contains("answer-after=0"))
+    );
+    again.answer();
+    agent.sees("Established 1001 connected");
+    reader.sees(
+        "Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null",
+    );
+    let snapshot = acme.ok("SnapshotCall", &connection("snapshotObject", call, "1001"));
+    assert_eq!(snapshot.matches(">connected<").count(), 2);
+    agent.fails(
+        "ClearConnection",
+        &connection("connectionToBeCleared", call, "+493012345678"),
+        "invalidObjectState",
+    );
+    agent.ok(
+        "ClearConnection",
+        &connection("connectionToBeCleared", call, "1001"),
+    );
+    agent.sees("ConnectionCleared 1001 null, AgentWorkingAfterCall 1001");
+    assert!(outside.ended(TIMEOUT).is_some());
+    agent.ok("SetAgentState", &state("loggedOff"));
+    agent.sees("AgentLoggedOff 1001");
+}
+
+fn sessions(cluster: &Cluster) {
+    let host = cluster.service(0).ip();
+    let mut client = Client::connect(host, Some(&cluster.dir().join("n1/data/ca.pem")));
+    client.fails("MonitorStart", &monitor("1001"), "securityViolation");
+    client.fails(
+        "StartApplicationSession",
+        &login("wrong"),
+        "invalidApplicationInfo",
+    );
+    let valid = login(cluster.token());
+    client.fails(
+        "StartApplicationSession",
+        &valid.replace("/ed3", "/ed1"),
+        "requestedProtocolVersionNotSupported",
+    );
+    let session = tag(
+        "sessionID",
+        text(&client.ok("StartApplicationSession", &valid), "sessionID"),
+    );
+    for invalid in [
+        "",
+        "<a>",
+        "<a></b>",
+        "<a/><a/>",
+        "<a>&x;</a>",
+        "<!DOCTYPE a><a/>",
+        &"<a>".repeat(20_000),
+    ] {
+        assert_eq!(text(&client.send(invalid), "operation"), "generic");
+    }
+    client.fails("ParkCall", "", "serviceNotSupported");
+    client.fails(
+        "MakeCall",
+        &tag("callingDevice", "1003"),
+        "invalidParameterValue",
+    );
+    assert!(
+        client
+            .ok("GetCSTAFeatures", "")
+            .contains("<singleStepTransfer>")
+    );
+
+    let filtered = monitor("1002")
+        + &tag(
+            "requestedMonitorFilter",
+            &tag("logicalDeviceFeature", &tag("agentLoggedOn", "true")),
+        );
+    client.ok("MonitorStart", &filtered);
+    client.ok(
+        "MonitorStart",
+        &(filtered + &tag("extensions", &tag("invertFilter", "true"))),
+    );
+    client.ok(
+        "SetAgentState",
+        &(tag("device", "1002") + &tag("requestedAgentState", "loggedOn")),
+    );
+    assert_eq!(
+        text(&client.sees("AgentLoggedOn 1002"), "monitorCrossRefID"),
+        "2"
+    );
+    assert_eq!(
+        text(&client.sees("AgentNotReady 1002"), "monitorCrossRefID"),
+        "1"
+    );
+    client.ok("MonitorStop", &tag("monitorCrossRefID", "1"));
+    client.fails(
+        "MonitorStop",
+        &tag("monitorCrossRefID", "1"),
+        "invalidMonitorCrossRefID",
+    );
+    client.fails(
+        "StopApplicationSession",
+        &tag("sessionID", "other"),
+        "invalidSessionID",
+    );
+    client.ok(
+        "ResetApplicationSessionTimer",
+        &(session + &tag("requestedSessionDuration", "1")),
+    );
+    assert_eq!(
+        text(
+            &client.sees("ApplicationSessionTerminated"),
+            "definedTermReason"
+        ),
+        "sessionTimerExpired"
+    );
+
+    let mut unframed = Client::connect(host, None);
+    unframed
+        .stream
+        .write_all(b"<MakeCall/>")
+        .expect("connected");
+    assert_eq!(unframed.stream.read(&mut [0]).ok(), Some(0));
+}
+
+#[test]
+#[ignore = "kills a node"]
+fn a_consult_keeps_its_ids_across_failover() {
+    let mut cluster = start();
+    let phones = [3, 4, 5].map(|number| phone(&cluster, number));
+    let host = cluster.service(0).ip();
+    let mut client = Client::monitoring(host, cluster.token(), "1003");
+    let call = make_call(&mut client, "1004");
+    let both = consult(&mut client, &call);
+    let before = client.ok("SnapshotDevice", &tag("snapshotObject", "1003"));
+    hears(&phones[0].calls()[0], phones[2].tone_hz());
+    cluster.kill(cluster.holder(cluster.service(0)));
+    let _ = client.stream.read_to_end(&mut Vec::new());
+
+    let mut client = Client::monitoring(host, cluster.token(), "1004");
+    assert_eq!(
+        client.ok("SnapshotDevice", &tag("snapshotObject", "1003")),
+        before
+    );
+    client.ok("TransferCall", &both);
+    client.sees("Transfered 1003 connected");
+    hears(&phones[1].calls()[0], phones[2].tone_hz());
+    phones[2].calls()[0].hang_up();
+    assert_eq!(
+        text(
+            &client.sees("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"),
+            "callID"
+        ),
+        call
+    );
+}
+
+fn start() -> Cluster {
+    let ports = [("CSTA", "4721"), ("CSTA_TLS", "4722")];
+    Cluster::start_in("csta.toml", |_| {
+        ports
+            .map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned()))
+            .into()
+    })
+}
+
+/// A service address on a follower, which applies a command after the leader has acknowledged it.
+fn follower(cluster: &Cluster) -> IpAddr {
+    let other = cluster
+        .sip()
+        .iter()
+        .find(|address| cluster.holder(**address) != cluster.leader());
+    other.unwrap_or(&cluster.sip()[0]).ip()
+}
+
+/// An auto-answering phone at extension 100`number`.
+fn phone(cluster: &Cluster, number: u8) -> Phone {
+    let extension = format!("100{number}");
+    let phone = Phone::new(
+        [127, 0, 0, 70 + number].into(),
+        &extension,
+        &cluster.password(&extension),
+        260 + 90 * u32::from(number),
+    );
+    assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+    phone.set_policy(Policy::Answer {
+        after: Duration::ZERO,
+        talk: None,
+    });
+    phone
+}
+
+/// Creates a token, and waits until every node knows it.
+fn token(cluster: &Cluster, spec: Value) -> String {
+    let created = cluster
+        .any_api()
+        .post("/v1/tokens", &spec)
+        .expect("a response");
+    let token = created.json["token"].as_str().expect(&created.text);
+    for api in cluster.apis() {
+        eventually(TIMEOUT, "the token is replicated", || {
+            api.with_token(token).list("/v1/calls")
+        });
+    }
+    token.to_owned()
+}
+
+fn dial(from: &str, to: &str) -> String {
+    tag("callingDevice", from) + &tag("calledDirectoryNumber", to)
+}
+
+/// Connects 1003 with `to`, and returns the call ID.
+fn make_call(client: &mut Client, to: &str) -> String {
+    let data = tag(
+        "variable",
+        &(tag("name", "ticket") + &tag("value", "&lt;/value&gt; &amp; 李")),
+    );
+    let response = client.ok(
+        "MakeCall",
+        &(dial("1003", to) + &tag("extensions", &tag("callData", &data))),
+    );
+    client.sees("ServiceInitiated 1003 initiated, Originated 1003 connected");
+    let events = client.sees(&format!(
+        "Delivered {to} connected, Established {to} connected"
+    ));
+    assert!(events.contains(&data), "{events}");
+    assert_eq!(text(&events, "callID"), text(&response, "callID"));
+    text(&response, "callID").to_owned()
+}
+
+/// Lets 1003 consult 1005, and returns the parameters that name both calls.
+fn consult(client: &mut Client, call: &str) -> String {
+    let response = client.ok(
+        "ConsultationCall",
+        &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")),
+    );
+    client.sees("Held 1003 hold");
+    let events = client
+        .sees("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
+    assert_eq!(text(&events, "callID"), text(&response, "callID"));
+    pair(call, text(&response, "callID"))
+}
+
+fn pair(held: &str, active: &str) -> String {
+    connection("heldCall", held, "1003") + &connection("activeCall", active, "1003")
+}
+
+fn hears(call: &Call, hz: u32) {
+    eventually(TIMEOUT, "the audio arrives", || {
+        call.audio().hears(hz).then_some(())
+    });
+}
