@@ -19,6 +19,17 @@ pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(2);
 /// The longest pause, and so the longest delay of an event.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
 
+/// The duration of a CSTA application session that requests none.
+pub const CSTA_SESSION_DEFAULT_S: u64 = 180;
+/// A longer requested duration is reduced to this.
+pub const CSTA_SESSION_MAX_S: u64 = 7_200;
+/// Monitors per CSTA session: one for each extension of a large site. Further ones are refused.
+pub const CSTA_MONITORS: usize = 10_000;
+/// Each monitor of a device gets its own copy of every event.
+pub const CSTA_MONITORS_PER_DEVICE: usize = 4;
+/// Larger call data is replaced by a marker, so that its event fits into a frame.
+pub const CSTA_CALL_DATA_BYTES: usize = 48 * 1_024;
+
 /// Connections per node: half for sessions, half for logins in progress.
 pub fn connections() -> usize {
     descriptors::shares().cti.max(8)
