@@ -61,7 +61,7 @@ test-long:
 	    --skip bugs_put_back --skip under_many_faults --skip an_hour_of_kills --skip of_another_build \
 	    --skip gigabytes_are_backed_up --skip ten_million --skip size:: --skip compat::record
 
-# Coverage-guided fuzzing of our parsers, for FUZZ_S seconds each. ONLY picks sip, sdp, rtp or formula.
+# Coverage-guided fuzzing of our parsers, for FUZZ_S seconds each. ONLY names directories of tests/fuzz/corpus.
 FUZZ_S ?= 300
 fuzz:
 	@packaging/setup.sh debug

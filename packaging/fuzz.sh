@@ -10,15 +10,25 @@ out=$1 seconds=$2
 shift 2
 [ $# -gt 0 ] || set -- tests/fuzz/corpus/*
 
+features=libfuzzer-sys optimise=()
+for target in "${@##*/}"; do
+    case $target in
+        sip | sdp | rtp | formula)
+            features=libfuzzer-sys,switch
+            optimise=(--config profile.dev.package.strowger-sip.opt-level=2
+                --config profile.dev.package.strowger-media.opt-level=2)
+            ;;
+    esac
+done
+
 flags=-Cpasses=sancov-module
 for option in level=4 inline-8bit-counters pc-table trace-compares; do
     flags+=" -Cllvm-args=-sanitizer-coverage-$option"
 done
 # With an explicit target, build scripts and procedural macros are not instrumented.
 host=$(rustc --print host-tuple)
-RUSTFLAGS=$flags cargo build --locked -p strowger-fuzz --features libfuzzer-sys --target "$host" \
-    --target-dir "$out" --config profile.dev.package.strowger-sip.opt-level=2 \
-    --config profile.dev.package.strowger-media.opt-level=2
+RUSTFLAGS=$flags cargo build --locked -p strowger-fuzz --no-default-features --features "$features" \
+    --target "$host" --target-dir "$out" "${optimise[@]}"
 
 status=0
 for target in "${@##*/}"; do

@@ -1,18 +1,34 @@
 //! Fuzz targets for the parsers that we wrote; `make fuzz` runs them. `corpus/TARGET` holds the
 //! seeds and every input that once failed, and `make test` replays it.
+//!
+//! The CTI parsers are included by path: their crates would pull RocksDB and the whole node into the instrumented build.
 
+mod ami;
+mod csta;
+#[cfg(feature = "switch")]
 mod formula;
+mod media_streams;
+#[cfg(feature = "switch")]
 mod rtp;
+#[cfg(feature = "switch")]
 mod sip;
 
 /// Panics if the input reveals a bug.
 pub type Target = fn(&[u8]);
 
 /// The targets by name.
-pub const TARGETS: [(&str, Target); 4] = [
+pub const TARGETS: &[(&str, Target)] = &[
+    ("ami", ami::requests),
+    ("csta", csta::frames),
+    ("csta-xml", csta::document),
+    ("media-streams", media_streams::message),
+    #[cfg(feature = "switch")]
     ("sip", sip::message),
+    #[cfg(feature = "switch")]
     ("sdp", sip::negotiation),
+    #[cfg(feature = "switch")]
     ("rtp", rtp::stream),
+    #[cfg(feature = "switch")]
     ("formula", formula::evaluation),
 ];
 
