@@ -32,6 +32,7 @@ fn call_control() {
     assert!(third.registers(TIMEOUT));
     let mut client = Client::monitoring(follower(&cluster), cluster.token(), "1003");
     hold_and_conference(&mut client, &phones);
+    ringing_target(&mut client, &phones[1], &phone(&cluster, 6));
     transfers(&mut client, &phones);
     assert!(cluster.panics().is_empty());
 }
@@ -79,6 +80,45 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
     client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
     assert!(far.ended(TIMEOUT).is_some());
+}
+
+fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
+    target.set_policy(Policy::Ring);
+    let call = make_call(client, "1004");
+    let active = connection("activeCall", &call, "1003");
+    client.ok(
+        "SingleStepTransferCall",
+        &(active.clone() + &tag("transferredTo", "1006")),
+    );
+    client.sees("Transfered 1003 null");
+    let declined = target.incoming(0, TIMEOUT).expect("the transfer");
+    client.ok(
+        "ClearConnection",
+        &connection("connectionToBeCleared", &call, "1006"),
+    );
+    assert_eq!(
+        text(&client.sees("Established 1003 connected"), "cause"),
+        "recall"
+    );
+    assert!(declined.ended(TIMEOUT).is_some());
+
+    client.ok(
+        "SingleStepConferenceCall",
+        &(active + &tag("deviceToJoin", "1006")),
+    );
+    client.sees("Conferenced 1003 connected, Delivered 1006 connected");
+    target.incoming(1, TIMEOUT).expect("the invitation");
+    client.ok("AnswerCall", &connection("callToBeAnswered", &call, "1006"));
+    let added = target.incoming(2, TIMEOUT).expect("the auto-answer INVITE");
+    added.answer();
+    client.sees("Established 1006 connected");
+    client.ok(
+        "ClearConnection",
+        &connection("connectionToBeCleared", &call, "1003"),
+    );
+    client.sees("ConnectionCleared 1003 null");
+    hears(&added, far.tone_hz());
+    added.hang_up();
 }
 
 fn transfers(client: &mut Client, phones: &[Phone; 2]) {
@@ -133,25 +173,13 @@ fn sessions_agents_and_access() {
         &token(&cluster, json!({"role": "reader"})),
         "queue:acme",
     );
-    let mut zeta = Client::monitoring(
-        host,
-        &token(&cluster, json!({"role": "supervisor", "client": "zeta"})),
-        "1002",
-    );
-    let mut acme = Client::monitoring(
-        host,
-        &token(&cluster, json!({"role": "supervisor", "client": "acme"})),
-        "1001",
-    );
     let state = |state| tag("device", "1001") + &tag("requestedAgentState", state);
     agent.ok("SetAgentState", &state("loggedOn"));
     agent.ok(
         "SetAgentState",
         &(state("notReady") + &tag("reasonCode", "午休 &lt;x&gt;")),
     );
-    let current = agent.ok("GetAgentState", &tag("device", "1001"));
-    assert_eq!(text(&current, "agentState"), "agentNotReady");
-    assert!(current.contains(">午休 &lt;x&gt;</reasonCode>"));
+    reports_reason(&mut agent);
     for client in [&mut agent, &mut reader] {
         client.sees("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
     }
@@ -168,15 +196,7 @@ fn sessions_agents_and_access() {
             .contains(">+493012345678<")
     );
     let answer = connection("callToBeAnswered", call, "1001");
-    reader.fails(
-        "MakeCall",
-        &dial("1001", "1002"),
-        "privilegeViolationSpecifiedDevice",
-    );
-    acme.fails("AnswerCall", &answer, "privilegeViolationSpecifiedDevice");
-    zeta.fails("AnswerCall", &answer, "invalidCallID");
-    zeta.fails("MonitorStart", &monitor("1001"), "invalidDeviceID");
-    zeta.fails("MonitorStart", &monitor("queue:acme"), "invalidDeviceID");
+    others_cannot_answer(&cluster, host, &mut reader, &answer);
     agent.fails("MonitorStart", &monitor("1002"), "invalidDeviceID");
     desk.incoming(0, TIMEOUT).expect("the offer");
     agent.ok("AnswerCall", &answer);
@@ -192,7 +212,7 @@ fn sessions_agents_and_access() {
     reader.sees(
         "Delivered 1001 queued, AgentBusy 1001, Established 1001 queued, Diverted queue:acme null",
     );
-    let snapshot = acme.ok("SnapshotCall", &connection("snapshotObject", call, "1001"));
+    let snapshot = reader.ok("SnapshotCall", &connection("snapshotObject", call, "1001"));
     assert_eq!(snapshot.matches(">connected<").count(), 2);
     agent.fails(
         "ClearConnection",
@@ -207,6 +227,34 @@ fn sessions_agents_and_access() {
     assert!(outside.ended(TIMEOUT).is_some());
     agent.ok("SetAgentState", &state("loggedOff"));
     agent.sees("AgentLoggedOff 1001");
+}
+
+fn reports_reason(agent: &mut Client) {
+    let current = agent.ok("GetAgentState", &tag("device", "1001"));
+    assert_eq!(text(&current, "agentState"), "agentNotReady");
+    assert!(current.contains(">午休 &lt;x&gt;</reasonCode>"));
+}
+
+fn others_cannot_answer(cluster: &Cluster, host: IpAddr, reader: &mut Client, answer: &str) {
+    let mut zeta = Client::monitoring(
+        host,
+        &token(cluster, json!({"role": "supervisor", "client": "zeta"})),
+        "1002",
+    );
+    let mut acme = Client::monitoring(
+        host,
+        &token(cluster, json!({"role": "supervisor", "client": "acme"})),
+        "1001",
+    );
+    reader.fails(
+        "MakeCall",
+        &dial("1001", "1002"),
+        "privilegeViolationSpecifiedDevice",
+    );
+    acme.fails("AnswerCall", answer, "privilegeViolationSpecifiedDevice");
+    zeta.fails("AnswerCall", answer, "invalidCallID");
+    zeta.fails("MonitorStart", &monitor("1001"), "invalidDeviceID");
+    zeta.fails("MonitorStart", &monitor("queue:acme"), "invalidDeviceID");
 }
 
 fn sessions(cluster: &Cluster) {
@@ -250,7 +298,17 @@ fn sessions(cluster: &Cluster) {
             .ok("GetCSTAFeatures", "")
             .contains("<singleStepTransfer>")
     );
+    filters_and_expiry(&mut client, session);
 
+    let mut unframed = Client::connect(host, None);
+    unframed
+        .stream
+        .write_all(b"<MakeCall/>")
+        .expect("connected");
+    assert_eq!(unframed.stream.read(&mut [0]).ok(), Some(0));
+}
+
+fn filters_and_expiry(client: &mut Client, session: String) {
     let filtered = monitor("1002")
         + &tag(
             "requestedMonitorFilter",
@@ -295,13 +353,6 @@ fn sessions(cluster: &Cluster) {
         ),
         "sessionTimerExpired"
     );
-
-    let mut unframed = Client::connect(host, None);
-    unframed
-        .stream
-        .write_all(b"<MakeCall/>")
-        .expect("connected");
-    assert_eq!(unframed.stream.read(&mut [0]).ok(), Some(0));
 }
 
 #[test]
