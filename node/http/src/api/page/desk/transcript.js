@@ -1,6 +1,6 @@
 // A conversation's messages with their delivery status, and the reply editor.
 
-import { clock, dayAfter, isToday, moment, say, timeOfDay } from '../say.js';
+import { clock, dayAfter, isToday, language, moment, say, timeOfDay } from '../say.js';
 import { confirm, openDialog } from './dialog.js';
 import { CHANNEL_ICONS, accept } from './inbox.js';
 import { attempt, now, store } from './store.js';
@@ -43,7 +43,7 @@ function Bubbles(thread) {
   return thread.messages.map((message) => {
     const { sender, author } = message;
     const from = { customer: thread.name, automatic: say('automatic') }[sender] ?? thread.context?.agent_names[author ?? ''] ?? author ?? '';
-    const key = `${today} ${from}`;
+    const key = `${language} ${today} ${from}`;
     if (bubbles.get(message)?.key !== key) bubbles.set(message, { key, node: Bubble(thread, message, from) });
     return bubbles.get(message)?.node;
   });
