@@ -242,7 +242,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn heads() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 29] = [
+    let all: [&'static [super::grid::Column]; 30] = [
         &conversations::COLUMNS,
         &conversations::CHANNELS,
         &alarms::COLUMNS,
