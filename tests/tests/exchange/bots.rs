@@ -213,7 +213,7 @@ fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
     bot.send("handover", json!({"to": "queue:main"}));
     assert_eq!(bot.until("stop")["callSid"], id);
     scene.agent.incoming(0, SOON).expect("an offer").answer();
-    scene.shows("/v1/agents/a1/desk", r#""summary":"账单 有误""#);
+    scene.shows("/v1/desk?agent=a1", r#""summary":"账单 有误""#);
     scene.shows(
         &format!("/v1/calls/{id}/sentence"),
         "Voice bot ada handed over to queue:main.",
@@ -369,5 +369,5 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
     call.audio().dial("12");
     scene.agent.incoming(0, SOON).expect("an offer").answer();
     hears(&call, AGENT_HZ);
-    scene.shows("/v1/agents/a1/desk", r#""summary":"5550001 pressed 2""#);
+    scene.shows("/v1/desk?agent=a1", r#""summary":"5550001 pressed 2""#);
 }
