@@ -178,7 +178,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
         state: shown.as_str().to_owned(),
         since_at: agent.since.rfc3339(),
         reason: match shown {
-            AgentState::Paused => state.pause_reason(agent),
+            AgentState::Paused => state.not_ready_reason(agent),
             AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(agent))),
             _ => None,
         },

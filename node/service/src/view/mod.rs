@@ -257,7 +257,7 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
                 .and_then(|site| site.agents.get(&row.id));
             let call = state.call_at(row);
             let reason = match shown {
-                AgentState::Paused => state.pause_reason(row),
+                AgentState::Paused => state.not_ready_reason(row),
                 AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
                 _ => row.next_pause().map(|next| format!("then pause: {next}")),
             };

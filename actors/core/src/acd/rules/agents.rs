@@ -150,7 +150,7 @@ impl State {
         let Some(agent) = self.agents.get(key) else {
             return;
         };
-        let reason = self.pause_reason(agent);
+        let reason = self.not_ready_reason(agent);
         let reason = reason
             .as_ref()
             .filter(|_| agent.shown == AgentState::Paused);
@@ -426,7 +426,7 @@ impl State {
                 self.batch.own_crm.wrapped_up.extend(last);
             }
             let reason = match state {
-                AgentState::Paused => self.pause_reason(agent),
+                AgentState::Paused => self.not_ready_reason(agent),
                 AgentState::NoPhone => Some(self.no_phone_reason(agent)),
                 _ => None,
             };

@@ -236,7 +236,7 @@ impl State {
     }
 
     /// The reason code of a Not ready agent.
-    pub fn pause_reason(&self, agent: &AgentRow) -> Option<String> {
+    pub fn not_ready_reason(&self, agent: &AgentRow) -> Option<String> {
         let training = || {
             self.is_in_training(agent)
                 .then(|| crate::training::TRAINING.to_owned())

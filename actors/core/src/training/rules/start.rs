@@ -70,6 +70,7 @@ impl State {
             auto_answer: false,
             plays: None,
             says: None,
+            data: Default::default(),
         };
         let (call, leg) = self.originate(rows, tenant, &wish, self.anchor(), Some(training))?;
         self.event("training.started", call, fields);
