@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
-use serde_json::json;
+use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 use strowger_tests::terminal::Terminal;
 
-use super::with_file;
+use super::{assert_near, with_file};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -152,4 +152,37 @@ fn check_adherence(cluster: &Cluster) {
         text.contains("absent") && text.contains("not taking calls")
     });
     assert!(shown.is_some(), "{}", screen.text());
+}
+
+#[test]
+fn own_history_gives_the_forecast_and_the_need() {
+    let cluster = Cluster::sample_with_history(Vec::new);
+    let list = |line: &str| cluster.command_list(&line.split(' ').collect::<Vec<_>>());
+    let sum = |rows: &[Value], field: &str| {
+        rows.iter()
+            .filter_map(|row| row[field].as_f64())
+            .sum::<f64>()
+    };
+    let api = cluster.any_api();
+    let history = api.get("/v1/forecast").expect("a response").json;
+    let history = history["history"].as_array().expect("daily totals");
+    let weekly = sum(&history[history.len() - 28..], "calls") / 4.0;
+    assert!(weekly > 100.0, "{weekly}");
+    assert_near(
+        &json!(sum(&list("forecast"), "calls")),
+        weekly,
+        0.25 * weekly,
+    );
+
+    let coverage = list("shift coverage --period this-week");
+    assert!(sum(&coverage, "needed") > 0.0 && sum(&coverage, "scheduled") > 0.0);
+    let halved = list("shift coverage --period this-week --shrinkage 50%");
+    assert_eq!(sum(&halved, "needed"), 2.0 * sum(&coverage, "needed"));
+    eventually(SOON, "the next hour's need", || {
+        let board = api.get("/v1/board").ok()?.json;
+        board["queues"]
+            .as_array()?
+            .iter()
+            .find_map(|queue| queue["needed_next_hour"].as_u64())
+    });
 }
