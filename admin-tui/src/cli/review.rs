@@ -164,7 +164,7 @@ impl Selection {
 }
 
 /// Runs a verb of quality reviews.
-pub fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> {
+pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let open = |AddArgs {
                     contact,
