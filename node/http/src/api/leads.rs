@@ -225,6 +225,13 @@ pub(super) async fn call(
         let what = format!("lead {lead} is not on your list, or its customer has no number");
         Refused::bad_request(what, "see `leads` in /v1/desk")
     })?;
-    let begun = dial::dial(context, (id, tenant), (station, number.to_string()), true).await?;
+    let begun = dial::dial(
+        context,
+        (id, tenant),
+        (station, number.to_string()),
+        true,
+        Default::default(),
+    )
+    .await?;
     Ok(begun.0.call.and_then(|call| call.parse().ok()))
 }
