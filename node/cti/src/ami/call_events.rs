@@ -409,12 +409,16 @@ fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Ev
 
 fn begin_dial(channel: Channel<'_>, events: &mut Events) {
     let (caller, fresh) = (channel.dialled_by(), channel.with(ChannelState::Down));
-    agent_event("AgentCalled", fresh, events);
+    // Queue() dials a member's interface.
+    let technology = agent_event("AgentCalled", fresh, events).map_or("", |_| "PJSIP/");
     events
         .add(Class::Call, "DialBegin")
         .channel("", caller)
         .channel("Dest", fresh)
-        .put("DialString", channel.dial_string());
+        .put(
+            "DialString",
+            format!("{technology}{}", channel.dial_string()),
+        );
     // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
     events
         .add(Class::Call, "Newstate")
