@@ -77,7 +77,10 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
         &connection("connectionToBeCleared", &call, "1005"),
     );
     client.sees("ConnectionCleared 1005 connected");
-    client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
+    client.ok(
+        "ClearConnection",
+        &connection("connectionToBeCleared", &call, "1004"),
+    );
     client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
     assert!(far.ended(TIMEOUT).is_some());
 }
@@ -145,7 +148,8 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
         );
         assert_eq!(event.contains("<secondaryOldCall>"), way != "blind");
         hears(&far, 880);
-        far.hang_up();
+        client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
+        assert!(far.ended(TIMEOUT).is_some());
     }
     phones[1].set_policy(Policy::Refuse(486));
     client.ok("MakeCall", &dial("1003", "1004"));
@@ -366,7 +370,11 @@ fn a_consult_keeps_its_ids_across_failover() {
     let both = consult(&mut client, &call);
     let before = client.ok("SnapshotDevice", &tag("snapshotObject", "1003"));
     hears(&phones[0].calls()[0], phones[2].tone_hz());
-    cluster.kill(cluster.holder(cluster.service(0)));
+    let victim = cluster.holder(cluster.service(0));
+    cluster.kill(victim);
+    eventually(TIMEOUT, "the address moves", || {
+        (cluster.holder(cluster.service(0)) != victim).then_some(())
+    });
     let _ = client.stream.read_to_end(&mut Vec::new());
 
     let mut client = Client::monitoring(host, cluster.token(), "1004");

@@ -200,7 +200,8 @@ fn is_party(row: &CallRow, leg: &Leg) -> bool {
         .filter(|one| one.id == leg.id)
         .all(|one| matches!(one.want, Desired::End(_)));
     // The end of a leg in a consult decides what becomes of both calls, so it is reported with that result.
-    let decides = leg.is_answered && row.asking().is_some();
+    let is_held = row.asking().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
+    let decides = is_held || row.counterpart(leg.id).is_some();
     leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
 }
 
