@@ -190,7 +190,7 @@ fn samples(table: &Table, zone: Option<&TimeZone>) -> Result<(Vec<Sample>, bool)
                 Ok(calls) if (0.0..=limits::CALLS_MAX).contains(&calls) => {
                     samples.push((start, row.line, calls))
                 }
-                Err(_) if text.is_empty() || is_placeholder(text) => {}
+                _ if is_placeholder(text) => {}
                 _ => {
                     let what = format!("invalid number of calls \"{}\"", excerpt(text));
                     return Err(Error::new(

@@ -183,24 +183,41 @@ impl Planner<'_> {
             );
             has_ivr |= numbers.len() == count;
         }
-        // A queue without a number of its own may be behind any IVR, and a flow may test any business hours.
-        numbers.extend(self.site.numbers.values().filter(|number| {
+        let clients: BTreeSet<_> = queues
+            .iter()
+            .map(|queue| self.site.client_of_queue(queue))
+            .collect();
+        let own = self
+            .site
+            .numbers
+            .iter()
+            .filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
+        let own: Vec<&NumberSpec> = own.map(|(_, spec)| spec).collect();
+        // A queue without a number may be behind any IVR of its client.
+        numbers.extend(own.iter().copied().filter(|number| {
             has_ivr
                 && matches!(
                     number.target,
                     Target::Script(Script::Menu(_) | Script::Flow(_))
                 )
         }));
+        let is_always_open =
+            numbers.is_empty() || numbers.iter().any(|number| number.hours.is_none());
+        // Holidays change the volume even where they close nothing.
+        if is_always_open {
+            numbers.extend(own);
+        }
         let names: BTreeSet<_> = numbers
             .iter()
-            .map(|number| number.hours.as_ref().map(|(name, _)| name))
+            .filter_map(|number| number.hours.as_ref())
+            .map(|(name, _)| name)
             .collect();
-        let is_always_open = names.is_empty() || names.contains(&None);
+        let uses_all = is_always_open && self.site.clients.is_empty();
         let hours = self
             .site
             .hours
             .iter()
-            .filter(|(name, _)| has_ivr && is_always_open || names.contains(&Some(*name)));
+            .filter(|(name, _)| uses_all || names.contains(name));
         let hours: Vec<_> = hours.map(|(_, spec)| spec).collect();
         let days = hours.iter().flat_map(|spec| spec.holidays.keys());
         let dates: BTreeSet<Date> = days

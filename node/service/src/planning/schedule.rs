@@ -119,11 +119,11 @@ impl Planner<'_> {
             .into_iter()
             .flatten()
             {
-                aliases.entry(alias.to_lowercase()).or_default().insert(id);
+                aliases.entry(alias_key(&alias)).or_default().insert(id);
             }
         }
         let resolve = |new: &api::NewShift, line: u64| -> Result<Shift, Error> {
-            let named = aliases.get(&new.agent.to_lowercase());
+            let named = aliases.get(&alias_key(&new.agent));
             let unique = named
                 .filter(|ids| ids.len() == 1)
                 .and_then(|ids| ids.first().copied());
@@ -249,6 +249,11 @@ pub(super) fn work_by_interval<'e>(
         }
     }
     work
+}
+
+/// Names match regardless of case and spacing.
+fn alias_key(name: &str) -> String {
+    name.replace(char::is_whitespace, "").to_lowercase()
 }
 
 fn day_number(day: Date) -> u32 {
