@@ -98,6 +98,9 @@ async fn check(context: &NodeContext, mut meter: Meter, now: TimeMs) -> Option<(
         if from >= today {
             continue;
         }
+        // The state in memory is ahead of the stored intervals.
+        let index = context.state.read().meta.index;
+        context.cluster.wait_applied(index).await.then_some(())?;
         let goal = spec.goal.clone();
         let days;
         (days, meter) = reading(context, move |rows| {

@@ -4,6 +4,7 @@
 
 use std::num::NonZeroU16;
 use std::ops::Range;
+use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use strowger_core::demo::{SyntheticCall, SyntheticDay};
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::site::Site;
-use strowger_core::statistics::tally::{QUARTER_MS, quarter_of};
+use strowger_core::statistics::tally::QUARTER_MS;
 use strowger_core::time::TimeMs;
 
 use super::company::Company;
@@ -33,6 +34,8 @@ const WEEK: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
 /// The start of each eight-hour shift and of its lunch break, in quarters after 08:00.
 const SHIFTS: [(&str, u64, u64); 4] = [("d1", 0, 16), ("d2", 0, 18), ("d3", 8, 20), ("a1", 8, 22)];
 const WRAP_MS: u64 = 10_000;
+const RETRIES: u32 = 5;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// An agent's day.
 struct Shift {
@@ -93,8 +96,7 @@ pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
         };
         let body =
             json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
-        api.post::<Value>("/v1/demo/history", &body, REQUEST_TIMEOUT)
-            .await?;
+        send(api, &body).await?;
     }
     api.post::<Value>(
         "/v1/shifts",
@@ -103,6 +105,22 @@ pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
     )
     .await
     .map(drop)
+}
+
+/// Retries while the new cluster settles. A conflict means that an earlier attempt was committed.
+async fn send(api: &Api, body: &Value) -> Result<(), AskError> {
+    let mut retries = 0;
+    loop {
+        match api
+            .post::<Value>("/v1/demo/history", body, REQUEST_TIMEOUT)
+            .await
+        {
+            Err(AskError::Refused(409, _)) if retries > 0 => return Ok(()),
+            Err(_) if retries < RETRIES => retries += 1,
+            result => return result.map(drop),
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
 }
 
 /// 08:00 on a day relative to today, and that day's volume.
@@ -128,7 +146,7 @@ fn shifts(opens: u64) -> Vec<Shift> {
 /// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
 fn roster(now: &Zoned) -> Vec<Value> {
     let row = |agent: &str, span: Range<u64>, activity: Option<&str>| json!({ "agent": agent, "start": TimeMs(span.start).rfc3339(), "end": TimeMs(span.end).rfc3339(), "activity": activity });
-    let start = quarter_of(TimeMs(now.timestamp().as_millisecond().unsigned_abs())).0;
+    let start = now.timestamp().as_second().unsigned_abs() / 60 * 60_000;
     let mut rows: Vec<Value> = SHIFTS
         .map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None))
         .into();

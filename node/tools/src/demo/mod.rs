@@ -53,6 +53,8 @@ use traffic::Traffic;
 
 /// How often the nodes are checked while no console is open.
 const WATCH: Duration = Duration::from_millis(500);
+/// After this, the history finishes loading in the background.
+const HISTORY_WAIT: Duration = Duration::from_secs(2);
 
 /// The options of `strowgerd demo`.
 #[derive(Clone, Debug, clap::Args)]
@@ -69,7 +71,7 @@ pub struct DemoOptions {
     /// Disable simulated calls and the synthetic history
     #[arg(long)]
     pub no_traffic: bool,
-    /// Load the synthetic history even with --no-traffic
+    /// Load the synthetic history even with --no-traffic, and wait for it
     #[arg(long, conflicts_with = "site")]
     pub history: bool,
     /// Site file to apply instead of the sample
@@ -158,13 +160,14 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
     };
     let serving = exchange.serves(folder, nodes, &sip);
     let loading = load_history(options, &site, &exchange);
-    let (served, is_added, ()) = tokio::join!(serving, adding, loading);
+    let (served, is_added, history) = tokio::join!(serving, adding, loading);
     served?;
     if !is_added && let Err(why) = site.add_customers(exchange.first()).await {
         screen::note(&format!("cannot load the sample customers: {why}"));
     }
     screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
     screen::note(&files_text(folder));
+    history.into_iter().for_each(screen::note);
     for chat in site
         .read
         .site
@@ -196,24 +199,35 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
     }
 }
 
-/// The demo also runs without its history.
-async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchange) {
+/// Starts loading the history, and returns what to say about it. The demo also runs without it.
+async fn load_history(
+    options: &DemoOptions,
+    site: &DemoSite,
+    exchange: &Exchange,
+) -> Option<&'static str> {
     if !site.is_sample() {
-        return;
+        return None;
     }
     if options.no_traffic && !options.history {
-        return screen::note(
-            "history      add --history for synthetic past calls, shifts and reviews",
-        );
+        return Some("history      add --history for synthetic past calls, shifts and reviews");
     }
-    match history::load(exchange.first(), &site.read.site).await {
-        Ok(()) => screen::note(
-            "history      calls, shifts and reviews from before the first start are synthetic",
-        ),
-        Err(why) => screen::note(&format!(
-            "cannot load the synthetic history: {why}; start over with --fresh"
-        )),
-    }
+    let (api, site) = (exchange.first().clone(), site.read.site.clone());
+    let loading = tokio::spawn(async move {
+        if let Err(why) = history::load(&api, &site).await {
+            screen::note(&format!(
+                "cannot load the synthetic history: {why}; start over with --fresh"
+            ));
+        }
+    });
+    let wait = if options.history {
+        Duration::MAX
+    } else {
+        HISTORY_WAIT
+    };
+    Some(match tokio::time::timeout(wait, loading).await {
+        Ok(_) => "history      past calls, shifts and reviews are synthetic",
+        Err(_) => "history      synthetic past calls, shifts and reviews are still loading",
+    })
 }
 
 /// Watches the nodes without a console. Reports when one has ended, and restarts none.

@@ -47,7 +47,7 @@ impl State {
                     paused: busy_ms.is_none(),
                     busy,
                 };
-                self.count(
+                self.count_in_interval(
                     (site.tenant.clone(), Subject::Agent(agent.clone())),
                     at,
                     fact,
@@ -100,7 +100,7 @@ impl State {
                 .map(Subject::Agent)
                 .chain([Subject::Queue(queue.clone())])
             {
-                self.count((site.tenant.clone(), subject), one.at, one.fact);
+                self.count_in_interval((site.tenant.clone(), subject), one.at, one.fact);
             }
         }
         self.count_for_canaries(&mut cdr);

@@ -1,7 +1,7 @@
 //! Counting: each fact once, in the live tally of its subject and in that of the quarter
 //! of an hour in which it happened. Outcomes of calls, which may still change, are counted in quarters only.
 //!
-//! Invariant: the sum of all quarters of a subject is its live tally.
+//! Invariant: the sum of all quarters of a subject is its live tally, apart from the demo's synthetic history.
 
 use std::collections::BTreeMap;
 
@@ -67,6 +67,11 @@ impl State {
     /// Counts a fact of `subject` that happened at `at`.
     pub(crate) fn count(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
         self.figure_row(&subject).tally.note(fact);
+        self.count_in_interval(subject, at, fact);
+    }
+
+    /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
+    pub(crate) fn count_in_interval(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
         let quarter = self.intervals.tallies.entry((subject, quarter_of(at)));
         quarter.or_default().note(fact);
     }
