@@ -104,9 +104,13 @@ impl Export {
             .queue
             .as_ref()
             .filter(|queue| self.bearer.scope.has_queue(queue))?;
-        let caller = cdr.legs.first()?;
-        let id = unique_id(caller.started_at, caller.id);
-        let number = match &caller.role {
+        // The demo's history has no legs.
+        let caller = cdr.legs.first();
+        let id = caller.map_or_else(
+            || unique_id(cdr.started_at, LegId(cdr.call.0)),
+            |leg| unique_id(leg.started_at, leg.id),
+        );
+        let number = match caller.map_or(&LegRole::Caller, |leg| &leg.role) {
             LegRole::Trunk(_, number) => number.as_str(),
             LegRole::Extension(extension) => extension.as_str(),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => cdr.from.as_str(),

@@ -70,6 +70,13 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     let dial = phones.answer(admin, "1001");
     let channel = &dial["channel"];
     agent.event("AgentConnect");
+    let recording = admin.event("VarSet variable=MIXMONITOR_FILENAME")["value"].clone();
+    admin.event(&format!(
+        "Newexten application=MixMonitor appdata={recording}"
+    ));
+    eventually(TIMEOUT, "the id names a recording", || {
+        api.download(&format!("/v1/recordings/{recording}")).ok()
+    });
     agent.ok(&format!(
         "Setvar Channel={channel} Variable=__PIN Value=1234"
     ));
