@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 
@@ -186,12 +187,48 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
     post(
         &admin,
         "/v1/erasures",
-        &json!({"email": "anna@example.org"}),
+        &json!({"number": "anna@example.org"}),
     );
     eventually(SOON, "the review is erased", || {
         (statuses() == [404; 3]).then_some(())
     });
     assert!(cli(&cluster, "review scores --output csv").ends_with("a1,1,850,1000,0"));
+}
+
+#[test]
+#[ignore = "kills a node and restores a backup"]
+fn a_review_survives_a_node_failure_and_a_restore() {
+    let mut cluster = start();
+    let agent = cluster
+        .api(1)
+        .with_token(&token(&cluster, "agent --agent a1"));
+    cli(&cluster, "agent sign-in a1");
+    let path = format!("/v1/reviews/{}", sampled_conversation(&cluster, &agent));
+    let score = json!({"answers": {"greeting": 1, "solution": 4, "hold": null, "identity": 1}});
+    post(&cluster.api(2), &format!("{path}/evaluations"), &score);
+    cluster.kill(2);
+    post(&agent, &format!("{path}/replies"), &json!({"text": "谢谢"}));
+    let review = get(&cluster.api(1), &path);
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let [backup, key] =
+        ["backup", "key"].map(|name| directory.path().join(name).display().to_string());
+    let (code, _, error) = verb(
+        "backup",
+        &cluster.node_file(1),
+        &["--to", &backup, "--key-to", &key],
+    );
+    assert_eq!(code, 0, "{error}");
+    cluster.stop();
+    let file = node_file(&directory.path().join("n1"), 1);
+    let (code, _, error) = verb("restore", &file, &["--from", &backup, "--key", &key]);
+    assert_eq!(code, 0, "{error}");
+    let restored = Daemon::run(&file, 1);
+    assert_eq!(get(&restored.api(), &path), review);
+    assert_eq!(
+        get(&restored.api(), "/v1/quality/scores")[0]["score_permille"],
+        850
+    );
 }
 
 /// Records a short call, and returns its sampled review.

@@ -87,6 +87,8 @@ export function setFilter(name, value) {
   const query = filters();
   if (value) query.set(name, value);
   else query.delete(name);
+  // A period selects scores, so it would hide every unscored review.
+  if (name === 'state' && /^(pending|calibrat)/.test(value)) query.delete('period');
   store.pages = 1;
   return navigate(openId(), query);
 }
