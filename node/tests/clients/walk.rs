@@ -183,6 +183,11 @@ impl Walk {
             let request = |call| {
                 let mut body = self.values(call);
                 (body["id"], body["type"]) = (json!("walk"), json!(command));
+                if matches!(command, "call_leg" | "call_connect") {
+                    body["leg"] = json!("leg_0000000001A41");
+                    body["action"] = json!("hangup");
+                    body["consult"] = body["call"].clone();
+                }
                 if command == "end_talk" {
                     body["case"] = Value::Null;
                 }

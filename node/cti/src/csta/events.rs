@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::{Cause, Disposition};
+use strowger_core::call::{Cause, Desired, Disposition};
 use strowger_core::pbx::transfer::Progress;
 
 use super::model::{Call, Connection, State, connection_id, has_transferred, known, subject};
@@ -296,8 +296,10 @@ impl Events {
         gone.retain(|one| target.at(&one.device).is_none());
         let row = &target.source.row;
         gone.sort_by_key(|one| {
-            one.leg
-                .is_none_or(|leg| row.leg(leg).is_some_and(|leg| leg.is_live()))
+            one.leg.is_none_or(|leg| {
+                row.leg(leg)
+                    .is_some_and(|leg| matches!(leg.want, Desired::End(_)))
+            })
         });
         for connection in &gone {
             let mut others = target.connections.iter().skip(1);
