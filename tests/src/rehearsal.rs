@@ -7,13 +7,6 @@ use tempfile::TempDir;
 
 use crate::programs::{run, strowgerd};
 
-/// Erlang A for 50 agents, 48 erlangs, 60 s of talk and 120 s of patience, as pyworkforce 0.5.4 computes it.
-pub const ERLANG_A: [(&str, f64); 3] = [
-    ("wait_probability", 0.467_774),
-    ("abandon_rate", 0.030_912),
-    ("mean_wait_s", 3.709),
-];
-
 /// A directory with `site.toml` and `calls.csv`.
 pub struct Rehearsal(pub TempDir);
 
@@ -44,13 +37,6 @@ impl Rehearsal {
             &site,
             &format!("start,calls\n{}", rows.collect::<Vec<_>>().concat()),
         )
-    }
-
-    /// The totals for the case of [`ERLANG_A`].
-    pub fn erlang_a(hours: usize, runs: u32) -> Value {
-        let mut report = Self::of_queue(50, 0, vec![2_880.0; hours])
-            .report(&format!("--talk 60s --patience 120s --runs {runs}"));
-        report["scenarios"][0]["totals"].take()
     }
 
     /// Adds or replaces a file.

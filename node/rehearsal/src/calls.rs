@@ -87,6 +87,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
             "split the file",
         ));
     }
+    refuse_serial_dates(table)?;
     let (mut list, mut known) = (CallList::default(), BTreeMap::new());
     for row in table.rows() {
         let row = row?;
@@ -108,6 +109,26 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
     }
     list.records.sort_by_key(|record| record.at);
     Ok(list)
+}
+
+/// A spreadsheet's day numbers would pass for the seconds of a few minutes.
+fn refuse_serial_dates(table: &Table) -> Result<(), Error> {
+    let mut numbers = table
+        .rows()
+        .map(|row| table.value(&row.ok()?, "start")?.parse::<f64>().ok());
+    if let Some(Some(first)) = numbers.next()
+        && (30_000.0..80_000.0).contains(&first)
+        && numbers.all(|number| {
+            number.is_some_and(|number| (number - first).abs() <= limits::DAYS as f64)
+        })
+    {
+        let next = "format the column as date and time, or name it \"second\" if it holds seconds";
+        return Err(Error::new(
+            format!("start {first} looks like a spreadsheet's serial date"),
+            next,
+        ));
+    }
+    Ok(())
 }
 
 struct Cells<'t> {
@@ -159,7 +180,7 @@ impl Cells<'_> {
 
     fn record(&self, profile: usize, clock: &Clock, day: Date) -> Result<Record, Error> {
         let at = self.arrival(clock, day)?;
-        let disposition = fold(self.text("disposition"));
+        let disposition = fold(self.text("disposition").trim_end_matches(".0"));
         let is_abandoned =
             disposition.starts_with("abandon") || boolean(&disposition) == Some(false);
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);

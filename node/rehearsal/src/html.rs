@@ -2,6 +2,7 @@
 
 use strowger_document::{Cell, Chart, Colour, Document, Mark, Section, Series, Table, Tile};
 
+use crate::estimate::Estimate;
 use crate::report::{Interval, Metric, Metrics, Report, ScenarioReport};
 use crate::text::{self, HEADLINES};
 
@@ -69,11 +70,6 @@ fn comparison(report: &Report) -> Table {
 
 fn scenario(report: &Report, index: usize) -> Section {
     let scenario = &report.scenarios[index];
-    let tile = |metric: &Metric| Tile {
-        label: metric.label.to_owned(),
-        value: Cell::new(text::value(metric)),
-        detail: text::difference(metric),
-    };
     let table = |title: &str, metrics: &Metrics| {
         let columns = if index > 0 { 3 } else { 2 };
         let row = |metric: &Metric| {
@@ -112,6 +108,30 @@ fn scenario(report: &Report, index: usize) -> Section {
             text::method(report),
             scenario.service_level_basis
         ),
+    }
+}
+
+fn tile(metric: &Metric) -> Tile {
+    let bare = |value: f64| {
+        text::value(&Metric {
+            estimate: Some(Estimate {
+                value,
+                margin: None,
+            }),
+            ..*metric
+        })
+    };
+    let margin = metric.estimate.and_then(|estimate| estimate.margin);
+    Tile {
+        label: metric.label.to_owned(),
+        value: Cell::new(
+            metric
+                .estimate
+                .map_or_else(|| "-".to_owned(), |estimate| bare(estimate.value)),
+        ),
+        detail: margin
+            .map(|margin| format!("± {}", bare(margin)))
+            .unwrap_or_default(),
     }
 }
 

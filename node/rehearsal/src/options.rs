@@ -32,7 +32,7 @@ pub struct RehearseOptions {
     /// Random seed; the same seed gives the same result
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Runs per scenario; by default 6 to 20, depending on the number of calls
+    /// Runs per scenario; by default 20 for up to 800 calls, down to 1 above 8,000, and at least 6 in a comparison
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=limits::RUNS))]
     pub(crate) runs: Option<u16>,
     /// HTML report; overwritten if it exists

@@ -161,14 +161,11 @@ impl Report {
             recorded_mean_wait_s: ratio(wait_ms, waited * 1_000),
         };
         let mut warnings = rehearsal.warnings.clone();
-        for (scenario, runs) in all
-            .iter()
-            .filter(|(scenario, _)| scenario.failures.is_empty())
-        {
+        for (index, (_, runs)) in all.iter().enumerate() {
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
                 warnings.push(format!(
-                    "{}: channel limits block calls, which the service level does not count",
-                    scenario.centre.name
+                    "scenario {} blocks calls, which its service level does not count",
+                    index + 1
                 ));
             }
         }

@@ -22,7 +22,9 @@ use crate::{RehearseOptions, input};
 const DEFAULT_DAY: Date = date(2027, 2, 1);
 const CHAOS_MS: u64 = 30 * MINUTE;
 /// By default, small inputs get more runs, up to about this many calls in total.
-const DEFAULT_CALLS: usize = 50_000;
+const DEFAULT_CALLS: usize = 16_000;
+/// The fewest default runs of a comparison, which needs confidence intervals.
+const COMPARISON_RUNS: usize = 6;
 
 pub struct Rehearsal<'o> {
     pub options: &'o RehearseOptions,
@@ -91,7 +93,7 @@ impl<'o> Rehearsal<'o> {
             options,
             runs: options
                 .runs
-                .map_or((DEFAULT_CALLS / traffic.calls).clamp(6, 20), usize::from),
+                .map_or((DEFAULT_CALLS / traffic.calls).clamp(1, 20), usize::from),
             intervals: clock.intervals(traffic.start, traffic.end),
             warnings: traffic
                 .notes
@@ -112,6 +114,9 @@ impl<'o> Rehearsal<'o> {
             )?;
         }
         rehearsal.add_failures()?;
+        if options.runs.is_none() && rehearsal.scenarios.len() > 1 {
+            rehearsal.runs = rehearsal.runs.max(COMPARISON_RUNS);
+        }
         Ok(rehearsal)
     }
 

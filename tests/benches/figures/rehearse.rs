@@ -4,12 +4,19 @@ use std::fmt::Write as _;
 use std::process::Stdio;
 use std::time::Instant;
 
-use strowger_tests::rehearsal::{ERLANG_A, Rehearsal, estimate};
+use strowger_tests::rehearsal::{Rehearsal, estimate};
 
 use crate::compare::asked;
 
 /// Calls per hour from 08:00: 8,600 in all.
 const DAY: [u32; 8] = [800, 1_200, 1_300, 1_200, 1_000, 1_150, 1_100, 850];
+
+/// Erlang A for 50 agents, 48 erlangs, 60 s of talk and 120 s of patience, as pyworkforce 0.5.4 computes it.
+const ERLANG_A: [(&str, f64); 3] = [
+    ("wait_probability", 0.467_774),
+    ("abandon_rate", 0.030_912),
+    ("mean_wait_s", 3.709),
+];
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
@@ -17,19 +24,19 @@ pub fn measure(text: &mut String) {
     text.push_str(
         "## Rehearsal\n\n`strowgerd rehearse` plays a forecast through one queue with 200 agents: 8,600 calls a day, 1,300 in \
          the busy hour, 510 s of mean talk time and 30 s of wrap-up. The time covers the whole command, with its default of \
-         six runs and the HTML report.\n\n| Days | Calls per run | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
+         one run and the HTML report.\n\n| Days | Calls | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
     );
     let [small, large] = [1, 10].map(|days| run(text, days, scale));
     let _ = writeln!(
         text,
         "\nTen times the calls take {:.1} times as long.\n\nErlang A is compared at 50 agents, 48 erlangs, 60 s of talk time \
-         and 120 s of patience, over ten runs of ten hours.\n\n| Metric | Erlang A | Rehearsal, 95 % interval |\n|---|---|---|",
+         and 120 s of patience, over ten runs of four hours.\n\n| Metric | Erlang A | Rehearsal, 95 % interval |\n|---|---|---|",
         large / small
     );
-    let totals = Rehearsal::erlang_a(
-        ((10.0 * scale) as usize).max(2),
-        ((10.0 * scale) as u32).max(2),
-    );
+    let runs = ((10.0 * scale) as u32).max(2);
+    let files = Rehearsal::of_queue(50, 0, vec![2_880.0; ((4.0 * scale) as usize).max(2)]);
+    let report = files.report(&format!("--talk 60s --patience 120s --runs {runs}"));
+    let totals = &report["scenarios"][0]["totals"];
     for (name, expected) in ERLANG_A {
         let [value, margin] = estimate(&totals[name]);
         let _ = writeln!(
@@ -51,7 +58,7 @@ fn run(text: &mut String, days: usize, scale: f64) -> f64 {
     let files = Rehearsal::of_queue(200, 30, hours);
     let began = Instant::now();
     let peak_kib =
-        crate::import::peak_kib(files.command("--talk 510s --runs 6").stdout(Stdio::null()));
+        crate::import::peak_kib(files.command("--talk 510s --runs 1").stdout(Stdio::null()));
     let seconds = began.elapsed().as_secs_f64();
     let _ = writeln!(
         text,

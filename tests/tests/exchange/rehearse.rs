@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use strowger_tests::programs::run;
-use strowger_tests::rehearsal::{ERLANG_A, Rehearsal, estimate};
+use strowger_tests::rehearsal::{Rehearsal, estimate};
 
 const SITE: &str = include_str!("../../sites/rehearsal.toml");
 /// The second caller waits 100 s, the third abandons, and the fourth finds no channel.
@@ -128,8 +128,15 @@ fn shift_plans_are_compared_and_the_seed_decides() {
 
 #[test]
 fn exponential_traffic_agrees_with_erlang_a() {
-    let totals = Rehearsal::erlang_a(2, 3);
-    for (name, expected) in ERLANG_A {
+    let report = Rehearsal::of_queue(2, 0, [120.0; 3]).report("--talk 60s --patience 60s --runs 6");
+    let totals = &report["scenarios"][0]["totals"];
+    // With equal means, the number of calls in the system is Poisson, here with a mean of 2.
+    let empty = (-2.0_f64).exp();
+    for (name, expected) in [
+        ("wait_probability", 1.0 - 3.0 * empty),
+        ("abandon_rate", 2.0 * empty),
+        ("mean_wait_s", 120.0 * empty),
+    ] {
         let [value, margin] = estimate(&totals[name]);
         assert!(
             (value - expected).abs() <= margin.min(expected / 5.0),
@@ -168,6 +175,7 @@ fn bad_input_is_refused_with_its_place() {
         ),
         (BURST, "--fail trunk:x@09:00", 2, "node:3, trunk:telco"),
         (BURST, "--fail node:1@12:00", 2, "the calls arrive from"),
+        ("start,talk_s\n46461.375,60\n", "", 5, "serial date"),
         (BURST, "--to billing", 2, "sales, support"),
         (BURST, "--html calls.csv", 2, "names an input file"),
         (BURST, "--html missing/report.html", 1, "SW0931"),
