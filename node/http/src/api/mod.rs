@@ -476,6 +476,7 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/agent", get(pages::agent))
         .route("/wall", get(pages::wall))
         .route("/review", get(pages::review))
+        .route("/review/", get(pages::review))
         .route("/review/{id}", get(pages::review))
         .route("/page/{*name}", get(pages::part))
         .merge(chat::routes())

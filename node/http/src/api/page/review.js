@@ -33,9 +33,14 @@ function switchLanguage() {
 async function start() {
   sayAll();
   document.title = say('qa_title');
+  // The login page returns to the path only, which would drop the filters of a link from a report.
+  const query = location.search || (sessionStorage.getItem('query') ?? '');
+  sessionStorage.setItem('query', query);
   const token = await login({ title: say('qa_title'), help: say('qa_login_help') }, async (candidate) => {
     store.user = await new Link(candidate).read('/v1/quality');
   });
+  sessionStorage.removeItem('query');
+  history.replaceState(null, '', location.pathname + query);
   const link = new Link(token);
   installPlayer();
   await connect(link, App);

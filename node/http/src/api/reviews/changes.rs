@@ -7,7 +7,6 @@ use strowger_core::call::cdr::record_of;
 use strowger_core::conversation::read::conversation;
 use strowger_core::ids::{AgentId, CallId, InteractionId, ReviewId};
 use strowger_core::limits::REVIEW_TEXT_CHARS;
-use strowger_core::ports::RowsRead;
 use strowger_core::quality::store::read_review;
 use strowger_core::quality::{
     Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow,
@@ -137,7 +136,7 @@ pub async fn add_comment(
     Body(new): Body<api::NewReviewComment>,
 ) -> Detail {
     let row = find(&context, &id)?;
-    let position = position(&*context.cluster.rows(), &row, &new)?;
+    let position = position(&context, &row, &new)?;
     act(
         &context,
         row,
@@ -147,13 +146,14 @@ pub async fn add_comment(
 }
 
 fn position(
-    rows: &dyn RowsRead,
+    context: &NodeContext,
     row: &ReviewRow,
     new: &api::NewReviewComment,
 ) -> Result<Option<u64>, Refused> {
     let length_ms = match row.work.contact {
         Contact::Conversation(id) => {
-            let last = conversation(rows, id).map_or(0, |row| u64::from(row.messages));
+            let last =
+                conversation(&*context.cluster.rows(), id).map_or(0, |row| u64::from(row.messages));
             if new.at_ms.is_some() || new.message.is_some_and(|seq| !(1..=last).contains(&seq)) {
                 return Err(Refused::bad_request(
                     "the conversation has no such position",
@@ -162,10 +162,15 @@ fn position(
             }
             return Ok(new.message);
         }
-        Contact::Call(id) => {
-            record_of(rows, id).map_or(0, |cdr| cdr.ended_at.since(cdr.started_at))
+        Contact::Call(_) | Contact::Training(_) => {
+            let recording = row
+                .work
+                .recording
+                .and_then(|id| context.recordings().row(id));
+            recording
+                .and_then(|row| Some(row.ended_at?.since(row.began_at)))
+                .unwrap_or(row.work.duration_ms)
         }
-        Contact::Training(_) => row.work.duration_ms,
     };
     if new.message.is_some()
         || new

@@ -69,6 +69,9 @@ impl Selection {
             self.agent = context.named(Of::Agent, self.agent.as_deref())?;
             self.queue = context.named(Of::Queue, self.queue.as_deref())?;
         }
+        if scope().is_everything() {
+            self.client = context.named(Of::Client, self.client.as_deref())?;
+        }
         Ok(self)
     }
 
