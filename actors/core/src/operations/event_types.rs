@@ -187,7 +187,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("token.restored", "the token was restored from a backup", "name"),
     ("token.revoked", "the token was revoked", "name"),
     ("training.answered", "the trainee answered a training call", "agent recording"),
-    ("training.ended", "a training call ended", "agent duration_ms"),
+    ("training.ended", "a training call ended", "agent #duration_ms"),
     ("training.started", "a training call is ringing", "agent scenario"),
     ("transcript.finished", "a recording was transcribed, or its transcription failed", "call state keywords"),
     ("trunk.doubtful", "a channel may still be in use at the carrier", "leg call"),
