@@ -187,7 +187,6 @@ fn sessions_agents_and_access() {
     for client in [&mut agent, &mut reader] {
         client.sees("AgentLoggedOn 1001, AgentReady 1001, AgentNotReady 1001");
     }
-
     let customer = Phone::new([127, 0, 0, 80].into(), "+493012345678", "", 800);
     let outside = customer.call(cluster.service(0), "4008");
     let queued = reader.sees("Queued queue:acme queued");
