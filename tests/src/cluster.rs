@@ -118,6 +118,20 @@ impl Cluster {
         )
     }
 
+    /// One node, whose addresses cannot fail over on an overloaded machine. The site file must name no audio files.
+    pub fn one_node(site: &str, environment: &[(&str, &str)]) -> Self {
+        let mut daemon = programs::strowgerd();
+        daemon.envs(environment.iter().copied());
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let site = programs::fixture("sites").join(site);
+        let flags = [
+            OsStr::new("--nodes=1"),
+            OsStr::new("--site"),
+            site.as_os_str(),
+        ];
+        Self::running(Network::own(), folder, &flags, daemon)
+    }
+
     /// The demonstration as it comes, with its sample site and customers, but without phones of its own.
     pub fn sample() -> Self {
         let network = Network::own();

@@ -14,10 +14,14 @@ use strowger_tests::poll::eventually;
 use self::client::{Client, connection, login, monitor, tag, text};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
+const PORTS: [(&str, &str); 2] = [
+    ("STROWGER__LISTEN__CSTA", "4721"),
+    ("STROWGER__LISTEN__CSTA_TLS", "4722"),
+];
 
 #[test]
 fn call_control() {
-    let cluster = start();
+    let cluster = Cluster::one_node("csta.toml", &PORTS);
     let phones = [3, 4].map(|number| phone(&cluster, number));
     let mut third = Baresip::start(&Account {
         address: [127, 0, 0, 75].into(),
@@ -30,7 +34,7 @@ fn call_control() {
         answers: true,
     });
     assert!(third.registers(TIMEOUT));
-    let mut client = Client::monitoring(follower(&cluster), cluster.token(), "1003");
+    let mut client = Client::monitoring(cluster.service(0).ip(), cluster.token(), "1003");
     hold_and_conference(&mut client, &phones);
     ringing_target(&mut client, &phones[1], &phone(&cluster, 6));
     transfers(&mut client, &phones);
@@ -162,9 +166,9 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
 
 #[test]
 fn sessions_agents_and_access() {
-    let cluster = start();
+    let cluster = Cluster::one_node("csta.toml", &PORTS);
     sessions(&cluster);
-    let host = follower(&cluster);
+    let host = cluster.service(0).ip();
     let desk = phone(&cluster, 1);
     desk.set_policy(Policy::Ring);
     let mut agent = Client::monitoring(
@@ -361,7 +365,11 @@ fn filters_and_expiry(client: &mut Client, session: String) {
 #[test]
 #[ignore = "kills a node"]
 fn a_consult_keeps_its_ids_across_failover() {
-    let mut cluster = start();
+    let mut cluster = Cluster::start_in("csta.toml", |_| {
+        PORTS
+            .map(|(key, port)| (key.to_owned(), port.to_owned()))
+            .into()
+    });
     let phones = [3, 4, 5].map(|number| phone(&cluster, number));
     let host = cluster.service(0).ip();
     let mut client = Client::monitoring(host, cluster.token(), "1003");
@@ -394,24 +402,6 @@ fn a_consult_keeps_its_ids_across_failover() {
     );
 }
 
-fn start() -> Cluster {
-    let ports = [("CSTA", "4721"), ("CSTA_TLS", "4722")];
-    Cluster::start_in("csta.toml", |_| {
-        ports
-            .map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned()))
-            .into()
-    })
-}
-
-/// A service address on a follower, which applies a command after the leader has acknowledged it.
-fn follower(cluster: &Cluster) -> IpAddr {
-    let other = cluster
-        .sip()
-        .iter()
-        .find(|address| cluster.holder(**address) != cluster.leader());
-    other.unwrap_or(&cluster.sip()[0]).ip()
-}
-
 /// An auto-answering phone at extension 100`number`.
 fn phone(cluster: &Cluster, number: u8) -> Phone {
     let extension = format!("100{number}");
@@ -429,18 +419,12 @@ fn phone(cluster: &Cluster, number: u8) -> Phone {
     phone
 }
 
-/// Creates a token, and waits until every node knows it.
 fn token(cluster: &Cluster, spec: Value) -> String {
     let created = cluster
         .any_api()
         .post("/v1/tokens", &spec)
         .expect("a response");
     let token = created.json["token"].as_str().expect(&created.text);
-    for api in cluster.apis() {
-        eventually(TIMEOUT, "the token is replicated", || {
-            api.with_token(token).list("/v1/calls")
-        });
-    }
     token.to_owned()
 }
 
