@@ -10,7 +10,6 @@ use crate::format::{duration, percent, translator};
 
 impl Report<'_> {
     pub(super) fn target_section(&self) -> Option<Section> {
-        let t = translator(self.request.language);
         let mut meter = Meter::new(&self.context.state.read(), self.now)?;
         let (rows, period) = (self.context.cluster.rows(), self.request.period);
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
@@ -51,6 +50,11 @@ impl Report<'_> {
                 breaches.push(row);
             }
         }
+        self.target_tables(summary, breaches)
+    }
+
+    fn target_tables(&self, summary: Vec<Vec<Cell>>, breaches: Vec<Vec<Cell>>) -> Option<Section> {
+        let t = translator(self.request.language);
         let (target, result) = (t("Target", "目标"), t("Result", "结果"));
         let (sample, misses) = (t("Sample", "样本"), t("Misses", "未达标"));
         let heads = [
