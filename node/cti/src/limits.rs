@@ -14,8 +14,8 @@ pub const BATCHES: usize = 512;
 pub const KEEPALIVE: Duration = Duration::from_secs(60);
 /// Log entries that may wait for the hub. Beyond that, they are replaced by the current state.
 pub const ENTRIES: usize = 8_192;
-/// Each session adds this to the pause between batches, which caps a node's event writes at 500 per second.
-pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(2);
+/// Each session adds this to the pause between batches, since a batch costs a wake-up and a write per session.
+pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(6);
 /// The longest pause, and so the longest delay of an event.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
 

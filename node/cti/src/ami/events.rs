@@ -12,7 +12,11 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(super) fn of(update: &Update) -> Self {
+    pub(super) fn of(update: &Update) -> &Self {
+        update.ami.get_or_init(|| Self::serialise(update))
+    }
+
+    fn serialise(update: &Update) -> Self {
         let mut events = Self::default();
         // A member is added or unpaused before being called.
         for change in &update.agents {
@@ -40,8 +44,15 @@ impl Events {
         message
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.text.len()
+    }
+
     /// Appends those that pass the filters.
     pub(super) fn select(&self, filters: &Filters, output: &mut String) {
+        if filters.passes_all() {
+            return output.push_str(&self.text);
+        }
         let ends = self
             .starts
             .iter()

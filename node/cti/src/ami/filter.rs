@@ -85,6 +85,10 @@ impl Filters {
         bits != 0
     }
 
+    pub(super) fn passes_all(&self) -> bool {
+        self.muted == 0 && self.include.is_empty() && self.exclude.is_empty()
+    }
+
     pub(super) fn passes(&self, class: Class, event: &str) -> bool {
         let matches = |regex: &Regex| regex.is_match(event.as_bytes());
         self.muted & (class as u32) == 0

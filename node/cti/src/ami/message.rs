@@ -82,12 +82,16 @@ impl<'b> Message<'b> {
 
     /// Adds a header. Whatever a client might take for a line break becomes a space.
     pub fn put(&mut self, name: &str, value: impl Display) -> &mut Self {
-        self.0.extend([name, ": "]);
+        self.0.push_str(name);
+        self.0.push_str(": ");
         let start = self.0.len();
         let _ = write!(self.0, "{value}");
         let is_break =
             |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
-        if self.0[start..].contains(is_break) {
+        let is_plain = self.0.as_bytes()[start..]
+            .iter()
+            .all(|byte| matches!(byte, b' '..=b'~'));
+        if !is_plain && self.0[start..].contains(is_break) {
             let value = self.0.split_off(start);
             self.0.push_str(&value.replace(is_break, " "));
         }

@@ -206,15 +206,18 @@ impl Manager {
     }
 
     fn events(&mut self, batch: &Batch) -> String {
-        let mut output = String::new();
+        let mut output = String::with_capacity(
+            batch
+                .updates
+                .iter()
+                .map(|update| Events::of(update).bytes())
+                .sum(),
+        );
         for update in &batch.updates {
             for call in &update.originated {
                 self.finish_originate(call, &mut output);
             }
-            update
-                .ami
-                .get_or_init(|| Events::of(update))
-                .select(&self.filters, &mut output);
+            Events::of(update).select(&self.filters, &mut output);
         }
         output
     }
