@@ -104,17 +104,7 @@ impl Export {
             .queue
             .as_ref()
             .filter(|queue| self.bearer.scope.has_queue(queue))?;
-        // The demo's history has no legs.
-        let caller = cdr.legs.first();
-        let id = caller.map_or_else(
-            || unique_id(cdr.started_at, LegId(cdr.call.0)),
-            |leg| unique_id(leg.started_at, leg.id),
-        );
-        let number = match caller.map_or(&LegRole::Caller, |leg| &leg.role) {
-            LegRole::Trunk(_, number) => number.as_str(),
-            LegRole::Extension(extension) => extension.as_str(),
-            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => cdr.from.as_str(),
-        };
+        let (id, number) = caller(cdr);
         let number = field(&self.bearer.mask.text(number));
         let mut lines = vec![self.line(
             entered.at,
@@ -142,20 +132,7 @@ impl Export {
                 }
                 Fact::Abandoned { .. } | Fact::NodeLost => Some(format!("ABANDON|{exit}")),
                 Fact::CallbackTaken => Some(format!("EXITWITHKEY||{exit}")),
-                Fact::Overflowed => Some(
-                    match cdr
-                        .exits
-                        .iter()
-                        .find(|exit| exit.at == at && exit.queue == *queue)
-                        .map(|exit| exit.cause)
-                    {
-                        Some(ExitCause::Key) => format!("EXITWITHKEY||{exit}"),
-                        Some(ExitCause::Unstaffed) => format!("EXITEMPTY|{exit}"),
-                        Some(ExitCause::MaxWait | ExitCause::Full) | None => {
-                            format!("EXITWITHTIMEOUT|{exit}")
-                        }
-                    },
-                ),
+                Fact::Overflowed => Some(format!("{}|{exit}", overflow(cdr, queue, at))),
                 Fact::Missed => {
                     let rang_ms = offer(cdr, agent, at).map_or(0, |leg| at.since(leg.started_at));
                     lines.push(self.line(
@@ -311,6 +288,35 @@ impl Member {
             .filter(|_| self.is_signed_in)
             .cloned()
             .collect()
+    }
+}
+
+/// The caller's `Uniqueid` and number.
+fn caller(cdr: &CdrRow) -> (String, &str) {
+    // The demo's history has no legs.
+    let caller = cdr.legs.first();
+    let id = caller.map_or_else(
+        || unique_id(cdr.started_at, LegId(cdr.call.0)),
+        |leg| unique_id(leg.started_at, leg.id),
+    );
+    let number = match caller.map_or(&LegRole::Caller, |leg| &leg.role) {
+        LegRole::Trunk(_, number) => number.as_str(),
+        LegRole::Extension(extension) => extension.as_str(),
+        LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => cdr.from.as_str(),
+    };
+    (id, number)
+}
+
+/// The event for an overflow. The key of EXITWITHKEY is not stored.
+fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
+    let exit = cdr
+        .exits
+        .iter()
+        .find(|exit| exit.at == at && exit.queue == *queue);
+    match exit.map(|exit| exit.cause) {
+        Some(ExitCause::Key) => "EXITWITHKEY|",
+        Some(ExitCause::Unstaffed) => "EXITEMPTY",
+        Some(ExitCause::MaxWait | ExitCause::Full) | None => "EXITWITHTIMEOUT",
     }
 }
 

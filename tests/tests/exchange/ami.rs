@@ -10,6 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::eventually;
@@ -49,16 +50,7 @@ fn tokens_scopes_and_call_control() {
 fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     let host = cluster.service(0).ip();
     let api = cluster.api(cluster.holder(cluster.service(0)));
-    let login = |spec: Value| {
-        let token = api.post("/v1/tokens", &spec).expect("a response").json["token"]
-            .as_str()
-            .expect("a token")
-            .to_owned();
-        eventually(TIMEOUT, "the token is applied", || {
-            api.with_token(&token).list("/v1/calls")
-        });
-        (Client::login(host, &token), token)
-    };
+    let login = |spec: Value| login_as(&api, host, &spec);
     let (mut reader, _) = login(json!({"role": "reader", "name": "board"}));
     let (mut acme, _) = login(json!({"role": "supervisor", "client": "acme", "name": "acme"}));
     let (mut zeta, token) = login(json!({"role": "supervisor", "client": "zeta", "name": "zeta"}));
@@ -120,6 +112,18 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     );
     admin.event("Hangup");
     admin.event("Hangup");
+}
+
+/// Logs in with a new token, and returns that too.
+fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
+    let token = api.post("/v1/tokens", spec).expect("a response").json["token"]
+        .as_str()
+        .expect("a token")
+        .to_owned();
+    eventually(TIMEOUT, "the token is applied", || {
+        api.with_token(&token).list("/v1/calls")
+    });
+    (Client::login(host, &token), token)
 }
 
 /// By action, and on the phone with a second call.

@@ -112,20 +112,7 @@ impl<'u> Transition<'u> {
         }
         self.agent_connect(events);
         self.enter_bridge(events);
-        for channel in live_channels(self.after) {
-            if channel.is_holding() != self.previous(channel).is_some_and(Channel::is_holding) {
-                events
-                    .add(
-                        Class::Call,
-                        if channel.is_holding() {
-                            "Hold"
-                        } else {
-                            "Unhold"
-                        },
-                    )
-                    .channel("", channel);
-            }
-        }
+        self.holds(events);
         for channel in self
             .continuing()
             .chain(new)
@@ -141,6 +128,23 @@ impl<'u> Transition<'u> {
                 .channel("", channel)
                 .put("Cause", cause)
                 .put("Cause-txt", cause_text(cause));
+        }
+    }
+
+    fn holds(&self, events: &mut Events) {
+        for channel in live_channels(self.after) {
+            if channel.is_holding() != self.previous(channel).is_some_and(Channel::is_holding) {
+                events
+                    .add(
+                        Class::Call,
+                        if channel.is_holding() {
+                            "Hold"
+                        } else {
+                            "Unhold"
+                        },
+                    )
+                    .channel("", channel);
+            }
         }
     }
 

@@ -254,6 +254,12 @@ impl Manager {
             "queuepause" => self.queue_pause(request, response).await,
             "queuestatus" => self.queue_status(request, response),
             "queuesummary" => self.queue_summary(request, response),
+            _ => self.session_action(request, response),
+        }
+    }
+
+    fn session_action(&mut self, request: &Request, response: &mut Response) -> Outcome {
+        match action(request).as_str() {
             "filter" => self.add_filter(request, response),
             "events" => {
                 let is_on = self
