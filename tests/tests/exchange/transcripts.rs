@@ -186,6 +186,11 @@ fn a_job_survives_an_outage_and_its_leader() {
 fn a_training_call_is_recorded_scored_and_not_counted() {
     let (cluster, trainee) = centre("hello.wav");
     serve_engine();
+    let sign_in = json!({"id": "in", "type": "agent_sign_in", "agent": "a1"});
+    cluster
+        .api(1)
+        .post("/v1/commands", &sign_in)
+        .expect("node 1 is up");
     run(&cluster, "training call a1 late");
     let call = trainee.incoming(0, SOON).expect("it rings");
     assert_eq!(call.peer_message().user("From"), "training");
@@ -193,6 +198,11 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     call.answer();
     call.wait(SOON, |_| call.audio().counts().received > 40)
         .expect("RTP flows during the greeting");
+    let desk = eventually(SOON, "the desktop shows the call", || {
+        Some(cluster.api(1).get("/v1/desk?agent=a1").ok()?.json)
+            .filter(|desk| desk["call"]["state"] == "talking")
+    });
+    assert!(!desk["can"].to_string().contains("note"), "{desk}");
     call.audio().watch_for(GREETING_HZ);
     call.audio().set_muted(true);
     call.ended(SOON).expect("silence ends both replies");

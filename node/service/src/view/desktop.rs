@@ -401,6 +401,8 @@ fn live_call(
     let asked_at = call.transfers.last().map(|last| last.since);
     let (state, since) = if call.asking() == Some(own.id) {
         ("consulting", call.held_since.or(asked_at))
+    } else if call.is_training() && own.answered_at.is_some() {
+        (if own.held { "held" } else { "talking" }, own.answered_at)
     } else if talks && own.held {
         ("held", call.held_since.or(call.answered_at))
     } else if talks {
@@ -635,7 +637,8 @@ fn can(
         can.extend(may_call.then_some("task_next"));
     }
     can.extend(desk.tasks.task.as_ref().map(|_| "task_again"));
-    if desk.call.is_some() {
+    // A training call has no CDR to hold a note or an outcome.
+    if desk.call.is_some() && !own.is_some_and(|(_, call, _)| call.is_training()) {
         can.push("note");
         can.extend((!desk.outcomes.tree.is_empty()).then_some("outcome"));
         can.push("end_talk");
