@@ -26,6 +26,12 @@ const TURNS: usize = 12;
 const SITE: &str = "[[bot]]\nname = 'echo'\nurl = 'ws://127.0.0.1:8765'\nfirst_audio_s = 0\n\
     [[flow]]\nname = 'bot'\nsteps = [{bot = 'echo', otherwise = 'hang_up'}, {go = 'hang_up'}]\n\
     [[number]]\nnumber = '4001'\ntarget = 'flow:bot'\n";
+const METHOD: &str = "G.711 calls on one node, for 30 s over `ws`. Callers send continuously; bots send 2 s of every \
+    2.5 s, in real time. Each 20 ms frame carries its send time, and counts as lost unless every sample arrives \
+    unchanged. Delays include the playout buffer and the load generator's scheduling. A bot that stalls and then sends \
+    a burst delays its own audio, so the last row is the delay added to that of an ideal player, which starts each \
+    frame when it is sent or when the previous one ends.\n\n\
+    | Direction | p50, ms | p99, ms | Frames | Lost |\n|---|---|---|---|---|";
 
 static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -67,21 +73,20 @@ pub fn measure(text: &mut String) {
     let percent = (cluster.cpu_ms() - cpu_ms) / began.elapsed().as_secs_f64() / 10.0;
     sleep(Duration::from_secs(1));
     calls.iter().for_each(|(_, call)| call.hang_up());
-    let _ = writeln!(
-        text,
-        "## Voice bots\n\n{count} G.711 calls on one node, for 30 s over `ws`. Callers send continuously; bots send 2 s \
-         of every 2.5 s, in real time. Each 20 ms frame carries its send time, and counts as lost unless every sample \
-         arrives unchanged. Delays include the playout buffer and the load generator's scheduling.\n\n\
-         | Direction | p50, ms | p99, ms | Frames | Lost |\n|---|---|---|---|---|"
-    );
-    for (name, threads, per_turn) in [
-        ("Caller to bot", bots, TURN),
-        ("Bot to caller", callers, REPLY),
+    let _ = writeln!(text, "## Voice bots\n\n{count} {METHOD}");
+    let inbound: Vec<f64> = bots
+        .into_iter()
+        .flat_map(|bot| bot.join().expect("no panic"))
+        .collect();
+    let (total, added): (Vec<f64>, Vec<f64>) = callers
+        .into_iter()
+        .flat_map(|caller| caller.join().expect("no panic"))
+        .unzip();
+    for (name, ms, per_turn) in [
+        ("Caller to bot", inbound, TURN),
+        ("Bot to caller", total, REPLY),
+        ("Bot to caller, added", added, REPLY),
     ] {
-        let ms: Vec<f64> = threads
-            .into_iter()
-            .flat_map(|thread| thread.join().expect("no panic"))
-            .collect();
         let (sent, p50, p99) = (
             count * TURNS * per_turn,
             quantile(&ms, 0.5),
@@ -135,13 +140,19 @@ fn talk(sockets: &[UdpSocket]) {
     }
 }
 
-fn listen(socket: &UdpSocket) -> Vec<f64> {
+/// The total and the added delay of each frame.
+fn listen(socket: &UdpSocket) -> Vec<(f64, f64)> {
     socket
         .set_read_timeout(Some(Duration::from_secs(3)))
         .expect("a socket");
     let (mut packet, mut delays) = ([0; 1_500], Vec::new());
+    let mut ideal_ms = 0.0;
     while let Ok(length) = socket.recv(&mut packet) {
-        delays.extend(age_ms(&packet[12..length]));
+        if let Some(ms) = age_ms(&packet[12..length]) {
+            let now_ms = EPOCH.elapsed().as_secs_f64() * 1e3;
+            ideal_ms = (now_ms - ms).max(ideal_ms + 20.0);
+            delays.push((ms, now_ms - ideal_ms));
+        }
     }
     delays
 }
