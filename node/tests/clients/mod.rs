@@ -22,6 +22,7 @@ name = "zeta"
 name = "zeta-sales"
 client = "zeta"
 ring_s = 600
+wrap_s = 600
 [[number]]
 number = "994499449"
 target = "queue:zeta-sales"

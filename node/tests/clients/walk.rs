@@ -255,6 +255,20 @@ impl Walk {
         filtered.chain([request(base.clone(), "")]).collect()
     }
 
+    /// Sends a request, and retries it as the rate limit asks.
+    async fn send(&self, token: &str, method: &str, path: &str, body: &Value) -> (u16, String) {
+        loop {
+            let (status, _, response) = self
+                .bench
+                .ask_as(Some(token), method, path, Some(body))
+                .await;
+            if !response.contains("exceeded the command rate limit") {
+                return (status, response);
+            }
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        }
+    }
+
     /// The violations of one operation by one token.
     async fn attempt(&self, token: &str, operation: &Operation) -> Vec<String> {
         let bearer = self.bench.context.bearer(token).expect("a valid token");
@@ -267,10 +281,7 @@ impl Walk {
                 .into_iter()
                 .take(if is_granted { usize::MAX } else { 1 })
         {
-            let (status, _, response) = self
-                .bench
-                .ask_as(Some(token), operation.method, &path, Some(&body))
-                .await;
+            let (status, response) = self.send(token, operation.method, &path, &body).await;
             // Errors and search forms repeat the request.
             let sent = body
                 .as_object()
