@@ -291,6 +291,11 @@ pub fn arrange(mut shifts: Vec<Shift>) -> Result<Vec<Shift>, Error> {
     Ok(arranged)
 }
 
+/// Agent names match regardless of case and spacing.
+pub fn alias_key(name: &str) -> String {
+    name.replace(char::is_whitespace, "").to_lowercase()
+}
+
 fn assign_days(parts: &mut [Shift]) {
     let (mut start, mut end) = (DateTime::MIN, DateTime::MIN);
     for part in parts.iter_mut().filter(|part| part.start < part.end) {

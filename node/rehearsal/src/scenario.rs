@@ -188,17 +188,8 @@ impl<'o> Rehearsal<'o> {
     ) -> Result<Vec<(AgentId, u64, u64)>, Fault> {
         let mut work: Vec<(AgentId, u64, u64)> = Vec::new();
         let mut unknown = BTreeSet::new();
-        let agents = &model.site.agents;
         for shift in plan.shifts.iter().filter(|shift| shift.activity.is_none()) {
-            let by_name = || {
-                agents
-                    .iter()
-                    .find(|(_, spec)| spec.name.as_ref() == Some(&shift.agent))
-            };
-            let Some((agent, _)) = agents
-                .get_key_value(&AgentId::from(shift.agent.as_str()))
-                .or_else(by_name)
-            else {
+            let Some(agent) = model.agent(&shift.agent) else {
                 unknown.insert(shift.agent.as_str());
                 continue;
             };
@@ -225,7 +216,7 @@ impl<'o> Rehearsal<'o> {
             self.warn(
                 plan.file,
                 &format!(
-                    "agents that {} lacks take no calls: {}",
+                    "agents that are unknown or ambiguous in {} take no calls: {}",
                     site_file.display(),
                     input::list(unknown)
                 ),

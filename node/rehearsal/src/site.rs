@@ -6,8 +6,9 @@ use std::io::Read;
 use std::net::IpAddr;
 use std::path::Path;
 
-use strowger_core::ids::{BlobId, TrunkName};
+use strowger_core::ids::{AgentId, BlobId, TrunkName};
 use strowger_core::site::{OutcomeRule, Site, TakeoverMode, TrunkSpec};
+use strowger_planning::shifts::alias_key;
 use strowger_platform::fault::Fault;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;
 use strowger_site::{SiteRead, files, sound};
@@ -26,6 +27,8 @@ pub struct ModelSite {
     pub audio_ms: BTreeMap<BlobId, u64>,
     /// In hunting order; never empty.
     pub inbound_trunks: Vec<TrunkName>,
+    /// Agents by ID, name and extension.
+    aliases: BTreeMap<String, BTreeSet<AgentId>>,
 }
 
 impl ModelSite {
@@ -51,6 +54,7 @@ impl ModelSite {
             // Agents choose a required outcome within the wrap-up time.
             queue.outcome = OutcomeRule::Asked;
         }
+        let aliases = agent_aliases(&site);
         connect_phones(&mut site);
         let inbound = site
             .trunks
@@ -74,8 +78,35 @@ impl ModelSite {
             site,
             audio_ms,
             inbound_trunks,
+            aliases,
         })
     }
+
+    /// The agent that a shift plan names, as in `strowger shift import`; `None` if unknown or ambiguous.
+    pub fn agent(&self, name: &str) -> Option<&AgentId> {
+        if let Some((id, _)) = self.site.agents.get_key_value(&AgentId::from(name)) {
+            return Some(id);
+        }
+        let ids = self.aliases.get(&alias_key(name))?;
+        ids.first().filter(|_| ids.len() == 1)
+    }
+}
+
+fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
+    let mut aliases = BTreeMap::<String, BTreeSet<AgentId>>::new();
+    for (id, spec) in &site.agents {
+        let extension = spec.extension.as_ref();
+        let name = spec
+            .name
+            .clone()
+            .or_else(|| site.extensions.get(extension?)?.name.clone());
+        let number = extension.map(ToString::to_string);
+        for alias in [Some(id.to_string()), name, number].into_iter().flatten() {
+            let ids = aliases.entry(alias_key(&alias)).or_default();
+            ids.insert(id.clone());
+        }
+    }
+    aliases
 }
 
 /// Gives every extension and agent one phone that needs no registration.

@@ -42,6 +42,16 @@ fn callbacks_are_dialled_and_answered() {
 }
 
 #[test]
+fn a_shift_plan_may_name_agents_by_extension_or_in_another_case() {
+    let calls = "start,queue,talk_s\n09:00:00,sales,20\n09:01:00,support,20\n";
+    let files = Rehearsal::new(SITE, calls);
+    let plan = "agent,date,start,end\nAmy,2027-03-01,08:00,16:00\n1002,2027-03-01,08:00,16:00\n";
+    files.write("plan.csv", plan);
+    let report = files.report("--shifts plan.csv --runs 1");
+    assert_eq!(outcomes(&report["scenarios"][0]), json!({"answered": 2}));
+}
+
+#[test]
 fn priority_overtakes() {
     let calls = "second,priority,talk_s,patience_s\n0,0,100,999\n10,0,50,999\n20,60,50,999\n";
     let report = Rehearsal::new(SITE, calls).report("");

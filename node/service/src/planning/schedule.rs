@@ -11,7 +11,7 @@ use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_planning::local_time::{self, days_between};
-use strowger_planning::shifts::{self, Shift, WORK};
+use strowger_planning::shifts::{self, Shift, WORK, alias_key};
 use strowger_platform::fault::code;
 use strowger_table::Error;
 use strowger_table::cell::excerpt;
@@ -249,11 +249,6 @@ pub(super) fn work_by_interval<'e>(
         }
     }
     work
-}
-
-/// Names match regardless of case and spacing.
-fn alias_key(name: &str) -> String {
-    name.replace(char::is_whitespace, "").to_lowercase()
 }
 
 fn day_number(day: Date) -> u32 {
