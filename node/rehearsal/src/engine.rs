@@ -106,6 +106,11 @@ impl<'r> Engine<'r> {
             engine.run.count(Outcome::Unfinished);
         }
         engine.run.count_queues(&engine.state);
+        for row in engine.state.canaries.values() {
+            if row.rollback.is_some() {
+                engine.run.rolled_back.push(row.name.clone());
+            }
+        }
         Ok(engine.run)
     }
 

@@ -162,6 +162,7 @@ impl Report {
         };
         let mut warnings = rehearsal.warnings.clone();
         for (index, (_, runs)) in all.iter().enumerate() {
+            warnings.extend(rollback_warnings(index + 1, runs));
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
                 warnings.push(format!(
                     "scenario {} blocks calls, which its service level does not count",
@@ -181,6 +182,19 @@ impl Report {
             modelled: MODELLED,
         }
     }
+}
+
+/// After a rollback the metrics describe the baseline, and would flatter the candidate.
+fn rollback_warnings(scenario: usize, runs: &[Run]) -> Vec<String> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for name in runs.iter().flat_map(|run| &run.rolled_back) {
+        *counts.entry(name.as_str()).or_default() += 1;
+    }
+    let total = runs.len();
+    let warnings = counts.into_iter().map(|(name, count)| {
+        format!("scenario {scenario}: canary {name} rolled back in {count} of {total} runs")
+    });
+    warnings.collect()
 }
 
 type Sample<'a> = (&'a Scenario, &'a [Run]);

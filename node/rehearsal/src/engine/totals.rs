@@ -91,6 +91,8 @@ pub struct Run {
     pub wait_ms: u64,
     /// Calls that survived their node.
     pub failed_over: u64,
+    /// The canaries that rolled back.
+    pub rolled_back: Vec<String>,
 }
 
 impl Run {
