@@ -7,11 +7,13 @@ use super::{KeywordHits, Speaker, Utterance};
 use crate::ids::QueueName;
 use crate::site::Site;
 
-const ONE_DIGIT: &str = "zero oh one two three four five six seven eight nine double 零 〇 一 幺 二 两 兩 三 四 五 六 七 八 九";
+const ONE_DIGIT: &str = "zero oh one two three four five six seven eight nine double o nought \
+    零 〇 一 幺 二 两 兩 三 四 五 六 七 八 九 十 洞 拐 壹 贰 貳 叁 參 肆 伍 陆 陸 柒 捌 玖";
 const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen seventeen eighteen nineteen \
     twenty thirty forty fifty sixty seventy eighty ninety hundred triple";
 /// Words that do not end a dictated number.
-const FILLERS: &str = "and then dash uh um er ok okay yes 嗯 啊 呃 对";
+const FILLERS: &str = "and then dash hyphen space thousand uh um er erm ah mm hmm ok okay yes yeah yep right sorry \
+    百 千 嗯 啊 呃 哦 对 對 好 是 的 然 后 後";
 
 /// A word or phrase. Case, punctuation and character width are ignored; a trailing `*` matches any word ending.
 #[derive(Clone, Debug)]

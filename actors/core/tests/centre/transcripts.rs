@@ -113,6 +113,8 @@ fn card_numbers_are_masked_however_they_are_spoken() {
             "**** ****|Go on|and ** *, * *",
         ),
         ("卡号六二二二，零二幺幺３４５６。", "卡号****，********。"),
+        ("6222，然后0211，對，三十四56", "****，然后****，對，*****"),
+        ("4111, yeah, 1111, 2 o 22", "****, yeah, ****, * * **"),
         ("one order of 2026 for 49.90", "one order of 2026 for 49.90"),
     ] {
         let mut said = dialogue(said);
