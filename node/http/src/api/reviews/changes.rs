@@ -109,9 +109,18 @@ pub async fn score_review(
             &format!("`strowger review show {}` lists the criteria", row.id),
         ));
     }
+    // A revision starts from the previous feedback as shown, with its numbers masked.
+    let bearer = Bearer::present()?;
+    let previous = row
+        .current()
+        .or_else(|| row.evaluations.iter().find(|one| one.by == bearer.name))
+        .map_or("", |one| one.feedback.as_str());
+    let feedback = bearer
+        .mask
+        .restored(&optional_text(&new.feedback)?, previous);
     let action = ReviewAction::Score {
         answers: new.answers,
-        feedback: optional_text(&new.feedback)?,
+        feedback,
         revises: new.revise && row.state.is_published(),
     };
     act(&context, row, action).await

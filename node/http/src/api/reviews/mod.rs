@@ -16,6 +16,7 @@ use strowger_core::quality::store::read_review;
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::Role;
+use strowger_platform::masking::HIDDEN;
 use strowger_service::error::Refused;
 use strowger_service::links::word;
 use strowger_service::principal::{Bearer, about};
@@ -104,6 +105,13 @@ fn detail(context: &NodeContext, row: &ReviewRow) -> Detail {
     }
     if bearer.role == Role::Reader {
         detail.replies.clear();
+        if bearer.mask.hides_names() {
+            let feedback = detail.evaluations.iter_mut().map(|one| &mut one.feedback);
+            let comments = detail.comments.iter_mut().map(|one| &mut one.text);
+            for text in feedback.chain(comments).filter(|text| !text.is_empty()) {
+                HIDDEN.clone_into(text);
+            }
+        }
     }
     Ok(Json(detail))
 }
