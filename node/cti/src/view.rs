@@ -288,7 +288,10 @@ impl Agent {
             extension: row.extension.clone(),
             signed_in: row.signed_in,
             state: row.shown,
-            paused: row.paused.clone(),
+            paused: match row.shown == AgentState::Paused {
+                true => state.not_ready_reason(row),
+                false => row.paused.clone(),
+            },
             queues: row
                 .queues(site.and_then(|site| site.agents.get(&row.id)))
                 .cloned()
