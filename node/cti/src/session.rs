@@ -8,7 +8,7 @@ use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::security::access::Author;
 use strowger_platform::fault::{Fault, code};
-use strowger_service::access_scope::Thing;
+use strowger_service::access_scope::{AccessScope, Thing};
 use strowger_service::error::Refused;
 use strowger_service::login;
 use strowger_service::principal::{Bearer, unauthorized, within};
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::connection::Connection;
 use crate::hub::AudienceId;
-use crate::view::{Agent, Batch, Call};
+use crate::view::{Agent, Batch, Call, Leg};
 use crate::{Cti, Handler};
 
 const REVOKED: &str = "the token has expired or was revoked";
@@ -115,6 +115,19 @@ impl Session {
             .values()
             .any(|row| row.site.extensions.contains_key(&Extension::from(number)));
         exists && (is_hot_desk || bearer.scope.sees(&state, Thing::Extension(number)))
+    }
+
+    /// False if an agent's token names another party's leg: the command would substitute the agent as the transferor.
+    pub(crate) fn may_transfer_as(&self, leg: &Leg) -> Result<bool, Refused> {
+        let AccessScope::Agent(own) = self.bearer()?.scope else {
+            return Ok(true);
+        };
+        let agents = self.agents();
+        let is_own_phone = leg.extension.is_some()
+            && agents
+                .iter()
+                .any(|agent| agent.id == own && agent.extension == leg.extension);
+        Ok(is_own_phone || leg.agent == Some(own))
     }
 
     /// Executes a command, and waits for this node to apply it, so that the next request sees the result.

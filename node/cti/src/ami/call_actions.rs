@@ -54,15 +54,7 @@ impl Manager {
                     .into(),
             );
         }
-        // For an agent's token, the command would substitute the agent as the transferor.
-        let is_agent = self.session.bearer()?.role == strowger_core::security::access::Role::Agent;
-        if is_agent
-            && !self
-                .session
-                .agents()
-                .iter()
-                .any(|agent| agent.extension == by.leg.extension)
-        {
+        if !self.session.may_transfer_as(by.leg)? {
             return Err("Permission denied".into());
         }
         let (call, by) = (

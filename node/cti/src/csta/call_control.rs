@@ -37,7 +37,7 @@ impl Services {
             ),
             "ClearCall" => (clear(&self.call(request, "callToBeCleared")?), None),
             "SingleStepTransferCall" => {
-                let (call, by) = self.connection(request, "activeCall")?;
+                let (call, by) = self.transferor(request, "activeCall")?;
                 let to = required(request, "transferredTo")?;
                 (
                     transfer(&call, &by, to, false),
@@ -91,7 +91,7 @@ impl Services {
     }
 
     async fn consult(&self, request: &Element) -> Response {
-        let (call, by) = self.connection(request, "existingCall")?;
+        let (call, by) = self.transferor(request, "existingCall")?;
         let to = required(request, "consultedDevice")?;
         self.session.command(transfer(&call, &by, to, true)).await?;
         let id = self
@@ -104,6 +104,21 @@ impl Services {
         let id =
             id.ok_or_else(|| Failure::state("noActiveCall", format!("{} has ended", call.id)))?;
         Ok(connection_id("initiatedCall", &id, &by.device))
+    }
+
+    /// The connection that transfers or consults.
+    fn transferor(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
+        let (call, by) = self.connection(request, name)?;
+        let leg = by.leg.and_then(|leg| call.source.leg(leg)).ok_or_else(|| {
+            Failure::state("invalidConnectionState", "a queue cannot transfer a call")
+        })?;
+        if !self.session.may_transfer_as(leg)? {
+            return Err(Failure::operation(
+                "privilegeViolationSpecifiedDevice",
+                format!("{name} must name the agent's own connection"),
+            ));
+        }
+        Ok((call, by))
     }
 
     fn on_leg(&self, request: &Element, name: &str, action: LegAction) -> Result<Action, Failure> {
