@@ -259,8 +259,7 @@ fn is_lost_in_ivr(cdr: &CdrRow, script: &Script) -> bool {
     let mut visits = cdr.menus.iter().skip(first.unwrap_or(0));
     match cdr.disposition {
         Disposition::Abandoned => !visits.any(|visit| {
-            visit.script.mailbox().is_some()
-                || cdr.legs.len() <= 1 && !(visit.keys.is_empty() && visit.bots.is_empty())
+            visit.script.mailbox().is_some() || cdr.legs.len() <= 1 && visit.has_input()
         }),
         Disposition::Failed | Disposition::Rejected | Disposition::Busy | Disposition::NoAnswer => {
             true
