@@ -127,7 +127,7 @@ impl CallRow {
     /// How many queues the caller has left by rule since the last choice in a menu or flow. With a
     /// choice each time, callers may come back as often as they like.
     pub(crate) fn exits_in_a_row(&self) -> usize {
-        let chosen = self.menus.iter().rev().find(|visit| !visit.keys.is_empty());
+        let chosen = self.menus.iter().rev().find(|visit| visit.has_input());
         let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
         self.exits.iter().filter(|exit| exit.at >= since).count()
     }
