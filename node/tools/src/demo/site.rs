@@ -237,7 +237,7 @@ mod tests {
         );
         assert_eq!(sample.read.generated.len(), 20);
         assert_eq!(sample.menu_numbers(), ["4000"]);
-        assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len() + 1);
+        assert_eq!(sample.read.blobs.len(), SAMPLE_SOUNDS.len() + 2);
         for agent in ["a1", "a2", "a3", "a4", "a5"] {
             assert!(
                 site.agents
