@@ -24,6 +24,7 @@ use crate::harness::{World, refusal, tenant};
 use crate::mailbox::{house, leaves_message};
 use crate::rows::Copy;
 use crate::site::agent_key;
+use crate::tasks;
 
 const ANNA: &str = "+8613912345678";
 const ID: &str = "C-anna-7";
@@ -117,7 +118,7 @@ fn portion(erasure: ErasureId, found: &[FoundRow], is_last: bool) -> CrmChange {
 }
 
 /// Removes the card of the person.
-fn card_goes(world: &mut World, id: ErasureId) {
+pub fn card_goes(world: &mut World, id: ErasureId) {
     while world.state(|state| !state.erasures[&id].is_card_gone) {
         assert_eq!(crm(world, portion(id, &[], true)), Reply::More);
     }
@@ -281,6 +282,36 @@ fn live_call_ends_first_and_later_words_are_not_kept() {
     is_unnamed(&world, &[b"Anna Quill", ID.as_bytes()]);
     let again = crm(&mut world, portion(id, &[], true));
     assert_eq!(again, Reply::Done, "a node that comes late does no harm");
+}
+
+#[test]
+fn erasure_waits_for_later_calls_until_the_customer_is_deleted() {
+    let mut world = world();
+    let id = begun(begins(&mut world, Some(ID), None));
+    let linked = world.call(ANNA, "4008");
+    let refused = crm(&mut world, portion(id, &[], true));
+    assert!(refusal(&refused).to_string().contains("waits for the end"));
+    world.leaves(linked);
+    card_goes(&mut world, id);
+    let new_caller = world.call(ANNA, "4008");
+    goes_on(&mut world, id);
+    world.leaves(new_caller);
+    is_unnamed(&world, &[ID.as_bytes()]);
+}
+
+#[test]
+fn nobody_is_dialled_while_the_erasure_searches() {
+    let mut world = tasks::world_with(|_, _| {});
+    tasks::add(&mut world, LEE);
+    let id = begun(begins(&mut world, None, Some(LEE)));
+    card_goes(&mut world, id);
+    let next = TaskChange::Next {
+        agent: "amy".into(),
+        campaign: None,
+        is_paced: false,
+    };
+    let reply = tasks::change(&mut world, next);
+    assert!(matches!(refusal(&reply), Refusal::NobodyDue(_)));
 }
 
 #[test]

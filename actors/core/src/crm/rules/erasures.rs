@@ -21,7 +21,7 @@ use crate::ids::{AgentId, CallId, CampaignName, CustomerId, ErasureId, Recording
 use crate::limits;
 use crate::operations::event::Value;
 use crate::outbound::campaign::CampaignRow;
-use crate::outbound::task::Task;
+use crate::outbound::task::{Task, keys as task_keys, tasks_at};
 use crate::ports::{Rows, RowsRead, Table};
 use crate::recording::RecordingRow;
 use crate::state::command::{Refusal, Reply, TaskReply};
@@ -153,17 +153,21 @@ impl State {
 
     /// True while a call with the person goes on that had begun before somebody asked for the erasure, or its far
     /// end is still to be told that it is over. The erasure waits for that.
+    ///
+    /// From level 3, later calls count too until the customer is deleted. They are linked to the customer, and would
+    /// write their CDRs after the search.
     pub fn is_busy_with(&self, row: &ErasureRow) -> bool {
         let Some(person) = &row.person else {
             return false;
         };
-        let is_earlier = |call: CallId| call.index() <= row.id.index();
+        let covers_all = self.has_level(3) && !row.is_card_gone;
+        let is_covered = |call: CallId| covers_all || call.index() <= row.id.index();
         let mut calls = self.calls.values().filter(|call| {
-            let is_theirs = call.tenant == row.tenant && is_earlier(call.id);
+            let is_theirs = call.tenant == row.tenant && is_covered(call.id);
             is_theirs && person.is_in(call)
         });
         let mut legs = self.orphaned_legs.values().filter(|leg| {
-            let is_theirs = leg.tenant == row.tenant && is_earlier(leg.call);
+            let is_theirs = leg.tenant == row.tenant && is_covered(leg.call);
             let uri = leg.target.as_ref().map_or("", |target| target.uri.as_str());
             is_theirs && (person.has(&leg.from.number) || person.without(uri).is_some())
         });
@@ -246,11 +250,41 @@ impl State {
         {
             return Ok(Reply::More);
         }
+        if self.has_level(3) && self.erase_pending_work(rows, tenant, id, person)? {
+            return Ok(Reply::More);
+        }
         self.forget_answers(rows, tenant, person);
         if let Some(row) = self.erasures.get_mut(&id) {
             row.is_card_gone = true;
         }
         Ok(Reply::More)
+    }
+
+    /// Erases what could write the person into a table that the search has passed: callbacks, open conversations, and
+    /// tasks that have only the number. True if tasks may be left.
+    fn erase_pending_work(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: ErasureId,
+        person: &Person,
+    ) -> Result<bool, Refusal> {
+        let most = limits::ERASED_AT_ONCE;
+        let lists = person
+            .numbers
+            .iter()
+            .map(|number| task_keys::of_number(tenant, *number));
+        let tasks = lists.flat_map(|list| tasks_at(&*rows, tenant, (&list, None), most));
+        let found = tasks.map(|task| FoundRow::new(Table::Task, task_keys::task(tenant, task.id)));
+        let found: Vec<FoundRow> = found.take(most).collect();
+        let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
+        let messages = self.forget_in_memory(tenant, person);
+        self.erase_open_conversations(rows, tenant, person);
+        if let Some(row) = self.erasures.get_mut(&id) {
+            row.counts.others += counts.others;
+            row.counts.messages += messages;
+        }
+        Ok(found.len() == most && counts.others > 0)
     }
 
     /// Forgets which agents have answered the person in queues. The keys of these rows are hashes.

@@ -320,6 +320,16 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
 }
 
 #[test]
+fn no_conversation_stays_open_while_the_erasure_searches() {
+    let mut world = staffed(&["amy"]);
+    let number = "+8613912345678";
+    let id = erasure::begun(erasure::begins(&mut world, None, Some(number)));
+    let late = write(&mut world, SMS, number);
+    erasure::card_goes(&mut world, id);
+    assert!(world.state(|state| !state.conversations.contains_key(&late)));
+}
+
+#[test]
 fn erasure_deletes_the_case_of_an_unidentified_sender() {
     let mut world = World::at_work(&["amy"]);
     configure(&mut world, with_accounts(cases::house()));
@@ -348,4 +358,43 @@ fn erasure_searches_for_addresses_before_the_first_message() {
         let person = world.state(|state| state.erasures[&id].person.clone());
         assert_eq!(person.expect("in progress").emails.len(), expected);
     }
+}
+
+#[test]
+fn a_dismissed_problem_is_not_sent_again() {
+    let mut world = staffed(&[]);
+    let id = send(&mut world, SMS, LEE);
+    claim(&mut world, SMS);
+    world.advance(1_000);
+    claim(&mut world, SMS);
+    act(&mut world, id.conversation, "", Act::Dismiss(1));
+    assert_eq!(read::problems(&world.copy.rows, None, 9), []);
+    assert_eq!(claim(&mut world, SMS), []);
+}
+
+#[test]
+fn the_cursor_of_a_mailbox_survives_a_restart() {
+    let mut world = staffed(&[]);
+    commit(&mut world, Change::Cursor(EMAIL.into(), "7:42".to_owned()));
+    world.copy = Copy::restored(&world.copy.rows);
+    let cursor = world.state(|state| state.accounts[&(tenant(), EMAIL.into())].cursor.clone());
+    assert_eq!(cursor.as_deref(), Some("7:42"));
+}
+
+#[test]
+fn a_chat_is_rated_once_after_it_is_closed() {
+    let (mut world, mut site) = (staffed(&["amy"]), with_accounts(site()));
+    site.accounts
+        .get_mut(&CHAT.into())
+        .expect("an account")
+        .survey = Some("How did we do?".to_owned());
+    configure(&mut world, site);
+    let id = write(&mut world, CHAT, "visitor");
+    for action in [Act::Accept, reply("Hello"), close()] {
+        assert!(try_act(&mut world, id, "", Act::Rate(1)).is_err());
+        act(&mut world, id, "amy", action);
+    }
+    act(&mut world, id, "", Act::Rate(4));
+    assert!(try_act(&mut world, id, "", Act::Rate(1)).is_err());
+    assert_eq!(row(&world, id).score, Some(4));
 }
