@@ -1,4 +1,4 @@
-//! Agent, queue and trunk actors in the simulation: their effects, injected panics, and the placement property.
+//! Agent, queue, trunk and connector actors in the simulation: their effects, injected panics, and the placement property.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -156,7 +156,15 @@ impl World {
                         .all(|to| !to.checked || to.reach == Reach::Up)
                 }),
                 ActorId::Agent(_) => state.failing.is_empty(),
-                ActorId::Call(_) | ActorId::Connector(_) => true,
+                ActorId::Connector(account) => {
+                    let connected = self.providers.connected_nodes(&account.1);
+                    connected.into_iter().map(NodeId).eq(id.node(state))
+                        && state
+                            .accounts
+                            .get(account)
+                            .is_none_or(|row| row.outbox == 0 && row.next_due.is_none())
+                }
+                ActorId::Call(_) => true,
             };
             if let Some(id) = entities.iter().find(|id| !is_done(id)) {
                 return Some(format!("node {number} lacks the results of {id:?}"));

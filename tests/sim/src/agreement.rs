@@ -581,6 +581,10 @@ impl World {
             if let Some(command) = &command {
                 self.note_command(command);
             }
+            if let Some((command, reply)) = command.as_ref().zip(reply.as_ref()) {
+                self.track_delivery(command, reply);
+                self.track_erasures((command, &proposal.command), reply, &state.read());
+            }
             if let Some(Reply::Call { call, .. }) = reply {
                 self.arrived.insert(call, index);
             }
@@ -646,7 +650,10 @@ impl World {
         let Some(leader) = self.agreement.leader.filter(|leader| self.is_well(*leader)) else {
             return;
         };
-        self.replicate(leader);
+        // Most of a run is idle time after the faults, in which these messages would change nothing.
+        if !(self.calm && self.is_replicated(leader)) {
+            self.replicate(leader);
+        }
         let term = self.agreement.term;
         let linked = self.reached_by(leader);
         if linked.len() >= self.agreement.majority() {
@@ -668,6 +675,14 @@ impl World {
         let cut = self.agreement.commit.saturating_sub(self.plan.log_kept);
         self.agreement.cut = self.agreement.cut.max(cut);
         self.drop_old_entries();
+    }
+
+    /// True if all nodes follow this leader, and have applied its whole log.
+    fn is_replicated(&self, leader: u64) -> bool {
+        let mut members = self.agreement.members.values();
+        self.agreement.commit == self.agreement.last()
+            && members.all(|member| member.leader == Some(leader))
+            && self.is_level()
     }
 
     /// Deletes old entries, unless a node still has to apply them from its own log.

@@ -77,6 +77,8 @@ pub struct Checks {
     pub talked: u64,
     /// Calls in which they talk.
     pub talks: Talks,
+    /// Occurrences by activity.
+    pub counts: BTreeMap<&'static str, u64>,
 }
 
 impl Checks {
@@ -129,12 +131,18 @@ impl World {
         self.checks.broken.get_or_insert((property, why));
     }
 
+    /// Counts an activity, so that tests can show that it occurred.
+    pub fn count(&mut self, activity: &'static str) {
+        *self.checks.counts.entry(activity).or_default() += 1;
+    }
+
     /// Checks the rows after an entry.
     pub fn check_state(&mut self, index: u64, state: &State) {
         if let Some(why) = state.check().into_iter().next() {
             self.broken("rows", format!("entry {index}: {why}"));
         }
         self.check_talks(index, state);
+        self.check_level(state);
     }
 
     /// The leader's state, while there is a majority.
@@ -314,7 +322,7 @@ impl World {
         }
     }
 
-    /// True if nothing is left to do: no call, no callback, no live far end.
+    /// True if nothing is left to do: no call, no callback, no live far end, no conversation, no erasure.
     pub fn is_quiet(&self) -> bool {
         let Some(state) = self.agreed_state() else {
             return false;
@@ -325,7 +333,11 @@ impl World {
             && state.callbacks.is_empty()
             && state.orphaned_legs.is_empty()
             && state.places.is_empty();
-        fars && centre && self.is_level() && self.is_work_done(&state)
+        fars && centre
+            && self.is_level()
+            && self.is_work_done(&state)
+            && self.are_channels_idle(&state)
+            && self.are_erasures_done(&state)
     }
 
     /// True if every node runs and has applied all committed entries.
@@ -352,8 +364,12 @@ impl World {
             .values()
             .map(|agent| (&agent.id, &agent.activity, &agent.paused))
             .collect();
+        let open = state.conversations.values();
+        let conversations: Vec<_> = open.map(|row| (row.id, row.state())).collect();
+        let (accounts, erasures) = (&state.accounts, &state.erasures);
         format!(
-            "calls {calls:?}, callbacks {:?}, orphaned legs {}, places {}, far ends {fars:?}, agents {agents:?}",
+            "conversations {conversations:?}, accounts {accounts:?}, erasures {erasures:?}, \
+             calls {calls:?}, callbacks {:?}, orphaned legs {}, places {}, far ends {fars:?}, agents {agents:?}",
             state
                 .callbacks
                 .values()
@@ -382,6 +398,9 @@ impl World {
             return self.broken("rows-equal", why);
         }
         self.check_events();
+        self.check_delivery(&disk);
+        self.check_erasures();
+        self.check_upgraded(&state.read());
         let mut records: BTreeMap<CallId, u64> = BTreeMap::new();
         for (_, value) in disk.scan(Table::Cdr, &[], None, usize::MAX) {
             if let Some(record) = decode_row::<CdrRow>(&value) {

@@ -76,6 +76,13 @@ impl Disk {
         }
     }
 
+    /// Every row, with its table and key.
+    pub fn rows(&self) -> impl Iterator<Item = (Table, &[u8], &[u8])> {
+        self.rows
+            .iter()
+            .map(|((table, key), value)| (*table, key.as_slice(), value.as_slice()))
+    }
+
     /// True when both hold the same rows, replies kept for repeated requests included.
     pub fn has_same_rows(&self, other: &Self) -> bool {
         self.rows == other.rows

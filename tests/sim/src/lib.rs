@@ -1,4 +1,4 @@
-//! The exchange under simulation: the real state machine, call actors, cluster duties and
+//! The exchange under simulation: the real state machine, actors, cluster duties and
 //! leases on several nodes. The network, the disks, the clocks and all phones are simulated
 //! from one seed, on virtual time and without sockets.
 //!
@@ -18,19 +18,25 @@
 //! | `phones` | callers, agents, lines, customers |
 //! | `operators` | sign agents in and out, drain nodes, change the site |
 //! | `customers` | customers with their cases, and calls for campaigns |
+//! | `channels` | conversations, connectors and their providers |
+//! | `delivery` | the invariant that no acknowledged item is lost |
+//! | `erasure` | erasures, and the invariant that they leave nothing |
+//! | `upgrade` | a rolling upgrade with a feature level raise |
 //! | `faults` | the faults |
 //! | `checks` | the properties that must hold all the same |
 //! | `readers` | clients that read the events at changing nodes |
 //! | `promises` | what no entry may do to a call in which two parties talk |
 //! | `decisions` | what the core decides on a log, as JSON |
 //!
-//! Four modules repeat in messages what the daemon does with sockets. A change there has to be made here too:
+//! These modules repeat in messages what the daemon does with sockets. A change there has to be made here too:
 //!
 //! | module | repeats |
 //! |---|---|
 //! | `admission` | `node/telephony/src/signalling/admission.rs` |
 //! | `exchange` | `node/telephony/src/legs.rs`, and the legs of `node/sip` |
 //! | `routing` | `node/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
+//! | `channels::connector` | `node/channels/src/outbox.rs` and `inbound.rs` |
+//! | `erasure::job` | `node/gdpr/src/search.rs` and `wipe.rs` |
 //! | `agreement` | openraft |
 //!
 //! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages,
@@ -40,10 +46,13 @@ mod actors;
 mod admission;
 mod agreement;
 mod chance;
+mod channels;
 mod checks;
 mod customers;
 pub mod decisions;
+mod delivery;
 mod disk;
+mod erasure;
 mod exchange;
 mod faults;
 mod liveness;
@@ -56,7 +65,10 @@ mod readers;
 mod routing;
 mod site;
 mod trace;
+mod upgrade;
 mod world;
+
+use std::collections::BTreeMap;
 
 use crate::faults::Fault;
 pub use crate::plan::Plan;
@@ -90,6 +102,8 @@ pub struct Outcome {
     pub cases: usize,
     /// Numbers that nobody may dial any more.
     pub opt_outs: usize,
+    /// How often each activity of channels, pacing, erasure and upgrades occurred.
+    pub counts: BTreeMap<&'static str, u64>,
     /// Events that each reader read.
     pub events: usize,
     /// Entries of the log.
@@ -138,6 +152,12 @@ async fn play(plan: Plan) -> Outcome {
         if world.plan.customers > 0 {
             world.after(0, Event::Work);
         }
+        if plan.channels {
+            world.after(0, Event::Converse);
+            // By then there is something to erase.
+            world.after(plan.busy_ms / 3, Event::Erase);
+        }
+        world.schedule_upgrade(1);
         match plan.kill_every_ms {
             Some(every) => world.after(every, Event::Fault(Fault::Kill)),
             None => world.after(0, Event::Fault(Fault::Any)),
@@ -193,6 +213,7 @@ async fn play(plan: Plan) -> Outcome {
         campaign_calls: world.books.dials,
         cases: world.books.cases,
         opt_outs: world.books.opted_out.len(),
+        counts: std::mem::take(&mut world.checks.counts),
         events: world.readers.read(),
         entries: world.agreement.last(),
         faults: world.checks.faults,

@@ -2,8 +2,9 @@
 //!
 //! `strowger-sim --seeds 1000 [--from 1]` runs many, on all processors. `--seed N` runs one and
 //! prints its trace if a property breaks; with `--trace`, always. `--hours H` makes it the long
-//! run, and `--customers` an hour in which agents call customers for campaigns as well. `--first`
-//! stops at the first seed that breaks a property.
+//! run, and `--customers` an hour in which agents call customers for campaigns as well. `--channels`
+//! gives every seed conversations, predictive pacing and erasures. `--first` stops at the first seed
+//! that breaks a property.
 //!
 //! `--record FOLDER --seeds N` writes what the core decides on the golden log of its tests and on
 //! the logs of seeds; `--compare FOLDER` holds today's core against that.
@@ -24,6 +25,7 @@ struct Wanted {
     seed: Option<u64>,
     hours: u64,
     customers: bool,
+    channels: bool,
     trace: bool,
     first: bool,
     record: Option<PathBuf>,
@@ -42,9 +44,13 @@ fn wanted() -> Result<Wanted, String> {
             "--trace" => wanted.trace = true,
             "--first" => wanted.first = true,
             "--customers" => wanted.customers = true,
+            "--channels" => wanted.channels = true,
             _ => {}
         }
-        if matches!(word.as_str(), "--trace" | "--first" | "--customers") {
+        if matches!(
+            word.as_str(),
+            "--trace" | "--first" | "--customers" | "--channels"
+        ) {
             continue;
         }
         let value = words.next().ok_or(format!("{word} wants a value"))?;
@@ -74,6 +80,7 @@ fn wanted() -> Result<Wanted, String> {
 fn plan(wanted: &Wanted, seed: u64) -> Plan {
     let plan = match wanted.hours {
         _ if wanted.customers => Plan::with_customers(seed),
+        0 if wanted.channels => Plan::with_channels(seed),
         0 => Plan::short(seed),
         hours => Plan::long(seed, hours),
     };
@@ -91,7 +98,7 @@ fn describe(outcome: &Outcome) -> String {
         .collect();
     format!(
         "seed {}: {} s simulated, {} calls, {} talked, {} for campaigns, {} cases, {} events, \
-         {} entries, {} faults, {} elections, trace {}; longest, ms: {}",
+         {} entries, {} faults, {} elections, {:?}, trace {}; longest, ms: {}",
         outcome.seed,
         outcome.lasted_ms / 1_000,
         outcome.calls,
@@ -102,6 +109,7 @@ fn describe(outcome: &Outcome) -> String {
         outcome.entries,
         outcome.faults,
         outcome.elections,
+        outcome.counts,
         outcome.hash.get(..16).unwrap_or_default(),
         longest.join(", ")
     )
@@ -178,8 +186,9 @@ fn many(wanted: &Wanted) -> bool {
         }
     }
     let broken = broken.into_inner().unwrap_or_default();
+    let channels = if wanted.channels { " CHANNELS=1" } else { "" };
     for (seed, property) in &broken {
-        println!("again: make sim SEED={seed}   ({property})");
+        println!("again: make sim{channels} SEED={seed}   ({property})");
     }
     broken.is_empty()
 }

@@ -19,7 +19,7 @@ use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
-use strowger_core::state::command::Command;
+use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
 use strowger_lease::{Leases, Pulses};
@@ -33,7 +33,7 @@ use crate::disk::Disk;
 use crate::exchange::{Entry, SimLegs};
 use crate::liveness::{Check, boot_time};
 use crate::world::{Event, Sim, World};
-use crate::{customers, site};
+use crate::{channels, customers, erasure, operators, site};
 
 /// As in the cluster crate: after this time the outcome of an attempt counts as unknown.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
@@ -52,6 +52,8 @@ pub struct Node {
     pub disk: Disk,
     /// Number of its last incarnation.
     pub incarnation: u64,
+    /// The highest feature level that its build supports.
+    pub level: u32,
     /// The present incarnation.
     pub life: Option<Life>,
     /// Its process is stopped.
@@ -69,10 +71,11 @@ pub struct Node {
 
 impl Node {
     /// A node that was not started yet.
-    pub fn new(_number: u64) -> Self {
+    pub fn new(level: u32) -> Self {
         Self {
             disk: Disk::default(),
             incarnation: 0,
+            level,
             life: None,
             frozen: false,
             held: Vec::new(),
@@ -144,6 +147,12 @@ impl Lived {
     /// Changes this incarnation, unless it is over.
     pub fn with<T>(&self, act: impl FnOnce(&mut Life) -> T) -> Option<T> {
         self.sim.world().life(self.node, self.life).map(act)
+    }
+
+    /// Proposes a command from this incarnation; `None` without a reply.
+    pub async fn propose(&self, command: &Command) -> Option<Reply> {
+        let commands = self.with(|life| life.commands.clone())?;
+        commands.propose(command, operators::WAIT).await.ok()
     }
 }
 
@@ -312,6 +321,7 @@ impl Proposer for Door {
                 incarnation: self.0.life,
                 sequence,
             };
+            let command = self.0.sim.world().announce_own_level(self.0.node, command);
             self.propose_as(Proposal { request, command }, deadline)
                 .await
         })
@@ -412,7 +422,7 @@ pub async fn start(sim: &Sim, number: u64) {
         let leases = Leases::new(lease);
         // Confirmations by an earlier incarnation are unknown.
         leases.unsure(boot_time(now));
-        let commands = CommandClient::new(Arc::new(Door(lived.clone())));
+        let commands = CommandClient::new(Arc::new(Door(lived.clone()))).gated_by(state.clone());
         let context = CallContext {
             state: state.clone(),
             commands: commands.clone(),
@@ -462,6 +472,9 @@ pub async fn start(sim: &Sim, number: u64) {
         wakes.clone(),
         effects,
     );
+    context
+        .connector_driver
+        .send_replace(Some(channels::connector::driver(lived.clone())));
     let Ok(host) = ActorHost::start(context, call_registry.clone()).await else {
         return;
     };
@@ -496,6 +509,9 @@ pub async fn start(sim: &Sim, number: u64) {
     let has_customers = lived.sim.world().plan.customers > 0;
     if has_customers {
         tasks.push(tokio::spawn(customers::sorting::keep(lived.clone())).abort_handle());
+    }
+    if lived.sim.world().plan.channels {
+        tasks.push(tokio::spawn(erasure::job::run(lived.clone())).abort_handle());
     }
     lived.with(|life| {
         life.call_registry = Some(call_registry);

@@ -16,7 +16,7 @@ use crate::world::{Event, Sim, World};
 /// Longest pause between two actions, ms.
 const EVERY: u64 = 4_000;
 /// How long they wait for the outcome.
-const WAIT: Duration = Duration::from_secs(3);
+pub const WAIT: Duration = Duration::from_secs(3);
 
 impl World {
     /// Any running node, whose commands are used.
@@ -30,12 +30,13 @@ impl World {
     }
 }
 
-/// One action, and later another one.
-pub fn operate(sim: &Sim) {
-    let doing = {
-        let mut world = sim.world();
-        let pause = world.chance.within(1, EVERY);
-        world.after(pause, Event::Operate);
+impl Sim {
+    /// Proposes the command that `choose` derives from the state of a random node. A failure is not retried.
+    pub fn propose_at_any_node(
+        &self,
+        choose: impl FnOnce(&mut World, u64, &State) -> Option<Command>,
+    ) {
+        let mut world = self.world();
         let Some((node, life)) = world.any_node() else {
             return;
         };
@@ -43,18 +44,24 @@ pub fn operate(sim: &Sim) {
             return;
         };
         let (state, commands) = (own.state.clone(), own.commands.clone());
-        let command = choose(&mut world, &state.read());
-        command.map(|command| (commands, command))
-    };
-    if let Some((commands, command)) = doing {
-        tokio::spawn(async move {
-            // If this fails, a later action sees the state as it is.
-            let _ = commands.propose(&command, WAIT).await;
-        });
+        if let Some(command) = choose(&mut world, node, &state.read()) {
+            tokio::spawn(async move { commands.propose(&command, WAIT).await });
+        }
     }
 }
 
-fn act(action: Action) -> Option<Command> {
+/// One action, and later another one.
+pub fn operate(sim: &Sim) {
+    {
+        let mut world = sim.world();
+        let pause = world.chance.within(1, EVERY);
+        world.after(pause, Event::Operate);
+    }
+    sim.propose_at_any_node(|world, _, state| choose(world, state));
+}
+
+/// An action as a command.
+pub fn act(action: Action) -> Option<Command> {
     Some(Command::Act {
         id: String::new(),
         tenant: site::tenant(),
@@ -122,7 +129,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
 pub fn change_site(world: &World, state: &State) -> Option<Command> {
     let version = state.sites.get(&site::tenant())?.version;
     Some(Command::SiteApply(SiteApply {
-        site: Arc::new(site::site(&world.plan, version)),
+        site: Arc::new(site::site(&world.plan, version, state.meta.feature_level)),
         text: String::new(),
         base: version,
         secrets: Vec::new(),
@@ -135,7 +142,7 @@ pub async fn establish(sim: Sim) {
     loop {
         let first = {
             let mut world = sim.world();
-            let site = Arc::new(site::site(&world.plan, 0));
+            let site = Arc::new(site::site(&world.plan, 0, world.plan.first_level));
             let times = customers::site::times(&world.plan);
             world.any_node().and_then(|(node, life)| {
                 let commands: CommandClient = world.life(node, life)?.commands.clone();

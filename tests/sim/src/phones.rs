@@ -211,7 +211,7 @@ impl World {
         let from = if line {
             format!("10{:02}", self.chance.within(1, site::EXTENSIONS))
         } else if self.plan.customers > 0 && self.chance.once_in(900) {
-            let n = self.chance.within(1, self.plan.customers);
+            let n = self.any_customer();
             customers::site::number(n).to_string()
         } else {
             format!("5{:03}", self.chance.within(0, 60))

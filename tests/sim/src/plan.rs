@@ -1,5 +1,7 @@
 //! The parameters of one run: all follow from the seed.
 
+use strowger_core::state::FEATURE_LEVEL;
+
 use crate::chance::Chance;
 
 /// One run.
@@ -27,6 +29,10 @@ pub struct Plan {
     pub customers: u64,
     /// Longest pause between two things that agents do about customers, ms.
     pub work_every_ms: u64,
+    /// The customers also use digital channels, are dialled predictively, and are erased.
+    pub channels: bool,
+    /// The feature level at which the nodes start. Below the current one, the run has a rolling upgrade.
+    pub first_level: u32,
     /// When it begins, ms since 1970.
     pub start_ms: u64,
     /// Keep every line of the trace.
@@ -36,8 +42,30 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The short run of a seed: some two minutes with faults, then without. One seed of eight has customers.
+    /// The short run of a seed: some two minutes with faults, then without. Every eighth seed has channels.
     pub fn short(seed: u64) -> Self {
+        if seed.is_multiple_of(8) {
+            Self::with_channels(seed)
+        } else {
+            Self::voice(seed)
+        }
+    }
+
+    /// A short run with conversations, a predictive campaign and erasures.
+    pub fn with_channels(seed: u64) -> Self {
+        Self {
+            channels: true,
+            // Few enough for each to have calls, conversations and leads.
+            customers: 24,
+            agents: 9,
+            // The pacer needs idle agents.
+            call_every_ms: 12_000,
+            ..Self::voice(seed)
+        }
+    }
+
+    /// A short run with calls only. One seed in eight has customers, and one in four a rolling upgrade.
+    pub fn voice(seed: u64) -> Self {
         let mut chance = Chance::new(seed ^ 0xA5A5);
         let plan = Self {
             seed,
@@ -51,6 +79,11 @@ impl Plan {
             agents: chance.within(2, 10),
             customers: 0,
             work_every_ms: 800,
+            channels: false,
+            first_level: match chance.once_in(250) {
+                true => *chance.pick(&Vec::from_iter(1..FEATURE_LEVEL)).unwrap_or(&1),
+                false => FEATURE_LEVEL,
+            },
             // A Sunday at noon.
             start_ms: 1_790_510_400_000,
             whole_trace: false,
@@ -81,7 +114,7 @@ impl Plan {
             agents: 20,
             customers: 400,
             work_every_ms: 400,
-            ..Self::short(seed)
+            ..Self::voice(seed)
         }
     }
 
@@ -95,7 +128,7 @@ impl Plan {
             nodes: 3,
             agents: 8,
             customers: 0,
-            ..Self::short(seed)
+            ..Self::voice(seed)
         }
     }
 }

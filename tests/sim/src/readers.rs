@@ -1,8 +1,10 @@
 //! Readers of the events, which change from node to node with a cursor. No event is ever
 //! missing or doubled for them, and all nodes send the same.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use strowger_core::crm::FoundRow;
 use strowger_core::ports::{RowsRead, Table};
 
 use crate::chance::Chance;
@@ -27,7 +29,11 @@ struct Reader {
 
 /// All of them.
 #[derive(Debug)]
-pub struct Readers(Vec<Reader>);
+pub struct Readers {
+    all: Vec<Reader>,
+    /// The keys of events that an erasure has redacted. A reader may have seen either version.
+    redacted: BTreeSet<Vec<u8>>,
+}
 
 impl Readers {
     /// The readers of the run of this seed.
@@ -37,12 +43,21 @@ impl Readers {
             node: 1,
             seen: Vec::new(),
         };
-        Self((0..READERS).map(reader).collect())
+        Self {
+            all: (0..READERS).map(reader).collect(),
+            redacted: BTreeSet::new(),
+        }
+    }
+
+    /// An erasure rewrites these rows.
+    pub fn expect_redaction(&mut self, rows: &[FoundRow]) {
+        let events = rows.iter().filter(|row| row.table == Table::Event as u8);
+        self.redacted.extend(events.map(|row| row.key.clone()));
     }
 
     /// Events that each of them has read.
     pub fn read(&self) -> usize {
-        let counts = self.0.iter().map(|reader| reader.seen.len());
+        let counts = self.all.iter().map(|reader| reader.seen.len());
         counts.min().unwrap_or(0)
     }
 }
@@ -87,7 +102,7 @@ impl World {
     /// All readers go on, at the same or another node.
     pub fn read_events(&mut self) {
         let numbers: Vec<u64> = self.nodes.keys().copied().collect();
-        for reader in &mut self.readers.0 {
+        for reader in &mut self.readers.all {
             if reader.chance.once_in(WANDERS) {
                 reader.node = *reader.chance.pick(&numbers).unwrap_or(&1);
             }
@@ -108,8 +123,13 @@ impl World {
                 .scan(Table::Event, &[], None, usize::MAX)
                 .into_iter();
             let told: Vec<_> = rows.map(|(key, value)| (key, hash(&value))).collect();
-            for (n, reader) in self.readers.0.iter_mut().enumerate() {
+            for (n, reader) in self.readers.all.iter_mut().enumerate() {
                 reader.read(&node.disk);
+                for (key, seen) in &mut reader.seen {
+                    if self.readers.redacted.contains(key) {
+                        *seen = hash(&node.disk.get(Table::Event, key).unwrap_or_default());
+                    }
+                }
                 let differs = reader.differs(&told);
                 wrong = wrong.or(differs.map(|why| format!("reader {n}, node {number}: {why}")));
             }

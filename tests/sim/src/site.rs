@@ -11,8 +11,8 @@ use strowger_core::site::{
     QueueSpec, RouteSpec, RungFirst, Site, Strategy, TakeoverMode, Target, Treatment, TrunkSpec,
 };
 
-use crate::customers;
 use crate::plan::Plan;
+use crate::{channels, customers};
 
 /// The tenant.
 pub fn tenant() -> TenantId {
@@ -88,11 +88,15 @@ fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: RungFirst) -> Qu
     }
 }
 
-/// The site of a run. `version` changes only parts that may change while there are calls.
-pub fn site(plan: &Plan, version: u64) -> Site {
+/// The site of a run at a feature level. `version` changes only parts that may change while there are calls.
+pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     let mut site = centre(plan, version);
     if plan.customers > 0 {
         customers::site::extend(&mut site, plan, version);
+    }
+    if plan.channels && level >= channels::LEVEL {
+        channels::extend(&mut site);
+        customers::site::add_predictive_campaign(&mut site);
     }
     site
 }

@@ -18,8 +18,11 @@ use tokio::time::Instant;
 
 use crate::agreement::{Agreement, Message};
 use crate::chance::Chance;
+use crate::channels::providers::Providers;
 use crate::checks::Checks;
 use crate::customers::books::Books;
+use crate::delivery::Ledger;
+use crate::erasure::Erasure;
 use crate::exchange::FromExchange;
 use crate::faults::Fault;
 use crate::node::Node;
@@ -47,6 +50,12 @@ pub enum Event {
     Operate,
     /// An agent does something about a customer.
     Work,
+    /// A customer writes, or an agent works on a conversation.
+    Converse,
+    /// An administrator requests an erasure.
+    Erase,
+    /// A node restarts at the current feature level.
+    Upgrade(u64),
     /// A phone sends a message, or repeats it.
     ToExchange(u64, FromPhone, u32),
     /// The message arrives at the node that has bound the far end's service address.
@@ -139,6 +148,12 @@ pub struct World {
     pub readers: Readers,
     /// Everything that was committed about customers.
     pub books: Books,
+    /// The providers of the channel accounts.
+    pub providers: Providers,
+    /// Acknowledged messages and leads.
+    pub ledger: Ledger,
+    /// Requested erasures, by customer.
+    pub erasures: BTreeMap<u64, Erasure>,
     /// There are no more faults and new callers.
     pub calm: bool,
     /// Calls that were admitted.
@@ -167,7 +182,9 @@ impl Sim {
             chance: Chance::new(plan.seed),
             trace: Trace::new(plan.whole_trace),
             agreement: Agreement::new(plan.nodes),
-            nodes: (1..=plan.nodes).map(|n| (n, Node::new(n))).collect(),
+            nodes: (1..=plan.nodes)
+                .map(|n| (n, Node::new(plan.first_level)))
+                .collect(),
             cuts: BTreeMap::new(),
             wrong_verdicts: BTreeMap::new(),
             route: BTreeMap::new(),
@@ -178,6 +195,9 @@ impl Sim {
             checks: Checks::default(),
             readers: Readers::new(plan.seed),
             books: Books::default(),
+            providers: Providers::default(),
+            ledger: Ledger::default(),
+            erasures: BTreeMap::new(),
             calm: false,
             arrived: BTreeMap::new(),
             last_far: 0,
@@ -234,6 +254,9 @@ impl Sim {
             Event::Call => self.world().somebody_calls(),
             Event::Operate => crate::operators::operate(self),
             Event::Work => crate::customers::work::work(self),
+            Event::Converse => crate::channels::step(self),
+            Event::Erase => crate::erasure::request(self),
+            Event::Upgrade(node) => self.world().upgrade(node),
             Event::ToExchange(far, message, attempt) => {
                 self.world().send(far, message, attempt);
             }
@@ -292,8 +315,12 @@ impl World {
         self.is_open(a, b) && self.is_open(b, a)
     }
 
-    /// How long a message between nodes takes, in ms.
+    /// How long a message between nodes takes, in ms. Jitter ends with the faults, which saves timer wake-ups.
     pub fn travel(&mut self) -> u64 {
-        self.chance.within(1, 3)
+        if self.calm {
+            1
+        } else {
+            self.chance.within(1, 3)
+        }
     }
 }

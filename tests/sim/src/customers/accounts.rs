@@ -10,7 +10,7 @@ use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::segmentation::{Rules, StandingCounts, counts_of_all, read_sorting};
-use strowger_core::crm::{Case, Customer, Interaction};
+use strowger_core::crm::{Case, Channel, Customer, Interaction};
 use strowger_core::ids::{CallId, CampaignName, InteractionId, KindName, QueueName};
 use strowger_core::number::E164;
 use strowger_core::outbound::campaign::TaskCounts;
@@ -48,6 +48,10 @@ impl World {
         };
         let (cases, checked) = {
             let state = state.read();
+            if !state.erasures.is_empty() {
+                // An erasure takes several commits, between which the tables disagree.
+                return;
+            }
             let accounts = Accounts::of(disk, &state, &self.books);
             (accounts.cases.len(), accounts.check(is_over))
         };
@@ -114,7 +118,8 @@ struct Accounts<'w> {
     cases: Vec<Case>,
 }
 
-fn all<T: DeserializeOwned>(disk: &Disk, table: Table) -> Vec<T> {
+/// The decoded rows of a table.
+pub fn all<T: DeserializeOwned>(disk: &Disk, table: Table) -> Vec<T> {
     let rows = disk.scan(table, &[], None, usize::MAX);
     let rows = rows.iter().filter_map(|(_, row)| decode_row(row));
     rows.collect()
@@ -149,7 +154,8 @@ impl<'w> Accounts<'w> {
     /// Each record of a call with a customer is one contact, and says the same, unless the customer was not called. A
     /// caller with the number of a customer is that customer.
     fn contacts(&self) -> Result<(), String> {
-        let contacts: Vec<Interaction> = all(self.disk, Table::Interaction);
+        let mut contacts: Vec<Interaction> = all(self.disk, Table::Interaction);
+        contacts.retain(|contact| !matches!(contact.channel, Channel::Digital(_)));
         for contact in &contacts {
             let record = contact.call.and_then(|call| self.records.get(&call));
             let wanted = record.and_then(|record| Interaction::of_call(contact.id, record));
@@ -166,7 +172,11 @@ impl<'w> Accounts<'w> {
             return Err(format!("{contacts} contacts of {known} calls"));
         }
         for (call, caller) in &self.books.callers {
-            let record = self.records.get(call);
+            // An erased customer's calls are anonymous.
+            let record = self
+                .records
+                .get(call)
+                .filter(|_| !self.books.erased.contains(caller));
             let other = record.filter(|record| record.customer.as_ref() != Some(caller));
             if let Some(other) = other {
                 let found = &other.customer;
@@ -220,7 +230,13 @@ impl<'w> Accounts<'w> {
             counts.entry(task.campaign.clone()).or_default().add(task);
         }
         for row in self.state.campaigns.values() {
-            let wanted = counts.get(&row.name).copied().unwrap_or_default();
+            let mut wanted = counts.get(&row.name).copied().unwrap_or_default();
+            if !self.books.erased.is_empty() {
+                // Erased tasks still count, as ended ones.
+                wanted.done = wanted.done.max(row.counts.done);
+                wanted.never = wanted.never.max(row.counts.never);
+                wanted.reached = wanted.reached.max(row.counts.reached);
+            }
             if row.counts != wanted {
                 let (name, counts) = (&row.name, row.counts);
                 return Err(format!("{name} counts {counts:?} instead of {wanted:?}"));
@@ -234,6 +250,10 @@ impl<'w> Accounts<'w> {
         for case in &self.cases {
             let id = case.id;
             let Some(first) = case.calls.first() else {
+                if case.content.subject.starts_with(site::SUBJECT) {
+                    // It came from a conversation.
+                    continue;
+                }
                 return Err(format!("{id} has no call"));
             };
             let record = self.records.get(first).map(|record| &record.customer);
@@ -315,7 +335,11 @@ impl<'w> Accounts<'w> {
         for customer in &customers {
             wanted.add(&StandingCounts::of(customer), 1);
         }
-        for record in self.records.values().filter(|one| one.customer.is_some()) {
+        for record in self
+            .records
+            .values()
+            .filter(|one| one.customer.is_some() || one.is_erased)
+        {
             let offer = record.summary.strategy.as_ref();
             if let Some((segment, answer)) = offer.zip(record.summary.answer.as_ref()) {
                 wanted.add(&StandingCounts::answer(segment, answer.result), 1);

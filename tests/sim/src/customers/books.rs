@@ -7,6 +7,7 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::ids::{CallId, CustomerId, TaskId};
 use strowger_core::number::E164;
+use strowger_core::outbound::compliance::Fate;
 use strowger_core::outbound::task::CallTask;
 use strowger_core::ports::Proposal;
 use strowger_core::state::State;
@@ -26,19 +27,23 @@ pub type Broken = (&'static str, String);
 #[derive(Debug, Default)]
 pub struct Books {
     /// The customers have been taken in.
-    are_known: bool,
+    pub are_known: bool,
     /// The customer whose number each caller has.
     pub callers: BTreeMap<CallId, CustomerId>,
     /// Numbers that nobody may dial for campaigns, and since when.
     pub opted_out: BTreeMap<E164, TimeMs>,
     /// Calls in which a customer was dialled for a campaign.
-    dialled: BTreeSet<CallId>,
+    pub dialled: BTreeSet<CallId>,
     /// How many of them there were.
     pub dials: u64,
     /// Calls for each task since its customer last answered, or agreed on a time.
     tries: BTreeMap<TaskId, u32>,
     /// Tasks whose customers have agreed on a time while an agent was calling.
     agreed: BTreeSet<TaskId>,
+    /// Customers for whom an agent has submitted a sales lead.
+    pub with_lead: BTreeSet<u64>,
+    /// Customers whose erasure has begun.
+    pub erased: BTreeSet<CustomerId>,
     /// Cases at the end of the run.
     pub cases: usize,
 }
@@ -62,7 +67,26 @@ impl World {
             if let Reply::Task(TaskReply::Begun { call, .. }) = &reply {
                 self.arrived.insert(*call, state.meta.index);
             }
+            if let (
+                Command::Crm {
+                    change: CrmChange::Task(TaskChange::Pace(_)),
+                    ..
+                },
+                Reply::Done,
+            ) = (&command, &reply)
+            {
+                self.count("pacing rounds");
+            }
             self.books.note(&self.plan, &command, &reply, state);
+        }
+        for call in state.calls.values() {
+            // The pacer's calls appear in no reply.
+            if let Some(fate) = call.fate()
+                && self.arrived.insert(call.id, call.id.index()).is_none()
+                && fate != Fate::Reserved
+            {
+                self.count("surplus calls");
+            }
         }
         if let Err((property, why)) = self.books.judge(&self.plan, records, state) {
             self.broken(property, why);
@@ -83,6 +107,9 @@ impl Books {
                 let number = arrived.from.e164;
                 let customer = number.and_then(|number| site::with_number(plan, number));
                 self.callers.extend(customer.map(|one| (*call, one)));
+            }
+            (Command::Given(given), Reply::Erasure { .. }) => {
+                self.erased.insert(given.on.as_str().into());
             }
             (_, Reply::Import(progress)) => self.are_known |= progress.ended_at.is_some(),
             (Command::Crm { change, .. }, Reply::Done | Reply::Case { .. }) => {
@@ -142,6 +169,13 @@ impl Books {
                 self.tries.remove(&task.id);
             }
         }
+        for row in state.campaigns.values() {
+            let (abandoned, answered) = (row.dialer.abandoned, row.dialer.answered);
+            if abandoned * 100 > answered * u64::from(site::ABANDON_PERCENT) {
+                let why = format!("{} abandoned {abandoned} of {answered} calls", row.name);
+                return Err(("abandon-limit", why));
+            }
+        }
         let mut live = BTreeMap::new();
         for call in state.calls.values().filter(|call| !call.recorded) {
             let Some(task) = &call.task else {
@@ -177,7 +211,7 @@ impl Books {
         let tries = self.tries.entry(task.id).or_default();
         *tries += 1;
         // Where calls are promised for cases, another promise begins the count anew.
-        let is_limited = task.campaign.as_str() == site::CHECK;
+        let is_limited = task.campaign.as_str() != site::CALL_BACKS;
         let refused = self.opted_out.get(&task.number);
         let why = if refused.is_some_and(|since| *since < at) {
             "who has opted out"

@@ -25,6 +25,12 @@ pub const TOWN: &str = "town";
 pub const CHECK: &str = "check";
 /// The campaign with the calls that were promised for cases.
 pub const CALL_BACKS: &str = "call-backs";
+/// The campaign that the actor of its queue paces.
+pub const PREDICTIVE: &str = "predictive";
+/// Its abandon limit. At the usual 3 %, a short run would never earn a surplus call.
+pub const ABANDON_PERCENT: u32 = 50;
+/// Begins the subject of every conversation.
+pub const SUBJECT: &str = "enquiry";
 /// How often a customer is called in a row who does not answer.
 pub const ATTEMPTS: u32 = 2;
 /// The outcomes of most talks.
@@ -42,6 +48,8 @@ const ROUND: u64 = 60_000;
 const OPEN: u64 = 50_000;
 /// The beginning of the numbers of all customers.
 const PREFIX: &str = "4930";
+/// The prefix of customer ids, which four digits follow.
+const MARKER: &str = "pii";
 
 /// The number of a customer, from 1.
 pub fn number(n: u64) -> E164 {
@@ -49,9 +57,19 @@ pub fn number(n: u64) -> E164 {
     E164::from_digits(&digits).expect("eleven digits are a number")
 }
 
-/// The id of a customer, from 1.
+/// The id of a customer, from 1. It marks all texts about the customer, so that a scan finds them.
 pub fn id(n: u64) -> CustomerId {
-    CustomerId::from(format!("C{n}"))
+    CustomerId::from(format!("{MARKER}{n:04}"))
+}
+
+/// The customer whose id occurs in a text.
+pub fn marked_in(text: &str) -> Option<u64> {
+    text.split_once(MARKER)?.1.get(..4)?.parse().ok()
+}
+
+/// The e-mail address of a customer.
+pub fn email(n: u64) -> String {
+    format!("{}@example.org", id(n))
 }
 
 /// The customer with this number.
@@ -66,10 +84,10 @@ pub fn with_number(plan: &Plan, number: E164) -> Option<CustomerId> {
 pub fn profile(n: u64) -> Profile {
     Profile {
         id: id(n),
-        name: format!("Customer {n}"),
+        name: format!("Customer {}", id(n)),
         tier: None,
         tags: BTreeSet::new(),
-        fields: BTreeMap::new(),
+        fields: [("email".to_owned(), email(n))].into(),
         numbers: vec![number(n)],
         owner: None,
         client: None,
@@ -129,6 +147,17 @@ pub fn extend(site: &mut Site, plan: &Plan, version: u64) {
         ..ValueSpec::default()
     }];
     site.standing.segments = segments(version);
+}
+
+/// Adds the predictive campaign. It gets agents of its own, whom progressive calls would otherwise keep busy.
+pub fn add_predictive_campaign(site: &mut Site) {
+    for other in site.records.campaigns.values_mut() {
+        other.queue = Some("all".into());
+    }
+    let mut spec = campaign(2, DiallingMode::Predictive);
+    spec.queue = Some("sales".into());
+    spec.dialer.abandon_max_percent = ABANDON_PERCENT;
+    site.records.campaigns.insert(PREDICTIVE.into(), spec);
 }
 
 /// Agents work at extensions: only there can they take tasks.

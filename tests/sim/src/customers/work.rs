@@ -9,6 +9,7 @@ use strowger_core::crm::OfferResult;
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, NewCase, Search, StepTo, find_cases,
 };
+use strowger_core::crm::lead::TalkLead;
 use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::outbound::task::{NewTask, keys, tasks_at};
@@ -31,26 +32,24 @@ const LISTED: usize = 20;
 
 /// One thing that an agent does, and later another one.
 pub fn work(sim: &Sim) {
-    let doing = {
+    {
         let mut world = sim.world();
         let every = world.plan.work_every_ms;
         let pause = world.chance.within(1, every);
         world.after(pause, Event::Work);
-        let Some((node, life)) = world.any_node() else {
-            return;
-        };
-        let Some(own) = world.life(node, life) else {
-            return;
-        };
-        let (state, commands) = (own.state.clone(), own.commands.clone());
-        let command = choose(&mut world, node, &state.read());
-        command.map(|command| (commands, command))
-    };
-    if let Some((commands, command)) = doing {
-        tokio::spawn(async move {
-            // A command that fails is given again later, or never.
-            let _ = commands.propose(&command, WAIT).await;
-        });
+    }
+    sim.propose_at_any_node(choose);
+}
+
+impl World {
+    /// A random customer who has not requested an erasure.
+    pub fn any_customer(&mut self) -> u64 {
+        loop {
+            let customer = self.chance.within(1, self.plan.customers);
+            if !self.erasures.contains_key(&customer) {
+                return customer;
+            }
+        }
     }
 }
 
@@ -91,7 +90,8 @@ pub async fn take_in(sim: &Sim) {
     }
 }
 
-fn of_crm(change: CrmChange) -> Command {
+/// A change as a command.
+pub fn of_crm(change: CrmChange) -> Command {
     Command::Crm {
         id: String::new(),
         tenant: tenant(),
@@ -111,8 +111,12 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         return None;
     }
     let change = match world.chance.within(0, 99) {
+        0..=19 if world.plan.channels => {
+            Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE)))
+        }
+        20..=29 if world.plan.channels => save_lead(world, state),
         0..=39 => take_next(world, state),
-        40..=64 => Some(CrmChange::Task(add_task(world, state))),
+        40..=64 => Some(CrmChange::Task(add_task(world, state, site::CHECK))),
         65..=69 => change_task(world, node, state),
         70..=84 => change_case(world, node, state),
         85..=92 => {
@@ -168,9 +172,10 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
         return Some(CrmChange::EndTalk(Box::new(end)));
     }
     let now = state.meta.now;
+    let marker = last.customer.as_ref().map_or("", |id| id.as_str());
     end.is_done = chance.once_in(500);
     if chance.once_in(200) {
-        end.note = Some(format!("note {}", chance.within(1, 99)));
+        end.note = Some(format!("note {} {marker}", chance.within(1, 99)));
     }
     if has_offer && chance.once_in(400) {
         let answers = [OfferResult::Taken, OfferResult::Declined];
@@ -178,7 +183,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
     }
     if chance.once_in(150) {
         let mut new = NewCase::of("complaint".into());
-        new.subject = format!("matter {}", chance.within(1, 99));
+        new.subject = format!("matter {} {marker}", chance.within(1, 99));
         if chance.once_in(700) {
             new.call_back = Some(soon(chance, now));
         }
@@ -226,19 +231,38 @@ fn take_next(world: &mut World, state: &State) -> Option<CrmChange> {
     }))
 }
 
-fn add_task(world: &mut World, state: &State) -> TaskChange {
-    let customer = world.chance.within(1, world.plan.customers);
+fn add_task(world: &mut World, state: &State, campaign: &str) -> TaskChange {
+    let customer = world.any_customer();
+    let is_bare_number = campaign == site::PREDICTIVE && world.chance.once_in(300);
     let is_later = world.chance.once_in(300);
     TaskChange::Add(NewTask {
-        campaign: site::CHECK.into(),
-        customer: Some(site::id(customer)),
-        number: None,
+        campaign: campaign.into(),
+        customer: (!is_bare_number).then(|| site::id(customer)),
+        number: is_bare_number.then(|| site::number(customer)),
         due: is_later.then(|| soon(&mut world.chance, state.meta.now)),
         case: None,
         agent: None,
-        why: "two years old".to_owned(),
+        why: world.providers.text(customer),
         data: Default::default(),
     })
+}
+
+/// An agent saves a sales lead about the last call. A customer gets one, since a second may overwrite the first.
+fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
+    let (agent, call, customer) = state.agents.values().find_map(|agent| {
+        let last = agent.workplace.last.as_ref()?;
+        let customer = site::marked_in(last.customer.as_ref()?.as_str())?;
+        world
+            .books
+            .with_lead
+            .insert(customer)
+            .then_some((agent, last.call, customer))
+    })?;
+    Some(CrmChange::Lead(Box::new(TalkLead {
+        call,
+        agent: Some(agent.id.clone()),
+        fields: [("note".to_owned(), world.providers.text(customer))].into(),
+    })))
 }
 
 /// A task is taken off the list, or its customer has agreed on a time.
@@ -293,7 +317,7 @@ fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
 
 /// A customer wants no more calls for campaigns.
 fn opt_out(world: &mut World) -> Option<CrmChange> {
-    let customer = world.chance.within(1, world.plan.customers);
+    let customer = world.any_customer();
     let wish = NewOptOut {
         number: site::number(customer),
         why: "by letter".to_owned(),
@@ -305,9 +329,9 @@ fn opt_out(world: &mut World) -> Option<CrmChange> {
 
 /// Somebody corrects the card of a customer.
 fn rename(world: &mut World) -> CrmChange {
-    let customer = world.chance.within(1, world.plan.customers);
+    let customer = world.any_customer();
     let mut profile = site::profile(customer);
-    profile.name = format!("Customer {customer} {}", world.chance.within(1, 99));
+    profile.name = format!("{} {}", profile.name, world.chance.within(1, 99));
     let tiers = [None, Some("gold"), Some("vip")];
     let tier = world.chance.pick(&tiers).copied().flatten();
     profile.tier = tier.map(str::to_owned);

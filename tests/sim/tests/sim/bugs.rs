@@ -1,6 +1,6 @@
 //! Known bugs, put back on purpose: each patch of `bugs/` is applied to a copy of the sources,
 //! and the simulator must find the property that it breaks. This shows that the simulator finds
-//! something at all.
+//! something at all. `STROWGER_BUGS=name,name` selects patches.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -83,7 +83,7 @@ fn trace(program: &Path, seed: &str) -> String {
 
 /// Puts one bug back. Returns the seed that finds it, as a text, or an error.
 fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(patch).expect("a listed file can be read");
+    let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
     let breaks = text.lines().find_map(|line| line.strip_prefix("breaks: "));
     let breaks: Vec<&str> = breaks.expect("it says what it breaks").split(' ').collect();
     // Use the same folders for all, so that the crates of others are compiled only once.
@@ -110,9 +110,14 @@ fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     ))
 }
 
-/// The patches, by name.
+/// The patches that `STROWGER_BUGS` names, or all.
 fn patches() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("bugs");
+    let selected = std::env::var("STROWGER_BUGS").unwrap_or_default();
+    if !selected.is_empty() {
+        let path = |name| folder.join(format!("{name}.patch"));
+        return selected.split(',').map(path).collect();
+    }
     let mut patches: Vec<PathBuf> = std::fs::read_dir(folder)
         .expect("there are bugs")
         .map(|entry| entry.expect("a listed file can be read").path())
@@ -133,7 +138,7 @@ fn every_bug_can_still_be_put_back() {
 }
 
 #[test]
-#[ignore = "minutes: builds the simulator once for each bug; `make sim-bugs` and `make test-long` run it"]
+#[ignore = "make sim-bugs"]
 fn bugs_put_back_on_purpose_are_found() {
     let base = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bugs");
     let (source, target) = (base.join("source"), base.join("target"));

@@ -1,23 +1,15 @@
 //! The core still makes the decisions on its golden log that it made when the log was recorded.
 //!
-//! When a difference is intended, record anew and name the difference in the commit:
-//! `STROWGER_RECORD=1 cargo test -p strowger-sim --test sim decisions`. `make decisions FROM=COMMIT`
-//! compares many more logs.
-
-use std::path::Path;
+//! The log is of a sealed feature level, so nothing records it again: gate an intended difference on
+//! the open level. `make decisions FROM=COMMIT` compares many more logs.
 
 use strowger_sim::decisions;
 
 #[test]
 fn decisions_on_the_golden_log_stay() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden.jsonl");
-    if std::env::var_os("STROWGER_RECORD").is_some() {
-        let record = decisions::record(&decisions::golden_log());
-        std::fs::write(&file, record).expect("the folder is writable");
-    }
-    let record = std::fs::read_to_string(file).expect("it is part of the sources");
+    let record = include_str!("../golden.jsonl");
     assert!(record.lines().count() > 100, "a day of calls");
-    if let Err(difference) = decisions::compare(&record) {
+    if let Err(difference) = decisions::compare(record) {
         panic!("the core decides otherwise:\n{difference}");
     }
 }

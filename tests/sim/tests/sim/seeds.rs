@@ -2,16 +2,29 @@
 //!
 //! `make sim SEED=n` runs a failed seed again and prints its trace.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use strowger_core::state::FEATURE_LEVEL;
 use strowger_sim::{Outcome, Plan, run};
 
 /// A short run, also for an unoptimised build: less than a minute with faults.
 fn brief(seed: u64) -> Plan {
     Plan {
         busy_ms: 40_000,
-        ..Plan::short(seed)
+        ..Plan::voice(seed)
+    }
+}
+
+/// A brief run with conversations, predictive pacing and erasures, which starts at this feature level.
+fn with_channels(seed: u64, first_level: u32) -> Plan {
+    Plan {
+        busy_ms: 50_000,
+        fault_every_ms: 15_000,
+        nodes: 3,
+        first_level,
+        ..Plan::with_channels(seed)
     }
 }
 
@@ -52,33 +65,49 @@ fn nothing_is_broken(outcomes: &[Outcome]) {
 
 #[test]
 fn the_same_seed_is_the_same_run_to_the_last_line() {
-    for seed in [7, 8] {
-        let plan = Plan {
-            whole_trace: true,
-            ..brief(seed)
-        };
-        let (first, second) = (run(plan.clone()), run(plan));
-        let differs = first
-            .trace
-            .lines()
-            .zip(second.trace.lines())
-            .position(|(one, other)| one != other);
-        assert_eq!(differs, None, "seed {seed}: the first line that differs");
-        assert_eq!(first.trace.len(), second.trace.len(), "seed {seed}");
-        assert_eq!(first.hash, second.hash, "seed {seed}");
-        assert!(first.entries > 0, "seed {seed} did something");
-    }
-}
-
-#[test]
-fn another_seed_is_another_run() {
-    assert_ne!(run(brief(1)).hash, run(brief(2)).hash);
+    let plan = Plan {
+        busy_ms: 20_000,
+        fault_every_ms: 5_000,
+        whole_trace: true,
+        ..with_channels(1, FEATURE_LEVEL - 1)
+    };
+    let (first, second) = (run(plan.clone()), run(plan));
+    let mut lines = first.trace.lines().zip(second.trace.lines());
+    assert_eq!(lines.find(|(one, other)| one != other), None);
+    assert_eq!(first.trace.len(), second.trace.len());
+    assert_eq!(first.hash, second.hash);
+    assert!(first.talks > 0 && first.counts.contains_key("upgrades"));
+    nothing_is_broken(&[first]);
 }
 
 #[test]
 fn some_seeds_of_faults_break_nothing() {
-    let outcomes = run_all(1..13, brief);
+    let outcomes = run_all(1..13, |seed| match seed {
+        7 => with_channels(seed, 1),
+        8 => with_channels(seed, FEATURE_LEVEL),
+        _ => brief(seed),
+    });
     nothing_is_broken(&outcomes);
+    for activity in [
+        "messages handled",
+        "redeliveries",
+        "chat replies",
+        "outbox deliveries",
+        "messages failed",
+        "leads dialled",
+        "sales leads",
+        "pacing rounds",
+        "surplus calls",
+        "erasures verified",
+        "upgrades",
+    ] {
+        let counts = outcomes.iter().filter_map(|one| one.counts.get(activity));
+        let sum: u64 = counts.sum();
+        println!("{activity}: {sum}");
+        assert!(sum > 0, "no {activity}");
+    }
+    let traces: BTreeSet<&String> = outcomes.iter().map(|outcome| &outcome.hash).collect();
+    assert_eq!(traces.len(), outcomes.len(), "each seed is another run");
     // Make sure that enough was tried.
     let sum = |of: fn(&Outcome) -> u64| outcomes.iter().map(of).sum::<u64>();
     assert!(sum(|outcome| outcome.talks) > 20, "people talk");
@@ -98,6 +127,7 @@ fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
         call_every_ms: 300,
         kill_every_ms: Some(u64::from(u32::MAX) * 1_000),
         lost: 150,
+        first_level: FEATURE_LEVEL,
         agents: 10,
         whole_trace: true,
         ..brief(1)
@@ -116,7 +146,7 @@ fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
 }
 
 #[test]
-#[ignore = "ten minutes: `make test-long` and `make sim` run it, optimised"]
+#[ignore = "make test-long PART=sim"]
 fn a_thousand_seeds_break_nothing() {
     let began = std::time::Instant::now();
     let outcomes = run_all(1..1_001, Plan::short);
@@ -129,7 +159,7 @@ fn a_thousand_seeds_break_nothing() {
 /// Calls of customers, and to customers for campaigns, while a node dies every minute: an hour for each seed, until
 /// there were as many as `STROWGER_CALLS` says.
 #[test]
-#[ignore = "a quarter of an hour: `make test-long` runs it, optimised"]
+#[ignore = "make test-long PART=sim"]
 fn a_hundred_thousand_calls_lose_no_customer() {
     let wanted = std::env::var("STROWGER_CALLS").ok();
     let wanted: usize = wanted.map_or(100_000, |calls| calls.parse().expect("a number of calls"));
@@ -166,7 +196,7 @@ fn a_hundred_thousand_calls_lose_no_customer() {
 }
 
 #[test]
-#[ignore = "minutes: `make test-long` runs it, optimised"]
+#[ignore = "make test-long PART=sim"]
 fn a_day_with_a_kill_every_five_minutes_leaves_nothing_behind() {
     let began = std::time::Instant::now();
     let outcome = run(Plan::long(1, 24));

@@ -1,0 +1,137 @@
+//! The driver that the real connector actor runs. It follows the protocol of `node/channels`, without sockets: commit
+//! before acknowledging, and claim, send, settle.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::connector::Driver;
+use strowger_core::conversation::{
+    ConversationChange as Change, ConversationReply, Medium, MessageId, SendResult, read,
+};
+use strowger_core::ids::AccountId;
+use strowger_core::state::command::Reply;
+use tokio::time::sleep;
+
+use crate::node::Lived;
+use crate::site::tenant;
+
+/// The interval of polls and retries.
+const POLL: Duration = Duration::from_millis(500);
+/// Shorter than the daemon's, so that a freeze can outlast it and two connectors overlap.
+const CLAIM_LEASE_MS: u64 = 10_000;
+
+/// The driver of one incarnation.
+pub fn driver(lived: Lived) -> Driver {
+    Arc::new(move |(_, account)| {
+        let lived = lived.clone();
+        Box::pin(Connection { lived, account }.run())
+    })
+}
+
+struct Connection {
+    lived: Lived,
+    account: AccountId,
+}
+
+impl Connection {
+    async fn run(self) {
+        let open = Arc::new(());
+        let entry = (self.account.clone(), self.lived.node, Arc::downgrade(&open));
+        self.lived.sim.world().providers.connections.push(entry);
+        loop {
+            self.pause(POLL).await;
+            self.receive().await;
+            self.send().await;
+        }
+    }
+
+    async fn receive(&self) -> Option<()> {
+        let next = {
+            let world = self.lived.sim.world();
+            let mut backlog = world.providers.backlog.iter();
+            backlog
+                .find(|(_, one)| one.account == self.account)?
+                .1
+                .clone()
+        };
+        self.propose(Change::Receive(next.clone())).await?;
+        let mut world = self.lived.sim.world();
+        let is_ack_lost = !world.calm && world.chance.once_in(200);
+        if !is_ack_lost {
+            world.providers.backlog.retain(|(_, one)| *one != next);
+        }
+        Some(())
+    }
+
+    async fn send(&self) -> Option<()> {
+        let id = self.claim().await?;
+        let transfer_ms = self.lived.sim.world().chance.within(20, 2_000);
+        self.pause(Duration::from_millis(transfer_ms)).await;
+        let result = {
+            let mut world = self.lived.sim.world();
+            let row =
+                read::conversation(&world.nodes.get(&self.lived.node)?.disk, id.conversation)?;
+            world.submit_message(id, &row.party.address)
+        };
+        self.commit(Change::Settle(self.account.clone(), id, result.clone()))
+            .await;
+        let SendResult::Sent(mut parts) = result else {
+            return None;
+        };
+        let bounces = self.lived.sim.world().chance.once_in(150);
+        let receipt = Change::Receipt {
+            account: self.account.clone(),
+            part: parts.pop()?,
+            error: bounces.then(|| "undeliverable".to_owned()),
+        };
+        self.commit(receipt).await;
+        Some(())
+    }
+
+    async fn claim(&self) -> Option<MessageId> {
+        let state = self.lived.with(|life| life.state.clone())?;
+        let due = state
+            .read()
+            .accounts
+            .get(&(tenant(), self.account.clone()))?
+            .next_due?;
+        let now = self.lived.sim.world().clock(self.lived.node);
+        if due.0 > now {
+            return None;
+        }
+        let claim = Change::Claim {
+            account: self.account.clone(),
+            max: 1,
+            lease_ms: CLAIM_LEASE_MS,
+            resend: self.account.medium() == Medium::Connector,
+        };
+        self.propose(claim).await?.claimed.pop()
+    }
+
+    async fn propose(&self, change: Change) -> Option<ConversationReply> {
+        let Reply::Conversation(reply) = self.lived.propose(&super::command(change)).await? else {
+            return None;
+        };
+        Some(reply)
+    }
+
+    /// Retries through a loss of quorum.
+    async fn commit(&self, change: Change) {
+        let command = super::command(change);
+        while self.lived.propose(&command).await.is_none() {
+            self.pause(POLL).await;
+        }
+    }
+
+    /// Sleeps, and then for as long as the node is frozen.
+    async fn pause(&self, duration: Duration) {
+        sleep(duration).await;
+        while self.is_frozen() {
+            sleep(POLL).await;
+        }
+    }
+
+    fn is_frozen(&self) -> bool {
+        self.lived.sim.world().is_frozen(self.lived.node)
+    }
+}

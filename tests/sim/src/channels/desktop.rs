@@ -1,0 +1,103 @@
+//! What agents and supervisors do with conversations. They see one node's rows, which may be stale.
+
+use strowger_core::conversation::{
+    Attachment, Content, ConversationAction as Action, ConversationChange as Change,
+    ConversationRow, Medium, Outbound, Sender, read,
+};
+use strowger_core::state::State;
+use strowger_core::state::command::{self, Command};
+
+use super::providers::party;
+use crate::customers::site;
+use crate::operators::act;
+use crate::world::World;
+
+/// The next action. After the faults, agents only work off their inboxes.
+pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
+    let away = state
+        .agents
+        .values()
+        .find(|row| row.signed_in && row.inbox.away);
+    if let Some(row) = away.filter(|_| world.chance.once_in(300)) {
+        return act(command::Action::Ready {
+            agent: row.id.clone(),
+        });
+    }
+    let change = match world.chance.within(0, 99) {
+        0..4 if !world.calm => retry_problem(world, node),
+        4..10 if !world.calm => Some(notify_customer(world)),
+        _ => {
+            let open = state.conversations.values();
+            let held: Vec<_> = open.filter(|row| row.holder().is_some()).collect();
+            let row = *world.chance.pick(&held)?;
+            handle(world, row)
+        }
+    };
+    change.map(super::command)
+}
+
+fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
+    let agent = row.holder()?.clone();
+    let text = world.providers.text(site::marked_in(&row.subject)?);
+    let draw = if world.calm {
+        99
+    } else {
+        world.chance.within(0, 99)
+    };
+    let action = match draw {
+        0..10 if !row.is_active() => Action::Decline,
+        _ if !row.is_active() => Action::Accept,
+        0..5 => Action::ToQueue("all".into()),
+        5..25 => Action::Draft(Content::text(text)),
+        25..35 => return Some(upload(row, text)),
+        // Some are closed unanswered: the DNC list may refuse every reply.
+        _ if row.awaits_reply().is_some() && world.chance.once_in(900) => Action::Send {
+            sender: Sender::Agent(agent.to_string()),
+            content: Content::text(text.as_str()),
+            dedup: Some(text),
+        },
+        _ => Action::Close {
+            outcome: Some((*world.chance.pick(&site::OUTCOMES)?).to_owned()),
+            note: text,
+        },
+    };
+    Some(Change::Act {
+        id: row.id,
+        agent: Some(agent),
+        action,
+    })
+}
+
+fn upload(row: &ConversationRow, text: String) -> Change {
+    Change::Upload {
+        file: Attachment {
+            name: format!("{text}.txt"),
+            bytes: text.len() as u64,
+            ..Attachment::default()
+        },
+        conversation: Some(row.id),
+        offset: 0,
+        bytes: text.into_bytes(),
+    }
+}
+
+fn retry_problem(world: &mut World, node: u64) -> Option<Change> {
+    let problems = read::problems(&world.nodes.get(&node)?.disk, None, usize::MAX);
+    let id = world.chance.pick(&problems)?;
+    Some(Change::Act {
+        id: id.conversation,
+        agent: None,
+        action: Action::Retry(id.seq),
+    })
+}
+
+fn notify_customer(world: &mut World) -> Change {
+    let customer = world.any_customer();
+    Change::Start(Outbound {
+        account: super::account(Medium::Sms),
+        to: party(customer, Medium::Sms),
+        subject: format!("{} {}", site::SUBJECT, site::id(customer)),
+        content: Content::text(world.providers.text(customer)),
+        ..Outbound::default()
+    })
+}

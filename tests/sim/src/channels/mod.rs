@@ -1,0 +1,76 @@
+//! Digital channels: customers write by chat, e-mail, SMS and messenger, and agents reply through the outbox. Only runs
+//! with [`Plan::channels`](crate::plan::Plan::channels) have them.
+
+pub mod connector;
+mod desktop;
+pub mod providers;
+
+use strowger_core::conversation::{ConversationChange, Medium};
+use strowger_core::ids::AccountId;
+use strowger_core::site::{AccountSpec, Site};
+use strowger_core::state::State;
+use strowger_core::state::command::Command;
+
+use crate::operators::change_site;
+use crate::site::tenant;
+use crate::world::{Event, Sim, World};
+
+/// The feature level of conversations and predictive pacing.
+pub const LEVEL: u32 = 2;
+/// The site has one account for each.
+const MEDIA: [Medium; 4] = [Medium::Chat, Medium::Email, Medium::Sms, Medium::Connector];
+/// The longest interval between two steps, ms.
+const STEP_MS_MAX: u64 = 800;
+
+/// Adds the channel accounts to a site.
+pub fn extend(site: &mut Site) {
+    for medium in MEDIA {
+        let spec = AccountSpec {
+            queue: "support".into(),
+            auto_accept: medium == Medium::Connector,
+            // Short enough for offers to time out during a fault.
+            accept_ms: 10_000,
+            ..AccountSpec::new(medium)
+        };
+        site.accounts.insert(account(medium), spec);
+    }
+}
+
+/// One action of a customer, agent or supervisor. Schedules the next.
+pub fn step(sim: &Sim) {
+    {
+        let mut world = sim.world();
+        let pause = world.chance.within(1, STEP_MS_MAX);
+        world.after(pause, Event::Converse);
+    }
+    sim.propose_at_any_node(|world, node, state| {
+        if state.site(&tenant())?.accounts.is_empty() {
+            // The accounts have waited for the rolling upgrade.
+            return state.has_level(LEVEL).then(|| change_site(world, state))?;
+        }
+        if !world.calm && world.chance.once_in(250) {
+            return world.customer_writes().map(command);
+        }
+        desktop::choose(world, node, state)
+    });
+}
+
+impl World {
+    /// True once all inbound messages are fetched, all conversations closed and all outboxes empty.
+    pub fn are_channels_idle(&self, state: &State) -> bool {
+        self.providers.backlog.is_empty()
+            && state.conversations.is_empty()
+            && state.accounts.values().all(|row| row.outbox == 0)
+    }
+}
+
+fn account(medium: Medium) -> AccountId {
+    AccountId::new(medium, "support")
+}
+
+fn command(change: ConversationChange) -> Command {
+    Command::Conversation {
+        tenant: tenant(),
+        change: Box::new(change),
+    }
+}

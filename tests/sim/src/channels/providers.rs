@@ -1,0 +1,116 @@
+//! The mail server, SMSC and messenger bridge, and the customers behind them. They outlive all nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
+
+use strowger_core::conversation::{
+    Content, ConversationChange, Inbound, Medium, MessageId, Party, Routing, SendResult,
+};
+use strowger_core::ids::AccountId;
+
+use super::{MEDIA, account};
+use crate::customers::site;
+use crate::world::World;
+
+/// The state of all providers.
+#[derive(Default)]
+pub struct Providers {
+    /// Inbound messages with their customers. They are redelivered until a connector acknowledges them.
+    pub backlog: Vec<(u64, Inbound)>,
+    /// For each outbound message, the provider ids of the copies that reached the recipient.
+    pub delivered: BTreeMap<MessageId, BTreeSet<String>>,
+    /// Connections by account and node. Each lasts as long as its driver.
+    pub connections: Vec<(AccountId, u64, Weak<()>)>,
+    serial: u64,
+}
+
+impl Providers {
+    /// A unique text with a customer's marker.
+    pub fn text(&mut self, customer: u64) -> String {
+        self.serial += 1;
+        format!("text {} about {}", self.serial, site::id(customer))
+    }
+
+    /// The node of each open connection to an account.
+    pub fn connected_nodes(&self, account: &AccountId) -> Vec<u64> {
+        let all = self.connections.iter();
+        let open = all.filter(|(id, _, driver)| id == account && driver.strong_count() > 0);
+        open.map(|(_, node, _)| *node).collect()
+    }
+}
+
+impl World {
+    /// A customer writes. A chat message is returned, since the widget posts it to a node; others join the backlog.
+    pub(super) fn customer_writes(&mut self) -> Option<ConversationChange> {
+        let (customer, medium) = (self.any_customer(), *self.chance.pick(&MEDIA)?);
+        let text = self.providers.text(customer);
+        let mut inbound = Inbound {
+            account: account(medium),
+            from: party(customer, medium),
+            subject: format!("{} {}", site::SUBJECT, site::id(customer)),
+            content: Content::text(text.as_str()),
+            dedup: Some(text),
+            ..Inbound::default()
+        };
+        if medium == Medium::Chat {
+            return Some(ConversationChange::Receive(inbound));
+        }
+        if medium == Medium::Email {
+            inbound
+                .thread
+                .push(format!("thread of {}", site::id(customer)));
+            if self.chance.once_in(200) {
+                inbound.routing = Routing::SetAside("malformed MIME".to_owned());
+            }
+        }
+        self.providers.backlog.push((customer, inbound));
+        None
+    }
+
+    /// The provider's response to an outbound message. Its errors quote the recipient, as SMTP replies do.
+    pub(super) fn submit_message(&mut self, id: MessageId, to: &str) -> SendResult {
+        self.providers.serial += 1;
+        let part = format!("part-{}", self.providers.serial);
+        let draw = if self.calm {
+            0
+        } else {
+            self.chance.within(0, 99)
+        };
+        if draw < 65 {
+            self.providers
+                .delivered
+                .entry(id)
+                .or_default()
+                .insert(part.clone());
+        }
+        match draw {
+            0..60 => SendResult::Sent(vec![part]),
+            // Half of these were delivered.
+            60..70 => SendResult::Unknown("response timeout".to_owned()),
+            70..85 => SendResult::Failed(format!("{to} rejected")),
+            _ => SendResult::Retry {
+                after_ms: 2_000,
+                error: format!("{to} deferred"),
+            },
+        }
+    }
+}
+
+/// A customer's identity on a channel.
+pub(super) fn party(customer: u64, medium: Medium) -> Party {
+    let (address, claimed) = match medium {
+        Medium::Chat => (
+            format!("visitor-{}", site::id(customer)),
+            site::email(customer),
+        ),
+        Medium::Email => (site::email(customer), String::new()),
+        Medium::Sms | Medium::Connector | Medium::Fax => {
+            (site::number(customer).to_string(), String::new())
+        }
+    };
+    Party {
+        address,
+        name: site::profile(customer).name,
+        claimed,
+    }
+}

@@ -1,0 +1,185 @@
+//! The `delivery` invariant: every acknowledged item is delivered or visibly failed.
+//!
+//! The ledger is filled from committed commands and their replies, never from rows. It is checked when the run is at
+//! rest. Only an erasure releases an item.
+
+use std::collections::BTreeMap;
+
+use strowger_core::conversation::{
+    ConversationAction, ConversationChange as Change, Medium, MessageId, read,
+};
+use strowger_core::crm::Record;
+use strowger_core::ids::{InteractionId, TaskId};
+use strowger_core::outbound::task::{TaskState, read_task};
+use strowger_core::ports::Table;
+use strowger_core::state::command::{Command, CrmChange, Reply, TaskChange, TaskReply};
+
+use crate::customers::{accounts, site};
+use crate::disk::Disk;
+use crate::site::tenant;
+use crate::world::World;
+
+/// An acknowledged item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Item {
+    Inbound(MessageId),
+    Outbound(MessageId),
+    /// An entry of a call list.
+    CampaignLead(TaskId),
+    /// A record that an agent saved about a call.
+    SalesLead,
+}
+
+/// Everything that was acknowledged.
+#[derive(Default)]
+pub struct Ledger {
+    /// By their unique texts.
+    items: BTreeMap<String, Item>,
+    /// The last message of each conversation when an agent closed it.
+    handled: BTreeMap<InteractionId, u32>,
+}
+
+impl World {
+    /// Enters what a committed command has acknowledged.
+    pub fn track_delivery(&mut self, command: &Command, reply: &Reply) {
+        let acknowledged = match (command, reply) {
+            (Command::Conversation { change, .. }, Reply::Conversation(reply)) => {
+                if reply.duplicate && matches!(**change, Change::Receive(_)) {
+                    self.count("redeliveries");
+                }
+                self.track_message(change, reply.message)
+            }
+            (Command::Crm { change, .. }, reply) => lead(change, reply),
+            _ => None,
+        };
+        let Some((text, item)) = acknowledged else {
+            return;
+        };
+        let before = self.ledger.items.insert(text.clone(), item);
+        if before.is_some_and(|before| before != item) && !self.is_released(text) {
+            self.broken(
+                "delivery",
+                format!("`{text}` is stored twice: {before:?}, {item:?}"),
+            );
+        }
+    }
+
+    fn track_message<'c>(
+        &mut self,
+        change: &'c Change,
+        id: MessageId,
+    ) -> Option<(&'c String, Item)> {
+        match change {
+            Change::Receive(new) => return Some((&new.content.text, Item::Inbound(id))),
+            Change::Start(new) => return Some((&new.content.text, Item::Outbound(id))),
+            Change::Act {
+                action: ConversationAction::Send { content, .. },
+                ..
+            } => {
+                return Some((&content.text, Item::Outbound(id)));
+            }
+            Change::Act {
+                action: ConversationAction::Close { .. },
+                ..
+            } => {
+                self.ledger.handled.insert(id.conversation, id.seq);
+            }
+            // A bounce counts from its commit: the simulated providers do not redeliver receipts.
+            Change::Receipt {
+                part,
+                error: Some(_),
+                ..
+            } => {
+                for copies in self.providers.delivered.values_mut() {
+                    copies.remove(part);
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Checks the invariant against the final rows.
+    pub fn check_delivery(&mut self, disk: &Disk) {
+        for (text, item) in std::mem::take(&mut self.ledger.items) {
+            if self.is_released(&text) {
+                continue;
+            }
+            match self.fate(disk, &text, item) {
+                Some(fate) => self.count(fate),
+                None => {
+                    let why = format!("`{text}` is neither delivered nor visibly failed: {item:?}");
+                    return self.broken("delivery", why);
+                }
+            }
+        }
+    }
+
+    fn is_released(&self, text: &str) -> bool {
+        site::marked_in(text).is_some_and(|customer| self.erasures.contains_key(&customer))
+    }
+
+    /// The counter for what became of an item; `None` if it is lost.
+    fn fate(&self, disk: &Disk, text: &str, item: Item) -> Option<&'static str> {
+        let stored = |id| read::message(disk, id).filter(|message| message.content.text == text);
+        let failed = |id| {
+            let is_listed = read::problems(disk, None, usize::MAX).contains(&id);
+            (is_listed && stored(id)?.error.is_some()).then_some("messages failed")
+        };
+        match item {
+            Item::Inbound(id) => {
+                stored(id)?;
+                let is_handled = self.ledger.handled.get(&id.conversation) >= Some(&id.seq);
+                is_handled
+                    .then_some("messages handled")
+                    .or_else(|| failed(id))
+            }
+            Item::Outbound(id) => {
+                stored(id)?;
+                if read::conversation(disk, id.conversation)?.medium() == Medium::Chat {
+                    // The visitor reads the stored message.
+                    return Some("chat replies");
+                }
+                let copies = self.providers.delivered.get(&id);
+                let is_delivered = copies.is_some_and(|copies| !copies.is_empty());
+                is_delivered
+                    .then_some("outbox deliveries")
+                    .or_else(|| failed(id))
+            }
+            Item::CampaignLead(id) => {
+                let task = read_task(disk, &tenant(), id)?;
+                if task
+                    .attempts
+                    .iter()
+                    .any(|attempt| self.books.dialled.contains(&attempt.call))
+                {
+                    return Some("leads dialled");
+                }
+                match task.state {
+                    // The dialers stop with the faults. The `task-lists` check shows that they would find it.
+                    TaskState::Due | TaskState::Again => Some("leads pending"),
+                    TaskState::Never => Some("leads closed"),
+                    TaskState::Done => (!task.note.is_empty()).then_some("leads closed"),
+                    TaskState::Dialling { .. } => None,
+                }
+            }
+            Item::SalesLead => {
+                let records = accounts::all::<Record>(disk, Table::Record);
+                let mut notes = records
+                    .iter()
+                    .filter_map(|one| one.content.fields.get("note"));
+                notes.any(|note| note == text).then_some("sales leads")
+            }
+        }
+    }
+}
+
+fn lead<'c>(change: &'c CrmChange, reply: &Reply) -> Option<(&'c String, Item)> {
+    match (change, reply) {
+        (CrmChange::Task(TaskChange::Add(new)), Reply::Task(TaskReply::Made { task, .. })) => {
+            Some((&new.why, Item::CampaignLead(*task)))
+        }
+        (CrmChange::Lead(lead), Reply::Done) => Some((lead.fields.get("note")?, Item::SalesLead)),
+        _ => None,
+    }
+}

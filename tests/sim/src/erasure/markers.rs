@@ -1,0 +1,77 @@
+//! Finds a person in raw bytes. It knows no row type, so new tables and fields are covered as they are added.
+
+use memchr::memmem::Finder;
+use strowger_core::ports::Table;
+
+use crate::customers::site;
+use crate::disk::Disk;
+
+/// Bytes that are quoted on each side of a match.
+const CONTEXT: usize = 80;
+
+/// Byte strings that occur only in one customer's data.
+pub struct Markers([Finder<'static>; 3]);
+
+impl Markers {
+    /// The id, which is also part of the name, the addresses and all texts; and the number, as digits and as an integer.
+    pub fn of(customer: u64) -> Self {
+        let (id, number) = (site::id(customer), site::number(customer));
+        let (digits, integer) = (number.to_string().replace('+', ""), number.to_be_bytes());
+        let markers = [
+            id.as_str().as_bytes(),
+            digits.as_bytes(),
+            integer.as_slice(),
+        ];
+        Self(markers.map(|marker| Finder::new(marker).into_owned()))
+    }
+
+    /// True if any of them occurs.
+    pub fn are_in(&self, bytes: &[u8]) -> bool {
+        self.excerpt(bytes).is_some()
+    }
+
+    /// Describes the first match in a node's keys and values, or in the debug dump of its state.
+    pub fn locate(&self, disk: &Disk, memory: &str) -> Option<String> {
+        // A DNC entry outlives an erasure (docs/operators/gdpr.md).
+        let mut rows = disk.rows().filter(|(table, ..)| *table != Table::OptOut);
+        let stored = rows.find_map(|(table, key, value)| {
+            let excerpt = self.excerpt(key).or_else(|| self.excerpt(value))?;
+            Some(format!("table {table:?}: {excerpt}"))
+        });
+        stored.or_else(|| Some(format!("memory: {}", self.excerpt(memory.as_bytes())?)))
+    }
+
+    fn excerpt(&self, bytes: &[u8]) -> Option<String> {
+        let at = self.0.iter().find_map(|marker| marker.find(bytes))?;
+        let around = &bytes[at.saturating_sub(CONTEXT)..bytes.len().min(at + CONTEXT)];
+        Some(around.escape_ascii().to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::state::encode_row;
+
+    use super::*;
+
+    #[test]
+    fn a_person_is_found_in_keys_values_and_memory() {
+        let (own, other, number) = (Markers::of(7), Markers::of(70), site::number(7));
+        for table in Table::ALL {
+            for (key, value) in [
+                (number.to_be_bytes().to_vec(), Vec::new()),
+                (Vec::new(), encode_row(&number)),
+                (Vec::new(), encode_row(&site::email(7))),
+            ] {
+                let mut disk = Disk::default();
+                disk.write(1, [((table, key), Some(value))].into());
+                assert_eq!(own.locate(&disk, "").is_some(), table != Table::OptOut);
+                assert_eq!(other.locate(&disk, ""), None);
+            }
+        }
+        assert!(
+            own.locate(&Disk::default(), &format!("{number:?}"))
+                .is_some()
+        );
+    }
+}

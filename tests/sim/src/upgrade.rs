@@ -1,0 +1,70 @@
+//! A rolling upgrade: nodes start at an older feature level, and restart one by one at the current one.
+//!
+//! An old node runs today's code, but announces its own level.
+
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::machine::{decode_command, encode_command};
+use strowger_core::state::{FEATURE_LEVEL, State};
+
+use crate::world::{Event, World};
+
+impl World {
+    /// Schedules the upgrade of a node. All are upgraded within the first half of the faults.
+    pub fn schedule_upgrade(&mut self, number: u64) {
+        if self
+            .nodes
+            .get(&number)
+            .is_some_and(|node| node.level < FEATURE_LEVEL)
+        {
+            let slot = self.plan.busy_ms / 2 / self.plan.nodes;
+            let pause = self.chance.within(slot / 2, slot);
+            self.after(pause, Event::Upgrade(number));
+        }
+    }
+
+    /// Restarts a node at the current level, whatever other faults are active.
+    pub fn upgrade(&mut self, number: u64) {
+        self.note(&format!("node {number} is upgraded"));
+        self.kill(number, false, false);
+        if let Some(node) = self.nodes.get_mut(&number) {
+            node.level = FEATURE_LEVEL;
+        }
+        let down = self.chance.span(100, 2_000);
+        self.after(down, Event::Start(number));
+        self.schedule_upgrade(number + 1);
+    }
+
+    /// Replaces the level in an old node's `NodeUp`, which the cluster duties take from the build.
+    pub fn announce_own_level(&self, number: u64, encoded: Vec<u8>) -> Vec<u8> {
+        if let Some(node) = self
+            .nodes
+            .get(&number)
+            .filter(|node| node.level < FEATURE_LEVEL)
+            && let Some(mut command) = decode_command(&encoded)
+            && let Command::NodeUp { level, .. } = &mut command
+        {
+            *level = node.level;
+            return encode_command(&command);
+        }
+        encoded
+    }
+
+    /// The active level never exceeds that of any node, running or not.
+    pub fn check_level(&mut self, state: &State) {
+        let active = state.meta.feature_level;
+        if let Some((number, _)) = self.nodes.iter().find(|(_, node)| node.level < active) {
+            let why = format!("level {active} is active before node {number} is upgraded");
+            self.broken("level", why);
+        }
+    }
+
+    /// At the end of a run, the current level is active.
+    pub fn check_upgraded(&mut self, state: &State) {
+        if !state.has_level(FEATURE_LEVEL) {
+            let why = format!("the cluster stays at level {}", state.meta.feature_level);
+            self.broken("level", why);
+        } else if self.plan.first_level < FEATURE_LEVEL {
+            self.count("upgrades");
+        }
+    }
+}
