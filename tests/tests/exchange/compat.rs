@@ -1,15 +1,19 @@
 //! Compatibility with released versions: their data opens, and their interface is still there. The
 //! fixtures are described in `tests/fixtures/README.md`.
 
+mod cti;
 mod fixture;
 mod interface;
 mod migrate;
 mod record;
+mod tables;
 
+use serde_json::json;
 use strowger_tests::daemon::Daemon;
-use strowger_tests::programs;
 
-use self::fixture::Fixture;
+use self::cti::Protocol;
+use self::fixture::{Fixture, USER_PASSWORD, send};
+use self::interface::Interface;
 
 #[test]
 fn level_1_data_directory_opens() {
@@ -49,10 +53,81 @@ fn level_1_calls_in_progress_get_cdrs() {
 
 #[test]
 fn level_1_interface_is_still_there() {
-    let fixture = Fixture::unpack("level-1");
-    let node = Daemon::run(&fixture.node_file("n1", 1), 1);
-    let released = std::fs::read_to_string(programs::fixture("fixtures/level-1/interface.txt"));
-    let released = interface::Interface::parse(&released.expect("a fixture"));
-    let gone = released.missing_from(&interface::Interface::of(&node.api()));
+    assert_interface(&Fixture::unpack("level-1"));
+}
+
+#[test]
+fn level_2_has_rows_in_every_table() {
+    let fixture = Fixture::resume("level-2");
+    let recorded = fixture.read_committed("tables.txt");
+    let names = recorded.lines().filter_map(|line| line.split(' ').next());
+    let counts = tables::count_rows(&fixture, "n1", names);
+    assert_eq!(tables::to_text(&counts), recorded);
+    tables::assert_filled(&counts, &[]);
+
+    fixture.restore("backup");
+    let restored = tables::count_rows(&fixture, "restored", counts.keys().copied());
+    tables::assert_filled(&restored, &tables::NOT_RESTORED);
+}
+
+#[test]
+fn level_2_data_directory_opens() {
+    assert_complete(&Fixture::resume("level-2"), "n1");
+}
+
+#[test]
+fn level_2_backup_restores() {
+    let fixture = Fixture::resume("level-2");
+    fixture.restore("backup");
+    assert_complete(&fixture, "restored");
+}
+
+/// Every stored timer is overdue.
+#[test]
+fn level_2_data_directory_opens_years_later() {
+    let mut fixture = Fixture::unpack("level-2");
+    fixture.set_clock("2045-06-01T02:00:00Z");
+    assert_serves(&fixture, "n1", fixture.start("n1"));
+}
+
+#[test]
+fn level_2_calls_in_progress_get_cdrs() {
+    Fixture::resume("level-2").assert_calls_get_cdrs("busy-backup");
+}
+
+#[test]
+fn level_2_interface_is_still_there() {
+    assert_interface(&Fixture::resume("level-2"));
+}
+
+fn assert_complete(fixture: &Fixture, home: &str) {
+    let node = fixture.start(home);
+    fixture.assert_responses(&node.api());
+    assert_serves(fixture, home, node);
+}
+
+/// Stored credentials and configuration work, and the node leaves a consistent data directory.
+fn assert_serves(fixture: &Fixture, home: &str, node: Daemon) {
+    let login = json!({"user": "sue", "password": USER_PASSWORD});
+    send("POST", "/v1/login", None, &login);
+    let reader = node.api().with_token(fixture.read("reader.token").trim());
+    assert_eq!(
+        reader.list("/v1/cdrs").expect("a list")[0]["customer"],
+        "****"
+    );
+    fixture.assert_usable(home);
+    assert_eq!(node.end(), Some(0));
+    fixture.run("strowgerd", &format!("doctor --data {home}/data"));
+}
+
+fn assert_interface(fixture: &Fixture) {
+    let node = fixture.start("n1");
+    let released = Interface::parse(&fixture.read_committed("interface.txt"));
+    let mut current = Interface::of(&node.api());
+    let token = fixture.read("n1/data/admin.token");
+    for protocol in Protocol::ALL {
+        current.add_requests(protocol, token.trim(), &released.names(protocol.scope()));
+    }
+    let gone = released.missing_from(&current);
     assert!(gone.is_empty(), "released names are gone: {gone:#?}");
 }

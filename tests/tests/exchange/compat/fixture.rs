@@ -4,8 +4,10 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::clock::Clock;
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::daemon::{self, Daemon};
 use strowger_tests::network::Network;
@@ -14,14 +16,42 @@ use strowger_tests::poll::{eventually, within_time};
 use strowger_tests::programs;
 use tempfile::TempDir;
 
+use super::cti;
+
 pub const SOON: Duration = Duration::from_secs(20);
 pub const SERVER: std::net::SocketAddr =
     std::net::SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5060);
+
+const API: &str = "http://127.0.0.1:8080";
+pub const USER_PASSWORD: &str = "violet 电车 ladder";
+/// The length of the recorded prefix of the event stream.
+const EVENTS: usize = 150;
+
+/// Deliberate changes of responses: the fixture, its text, and today's.
+const CORRECTIONS: [(&str, &str, &str); 4] = [
+    // A CDR shows the dialled number without its outside-line prefix.
+    ("postcard", r#""to": "962340001""#, r#""to": "62340001""#),
+    // `sl_words` is prose for people.
+    (
+        "postcard",
+        "without those who gave up",
+        "except those abandoned",
+    ),
+    (
+        "level-1",
+        "without those who gave up",
+        "except those abandoned",
+    ),
+    // The list of recordings fills in this optional field. The recorded WAV file has 9,600 samples.
+    ("level-1", r#""length_ms": null"#, r#""length_ms": 1200"#),
+];
 
 /// A temporary directory in a network of its own. Commands run in it, so their paths are relative.
 pub struct Fixture {
     format: String,
     folder: TempDir,
+    /// The environment that sets the programs' wall clock.
+    clock: Vec<(String, String)>,
     _network: Network,
 }
 
@@ -30,6 +60,7 @@ impl Fixture {
         Self {
             format: format.to_owned(),
             folder: tempfile::tempdir().expect("a temporary folder"),
+            clock: Vec::new(),
             _network: Network::own(),
         }
     }
@@ -43,6 +74,42 @@ impl Fixture {
         .expect("a fixture");
         fixture.run("tar", "-xf stored.tar.gz");
         fixture
+    }
+
+    /// Unpacks a fixture of level 2 or later at the time when it was recorded, so that nothing in it has expired.
+    pub fn resume(format: &str) -> Self {
+        let mut fixture = Self::unpack(format);
+        fixture.set_clock(&fixture.read("stopped-at"));
+        fixture
+    }
+
+    /// Programs that start from now on see this RFC 3339 time, which keeps advancing.
+    pub fn set_clock(&mut self, time: &str) {
+        let time: Timestamp = time.parse().expect("an RFC 3339 time");
+        let offset_s = time.as_second() - Timestamp::now().as_second();
+        self.clock = Clock::real(self.folder.path()).environment().into();
+        // `Clock` itself only moves ahead.
+        self.clock
+            .push(("CLOCK_AHEAD_S".to_owned(), offset_s.to_string()));
+    }
+
+    /// Starts node 1 in `home`, with its CTI listeners.
+    pub fn start(&self, home: &str) -> Daemon {
+        self.start_with(home, &[])
+    }
+
+    pub fn start_with(&self, home: &str, environment: &[(&str, &str)]) -> Daemon {
+        let mut command = programs::strowgerd();
+        command
+            .envs(self.clock.clone())
+            .env("STROWGER__LISTEN__AMI", cti::AMI_PORT.to_string())
+            .env("STROWGER__LISTEN__CSTA", cti::CSTA_PORT.to_string())
+            .envs(environment.iter().copied());
+        Daemon::run_by(command, &self.node_file(home, 1), 1)
+    }
+
+    pub fn read_committed(&self, name: &str) -> String {
+        std::fs::read_to_string(self.committed(name)).expect("a fixture")
     }
 
     /// A file of this fixture in the repository.
@@ -74,7 +141,8 @@ impl Fixture {
         };
         command
             .current_dir(self.folder.path())
-            .env("STROWGER_API", "http://127.0.0.1:8080")
+            .envs(self.clock.clone())
+            .env("STROWGER_API", API)
             .args(shlex::split(arguments).expect("balanced quotes"));
         programs::run(&mut command)
     }
@@ -116,14 +184,13 @@ impl Fixture {
 
     /// Every value that the released version returned is returned again.
     pub fn assert_responses(&self, api: &Api) {
-        let recorded =
-            std::fs::read_to_string(self.committed("responses.json")).expect("a fixture");
-        // Since level 1, a CDR shows the dialled number without its outside-line prefix.
-        let recorded = recorded.replace(r#""to": "962340001""#, r#""to": "62340001""#);
-        // `sl_words` is prose for people.
-        let recorded = recorded.replace("without those who gave up", "except those abandoned");
-        // The list of recordings fills in this optional field. The recorded WAV file has 9,600 samples.
-        let recorded = recorded.replace(r#""length_ms": null"#, r#""length_ms": 1200"#);
+        let mut recorded = self.read_committed("responses.json");
+        for (_, old, new) in CORRECTIONS
+            .iter()
+            .filter(|(format, ..)| *format == self.format)
+        {
+            recorded = recorded.replace(old, new);
+        }
         let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
         let mut found = Vec::new();
         // A node that has just started may still be catching up.
@@ -153,7 +220,8 @@ impl Fixture {
 
     /// The calls that were in progress during this backup end with a CDR each.
     pub fn assert_calls_get_cdrs(&self, backup: &str) {
-        let node = Daemon::run(&self.restore(backup), 1);
+        self.restore(backup);
+        let node = self.start("restored");
         let cdrs = node.api().cdrs().expect("the node is ready");
         let lost = cdrs.iter().filter(|cdr| cdr["disposition"] == "node_lost");
         let mut queues: Vec<_> = lost.map(|cdr| cdr["queue"].as_str()).collect();
@@ -173,29 +241,58 @@ pub fn registered(extension: &str) -> Phone {
         700,
     );
     eventually(SOON, "the stored password is accepted", || {
-        (phone.register(SERVER, 60) == Some(200)).then_some(())
+        (phone.register(SERVER, 3_600) == Some(200)).then_some(())
     });
     phone
 }
 
-/// The JSON at `path`, or the hash of the audio there.
+/// Sends a JSON request as a page of node 1 would, and asserts that it succeeds.
+pub fn send(method: &str, path: &str, token: Option<&str>, body: &Value) {
+    let mut request = ureq::http::Request::builder()
+        .method(method)
+        .uri(format!("{API}{path}"))
+        .header("origin", API)
+        .header("x-requested-with", "strowger")
+        .header("content-type", "application/json");
+    if let Some(token) = token {
+        request = request.header("authorization", format!("Bearer {}", token.trim()));
+    }
+    let config = ureq::Agent::config_builder()
+        .http_status_as_error(false)
+        .proxy(None);
+    let request = request.body(body.to_string()).expect("a valid request");
+    let mut response = config
+        .build()
+        .new_agent()
+        .run(request)
+        .expect("the node runs");
+    let text = response.body_mut().read_to_string();
+    assert!(response.status().is_success(), "{method} {path}: {text:?}");
+}
+
+/// The JSON at `path`, the hash of the file there, or the oldest events.
 pub fn response(api: &Api, path: &str) -> Value {
     use sha2::Digest;
 
+    if path == "/v1/events" {
+        let mut stream = api.events("0").expect("the node runs");
+        let events = std::iter::from_fn(|| within_time(SOON, || stream.poll().ok()?));
+        return events.take(EVENTS).collect();
+    }
     match api.download(path) {
-        Ok(body) if path.ends_with("/sound") => json!({
+        Ok(body) if path.ends_with("/sound") || path.contains("/attachments/") => json!({
             "bytes": body.len(),
             "sha256": hex::encode(sha2::Sha256::digest(&body)),
         }),
         Ok(body) => serde_json::from_slice(&body).expect("JSON"),
-        Err(why) => json!({ "error": why }),
+        Err(why) => Value::String(why),
     }
 }
 
 /// Collects the places where `new` lacks a value of `old`. Objects may have gained fields.
 fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
     match (old, new) {
-        (Value::Object(old), Value::Object(fields)) if !fields.contains_key("error") => {
+        (Value::Object(old), Value::Object(fields)) => {
             for (name, old) in old {
                 match fields.get(name) {
                     Some(new) => differences(&format!("{at}.{name}"), old, new, found),

@@ -8,7 +8,12 @@ use std::process::Command;
 
 use serde_json::Value;
 use strowger_tests::api::Api;
-use strowger_tests::{manual, programs};
+use strowger_tests::{daemon, manual, programs};
+
+use super::cti::Protocol;
+
+/// The error code for an invalid value of a known node file key.
+const WRONG_VALUE: &str = "SW0104";
 
 /// Names by scope, such as the flags of `cli strowger cdr list`. As text, one `scope: name name` per line.
 #[derive(Default)]
@@ -17,12 +22,30 @@ pub struct Interface(BTreeMap<String, BTreeSet<String>>);
 impl Interface {
     pub fn of(api: &Api) -> Self {
         let mut interface = Self::default();
-        interface.add_routes(&api.get("/v1/openapi.json").expect("the node runs").json);
+        let document = api.get("/v1/openapi.json").expect("the node runs").json;
+        interface.add_routes(&document);
+        // Their fields are listed with `GET /v1/events`.
+        let events = &document["components"]["schemas"]["Event"]["discriminator"]["mapping"];
+        interface.add("event types", entries(events).map(|(name, _)| name));
         interface.add_metrics(&api.get("/metrics").expect("the node runs").text);
         interface.add_command("strowger");
         interface.add_command("strowgerd");
         interface.add_site_keys();
+        interface.add_node_keys();
         interface
+    }
+
+    /// Sends each request to the node, and adds those that it recognises.
+    pub fn add_requests(&mut self, protocol: Protocol, token: &str, requests: &[String]) {
+        assert!(!protocol.recognises(token, "NoSuchRequest"));
+        let known = requests
+            .iter()
+            .filter(|name| protocol.recognises(token, name));
+        self.add(protocol.scope(), known.map(String::as_str));
+    }
+
+    pub fn names(&self, scope: &str) -> Vec<String> {
+        self.0.get(scope).into_iter().flatten().cloned().collect()
     }
 
     pub fn parse(text: &str) -> Self {
@@ -36,14 +59,14 @@ impl Interface {
         Self(scopes.collect())
     }
 
-    /// The scopes and names that `current` lacks. A verb or flag may have become a hidden alias.
+    /// The scopes and names that `current` lacks. A verb, flag or node file key may have become a hidden alias.
     pub fn missing_from(&self, current: &Self) -> Vec<String> {
         let mut missing = Vec::new();
         for (scope, names) in &self.0 {
-            let is_alias = |flag: &str| {
-                scope
-                    .strip_prefix("cli ")
-                    .is_some_and(|command| accepts(command, flag))
+            let is_alias = |name: &str| match scope.split_once(' ') {
+                Some(("cli", command)) => accepts(command, name),
+                Some(("node", "keys")) => node_key_error(name).contains(WRONG_VALUE),
+                _ => false,
             };
             let present = current.0.get(scope);
             if present.is_none() && !is_alias("") {
@@ -79,7 +102,7 @@ impl Interface {
                 let bodies = entries(&operation["responses"])
                     .chain([("request", &operation["requestBody"])]);
                 for (status, body) in bodies {
-                    let scope = match status.starts_with(['4', '5']) {
+                    let scope = match status.starts_with(['4', '5']) || status == "default" {
                         true => "json error $".to_owned(),
                         false => format!("json {route} {status} $"),
                     };
@@ -175,6 +198,13 @@ impl Interface {
         }
     }
 
+    /// The node file parser lists its keys when it rejects one that resembles none of them.
+    fn add_node_keys(&mut self) {
+        let error = node_key_error("zzzzzzzz.qqqqqqqq");
+        let (_, keys) = error.trim().split_once("valid keys: ").expect(&error);
+        self.add("node keys", keys.split(", "));
+    }
+
     /// The keys that `strowger site explain` knows, which are generated from the site parser's tables.
     fn add_site_keys(&mut self) {
         for line in manual::page("reference/site-file.md").lines() {
@@ -229,16 +259,27 @@ fn accepts(command: &str, flag: &str) -> bool {
     code == 0 || err.contains("a value is required")
 }
 
+/// The daemon's error when `section.key` is set to a table, which no key accepts.
+fn node_key_error(key: &str) -> String {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let variable = format!("STROWGER__{}", key.replace('.', "__").to_uppercase());
+    let mut command = programs::strowgerd();
+    command.env(variable, "{}").args(["run", "--config"]);
+    programs::run(command.arg(daemon::node_file(folder.path(), 1))).2
+}
+
 #[test]
 fn removed_names_are_reported() {
     let released = Interface::parse(
-        "cli strowger cdr list: --last --retired\ncli strowger retired:\nmetric old:\nsite queue: name ring_s",
+        "cli strowger cdr list: --last --retired\ncli strowger retired:\nmetric old:\n\
+         node keys: log.keep log.retired\nsite queue: name ring_s",
     );
-    let current = Interface::parse("site queue: added name\nmetric new:");
+    let current = Interface::parse("site queue: added name\nmetric new:\nnode keys:");
     let expected = [
         "cli strowger cdr list: --retired",
         "cli strowger retired",
         "metric old",
+        "node keys: log.retired",
         "site queue: ring_s",
     ];
     assert_eq!(released.missing_from(&current), expected);

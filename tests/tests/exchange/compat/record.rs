@@ -1,230 +1,287 @@
-//! Records a fixture: runs a few calls on the programs of a released commit, and saves what they stored.
+//! Records a fixture: runs two days of a small contact centre on a release's programs, and saves what they stored.
+
+mod calls;
+mod conversations;
+mod responses;
+mod servers;
 
 use std::time::Duration;
 
-use serde_json::{Map, Value};
+use jiff::{SignedDuration, Timestamp};
+use nix::sched::{CloneFlags, unshare};
+use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::daemon::Daemon;
-use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
-use strowger_tests::tone;
+use strowger_tests::poll::within_time;
+use strowger_tests::{programs, tone};
 
-use super::fixture::{Fixture, SERVER, SOON, registered, response};
+use super::cti::Protocol;
+use super::fixture::{Fixture, USER_PASSWORD, response, send};
 use super::interface::Interface;
+use super::tables;
 
-/// The last line is rejected.
-const CUSTOMERS: &str = "id,name,number,tier,city\nC1,Anna Meyer,62345678,vip,Köln\n\
-                         C2,李娜,13800138000,,北京\nC3,Nobody,not a number,,\n";
+/// A month ends between the two days, so that a statement is issued.
+const FRIDAY: &str = "2025-01-31T16:00:00+08:00";
+const SATURDAY: &str = "2025-02-01T10:00:00+08:00";
+/// Some background jobs run once a minute.
+const JOB_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Fields of lists that depend on the time of the request.
-const VOLATILE: [(&str, &[&str]); 2] = [
-    ("/v1/extensions", &["registrations"]),
-    ("/v1/campaigns", &["state", "hours_change_at", "held_up"]),
+const SITE_FILES: [(&str, &str); 7] = [
+    (
+        "users.csv",
+        "extension,password\n1001,fixture-secret-1001\n1002,fixture-secret-1002\n\
+         1003,fixture-secret-1003\n1004,fixture-secret-1004\n",
+    ),
+    (
+        "imported.csv",
+        "extension,password\n2001,fixture-secret-2001\n",
+    ),
+    // The last line is rejected.
+    (
+        "customers.csv",
+        "id,name,number,tier,city\nC1,Anna Meyer,62345678,vip,Köln\nC2,李娜,13800138000,,北京\n\
+         C3,Nobody,not a number,,\n",
+    ),
+    (
+        "faq.csv",
+        "question,answer\nWhere is my order?,It ships today.\n",
+    ),
+    (
+        "shifts.csv",
+        "agent,date,start,end,activity\na1,2025-02-03,08:00,16:30,\na1,2025-02-03,12:00,12:30,lunch\n",
+    ),
+    ("shared.secret", "fixture-shared-secret-0123456789abcdef"),
+    ("sms.secret", "fixture1"),
 ];
 
 #[test]
-#[ignore = "writes tests/fixtures; make fixtures runs it"]
+#[ignore = "make fixtures"]
 fn released_programs_write_a_fixture() {
-    let format = std::env::var("FORMAT").expect("FORMAT names the fixture");
-    let is_postcard = format == "postcard";
-    let fixture = Fixture::empty(&format);
-    std::fs::create_dir(fixture.committed("")).expect("a recorded fixture is never replaced");
-    let file = fixture.node_file("n1", 1);
-    fixture.run("strowgerd", "init --config n1/node.toml --name compat");
-    let mut nodes = vec![Daemon::run(&file, 1)];
-    let api = nodes[0].api();
-    configure(&fixture, is_postcard);
-    if is_postcard {
-        // A migration has to leave other members behind. Level 1 data has to start alone.
-        nodes.extend([2, 3].map(|number| fixture.join("n1", number)));
-    } else {
-        store_level_1(&fixture);
-    }
-    place_calls(&fixture, &api);
-    // Time for recordings and background jobs to finish.
-    std::thread::sleep(Duration::from_secs(5));
-    let responses = Value::from(responses(&api, is_postcard));
-    std::fs::write(
-        fixture.committed("responses.json"),
-        format!("{responses:#}\n"),
-    )
-    .expect("writable");
-    if !is_postcard {
-        std::fs::write(
-            fixture.committed("interface.txt"),
-            Interface::of(&api).to_string(),
-        )
-        .expect("writable");
-    }
-    fixture.run(
-        "strowgerd",
-        "backup --config n1/node.toml --to backup --key-to backup.key",
+    let mut fixture = Fixture::empty(&std::env::var("FORMAT").expect("FORMAT names the fixture"));
+    assert!(
+        !fixture.committed("").exists(),
+        "a recorded fixture is never replaced"
     );
-    for node in nodes {
-        assert_eq!(node.end(), Some(0));
-    }
-    // The reserve is 64 MB of padding, and RocksDB's info log names the machine.
-    let excluded = "--exclude=reserve --exclude=LOG* --exclude=log --exclude=n2 --exclude=n3";
-    let archive = fixture.committed("stored.tar.gz");
-    fixture.run(
-        "tar",
-        &format!(
-            "-czf '{}' --owner=0 --group=0 {excluded} .",
-            archive.display()
-        ),
+    // RocksDB writes the host name into its SST files.
+    unshare(CloneFlags::CLONE_NEWUTS).expect("recording needs the right to create namespaces");
+    fixture.run("hostname", "fixture");
+    servers::serve_http();
+    fixture.set_clock(FRIDAY);
+    first_day(&fixture);
+
+    fixture.set_clock(SATURDAY);
+    let node = fixture.start("n1");
+    let api = node.api();
+    second_day(&fixture, &api);
+    let responses = format!("{:#}\n", responses::collect(&api));
+    let interface = interface(&fixture, &api).to_string();
+    back_up(&fixture, "backup --recordings --key-to backup.key");
+    assert_eq!(node.end(), Some(0));
+    // Rounded up, so that the clock never runs backwards.
+    let now: Timestamp = fixture
+        .run("date", "-uIseconds")
+        .trim()
+        .parse()
+        .expect("a time");
+    fixture.write(
+        "stopped-at",
+        &(now + SignedDuration::from_secs(1)).to_string(),
     );
+
+    let names = tables::declared();
+    let counts = tables::count_rows(&fixture, "n1", names.iter().map(String::as_str));
+    tables::assert_filled(&counts, &[]);
+    write_archive(&fixture);
+    for (name, text) in [
+        ("responses.json", responses),
+        ("interface.txt", interface),
+        ("tables.txt", tables::to_text(&counts)),
+    ] {
+        std::fs::write(fixture.committed(name), text).expect("writable");
+    }
 }
 
-fn configure(fixture: &Fixture, is_postcard: bool) {
-    std::fs::create_dir(fixture.path("site")).expect("a temporary folder");
+/// Only this day has an archive, so that a deletion from it on the next stays pending.
+fn first_day(fixture: &Fixture) {
+    fixture.node_file("n1", 1);
+    fixture.run("mkdir", "site n1/archive");
+    fixture.run("strowgerd", "init --config n1/node.toml --name compat");
+    let archive = [
+        ("STROWGER__ARCHIVE__DIRECTORY", "archive"),
+        ("STROWGER__ARCHIVE__AFTER_DAYS", "0"),
+    ];
+    let node = fixture.start_with("n1", &archive);
+    let api = node.api();
+    configure(fixture);
+    store_customers(fixture);
+    calls::place_billed(fixture, &api);
+    for index in 0..2 {
+        wait_for(&api, "recordings", &format!("/{index}/archived_as"));
+    }
+    wait_for(&api, "erasures", "/0/gone_at");
+    assert_eq!(node.end(), Some(0));
+}
+
+fn second_day(fixture: &Fixture, api: &Api) {
+    let archived = wait_for(api, "recordings", "/0/id");
+    store_users(fixture);
+    calls::place_all(fixture, api);
+    store_review(fixture, api);
+    conversations::store(fixture, api);
+    wait_for(api, "reports", "/0/written_until_at");
+    wait_for(api, "erasures", "/0/confirmed_at");
+    run_all(
+        fixture,
+        &format!(
+            "recording remove {archived}
+             customer erase --number 62340006 --yes
+             shift import site/shifts.csv
+             blocklist add 62346666 --reason spam
+             ban add 198.51.100.0/24 --for 7d --reason scanner
+             phone add 00:15:65:12:34:56 1003 --model yealink-t4x
+             extension forward 1003 --busy 1002
+             hours close office --for 1d
+             outage start --file site/hello.wav --queue digital --for 7d
+             alarm acknowledge SW0730"
+        ),
+    );
+    command(
+        api,
+        json!({"type": "faq_opened", "question": "Where is my order?"}),
+    );
+    // Time for recordings, transcripts and other background jobs to finish.
+    std::thread::sleep(Duration::from_secs(10));
+}
+
+fn configure(fixture: &Fixture) {
     tone::write_wav(&fixture.path("site/hello.wav"), GREETING_HZ, 1);
     tone::write_wav(&fixture.path("site/hold.wav"), MUSIC_HZ, 1);
-    let passwords = |extensions: &[u32]| {
-        let lines: Vec<_> = extensions
-            .iter()
-            .map(|number| format!("{number},fixture-secret-{number}\n"))
-            .collect();
-        format!("extension,password\n{}", lines.concat())
-    };
-    fixture.write("site/users.csv", &passwords(&[1001, 1002, 1003]));
-    fixture.write("site/imported.csv", &passwords(&[2001]));
-    fixture.write("site/customers.csv", CUSTOMERS);
-    let site = include_str!("site.toml").replace("\n#+", if is_postcard { "\n#" } else { "\n" });
+    for (name, text) in SITE_FILES {
+        fixture.write(&format!("site/{name}"), text);
+    }
+    let site = input("site.toml");
     for text in [site.clone(), site.replace("ring_s = 15", "ring_s = 20")] {
         fixture.write("site/site.toml", &text);
         fixture.cli("n1", "site apply site/site.toml");
     }
     fixture.cli("n1", "extension import site/imported.csv");
+}
+
+fn store_customers(fixture: &Fixture) {
     // The rejected line makes the exit code non-zero; the edit shows that the others were stored.
     fixture.try_run(
         "strowger",
         "--token-file n1/data/admin.token customer import site/customers.csv",
     );
-    fixture.cli("n1", "customer edit C1 city=Bonn");
-}
-
-fn trunk_caller(number: &str) -> Phone {
-    Phone::new([127, 0, 0, 50].into(), number, "", 440)
-}
-
-fn wait_to_hear(call: &Call, hz: u32) {
-    assert!(
-        call.wait(SOON, |_| call.audio().hears(hz)).is_some(),
-        "{:?}",
-        call.view()
+    run_all(
+        fixture,
+        "customer edit C1 city=Bonn
+         customer edit C4 --new name=Quill number=62340004
+         customer erase C4 --yes
+         customer edit C5 --new name=Anna number=62340005 email=anna@example.com
+         customer merge C5 C1
+         record set product WM-7 model=Washer
+         record set purchase P1 customer=C1 product=WM-7 date=2025-01-02 price=499
+         case open complaint --customer C1 '漏水: it leaks' --due 2099-01-01
+         task add check --customer C1 --why 'wants an offer'
+         optout add +861062347777 --why letter",
     );
 }
 
-/// A callback request; then an answered, an abandoned and an outbound call, with a backup during them.
-fn place_calls(fixture: &Fixture, api: &Api) {
-    let [anna, li, stranger] = ["62345678", "13800138000", "62349999"].map(trunk_caller);
-    let [agent, colleague] = ["1001", "1002"].map(registered);
-    let callback = li.call(SERVER, "4009");
-    wait_to_hear(&callback, MUSIC_HZ);
-    callback.audio().dial("1");
-    callback.ended(SOON).expect("the callback is confirmed");
-
-    let abandoned = stranger.call(SERVER, "4009");
-    wait_to_hear(&abandoned, MUSIC_HZ);
-    let carrier = Phone::at(([127, 0, 0, 50], 5070).into(), "carrier", "", 440);
-    let outbound = colleague.call(SERVER, "962340001");
-    carrier.incoming(0, SOON).expect("the trunk rings").answer();
-    wait_to_hear(&outbound, 440);
-    fixture.cli("n1", "agent sign-in a1");
-    let answered = anna.call(SERVER, "4008");
-    agent.incoming(0, SOON).expect("the agent rings").answer();
-    wait_to_hear(&answered, 700);
-    std::thread::sleep(Duration::from_secs(1));
-
-    fixture.run("strowgerd", "backup --config n1/node.toml --to busy-backup");
-    for call in [answered, abandoned, outbound] {
-        call.hang_up();
-    }
-    eventually(SOON, "all calls have ended", || {
-        api.list("/v1/calls").filter(Vec::is_empty)
-    });
-    fixture.cli("n1", "agent sign-out a1");
+/// Two users, a token, and a removed agent's token that a rollback would restore.
+fn store_users(fixture: &Fixture) {
+    let link = fixture.cli("n1", "user add sue --role supervisor");
+    let (_, invitation) = link.trim().split_once("/invite#").expect("a link");
+    let accept = json!({"invitation": invitation, "password": USER_PASSWORD});
+    send("POST", "/v1/login/invitation", None, &accept);
+    let reader = fixture.cli("n1", "token create --role reader --name wallboard");
+    fixture.write("reader.token", &reader);
+    run_all(
+        fixture,
+        "user add amy --agent a1
+         site add agent a9 extension=1002 queues=sales
+         token create --role agent --agent a9 --name leaver
+         site remove agent a9 --yes",
+    );
 }
 
-/// The data that the postcard format did not have, except for the call recording.
-fn store_level_1(fixture: &Fixture) {
-    for command in [
-        "case open complaint --customer C1 '漏水: it leaks' --due 2099-01-01",
-        "task add check --customer C1 --why 'wants an offer'",
-        "optout add +861062347777 --why letter",
-    ] {
+fn store_review(fixture: &Fixture, api: &Api) {
+    let review = wait_for(api, "reviews?agent=a1", "/0/id");
+    run_all(
+        fixture,
+        &format!(
+            "review comment {review} 'Explain the fee first.'
+             review score {review} solution=4 --feedback Friendly."
+        ),
+    );
+}
+
+fn interface(fixture: &Fixture, api: &Api) -> Interface {
+    let mut interface = Interface::of(api);
+    let token = fixture.read("n1/data/admin.token");
+    for protocol in Protocol::ALL {
+        let documented = protocol.documented();
+        interface.add_requests(protocol, token.trim(), &documented);
+        assert_eq!(interface.names(protocol.scope()), documented);
+    }
+    interface
+}
+
+/// The node stores a backup's absolute path, so this one is the same on every machine.
+fn back_up(fixture: &Fixture, arguments: &str) {
+    let command = format!("backup --config n1/node.toml --to /proc/self/cwd/{arguments}");
+    fixture.run("strowgerd", &command);
+}
+
+fn write_archive(fixture: &Fixture) {
+    // The reserve is 64 MB of padding, and logs name the machine.
+    let excluded = "--exclude=reserve --exclude=LOG* --exclude=log --exclude=archive";
+    let members = "n1 site backup busy-backup backup.key reader.token stopped-at";
+    fixture.run(
+        "tar",
+        &format!("-cf stored.tar --owner=0 --group=0 --sort=name {excluded} {members}"),
+    );
+    let folder = fixture.path("");
+    let (_, paths, _) = fixture.try_run(
+        "grep",
+        &format!("-ao '{}[[:graph:]]*' stored.tar", folder.display()),
+    );
+    assert_eq!(paths, "", "the fixture contains paths of this machine");
+    fixture.run("gzip", "-9n stored.tar");
+    std::fs::create_dir(fixture.committed("")).expect("writable");
+    std::fs::copy(
+        fixture.path("stored.tar.gz"),
+        fixture.committed("stored.tar.gz"),
+    )
+    .expect("writable");
+}
+
+/// A data file of the recorder.
+fn input(name: &str) -> String {
+    let file = programs::fixture("tests/exchange/compat/record").join(name);
+    std::fs::read_to_string(file).expect("in the repository")
+}
+
+/// Runs one CLI command per line.
+fn run_all(fixture: &Fixture, commands: &str) {
+    for command in commands.lines() {
         fixture.cli("n1", command);
     }
-    fixture.write(
-        "reader.token",
-        &fixture.cli("n1", "token create --role reader --name wallboard"),
-    );
-    let caller = trunk_caller("62345678");
-    let voicemail = caller.call(SERVER, "4000");
-    assert!(voicemail.answered(SOON), "{:?}", voicemail.view());
-    voicemail.audio().dial("#");
-    std::thread::sleep(Duration::from_secs(4));
-    voicemail.hang_up();
-    voicemail.ended(SOON).expect("the call ends");
 }
 
-fn responses(api: &Api, is_postcard: bool) -> Map<String, Value> {
-    let first = |path: &str, pointer: &str| {
-        let body = response(api, path);
-        let found = body.pointer(pointer).and_then(Value::as_str);
-        found
-            .unwrap_or_else(|| panic!("{path} has no {pointer}: {body}"))
-            .to_owned()
-    };
-    let cdrs = api.cdrs().expect("the node runs");
-    let answered = cdrs.iter().find(|cdr| cdr["agent"] == "a1");
-    let call = answered
-        .and_then(|cdr| cdr["call"].as_str())
-        .expect("a CDR");
-    let day = &first("/v1/cdrs", "/0/started_at")[..10];
-    let period = format!(
-        "by=quarter&from={day}T00:00:00Z&to={}",
-        first("/v1/cdrs", "/0/ended_at")
-    );
-    let import = first("/v1/imports", "/0/id");
-    let mut paths = format!(
-        "site site/history extensions agents hours/office/days/2027-01-04 customers customers/C1 customers/C2 \
-         customers?number=62345678 customers?name=anna imports imports/{import}/rejects callbacks cdrs \
-         calls/{call}/why figures figures/intervals?{period} figures/intervals?of=agent&{period}"
-    );
-    if !is_postcard {
-        let case = first("/v1/cases", "/cases/0/id");
-        let recording = first("/v1/recordings", "/0/id");
-        let message = first("/v1/mailboxes/1002", "/0/id");
-        // Downloading a voicemail marks it as heard, so the mailbox is read afterwards.
-        paths += &format!(
-            " customers/C1/history cases/{case} campaigns tasks?campaign=check optouts tokens recordings \
-             recordings/{recording}/sound messages/{message}/sound mailboxes/1002"
-        );
-    }
-    let read = |path: &str| {
-        let path = format!("/v1/{path}");
-        let mut body = response(api, &path);
-        assert!(
-            body.get("error").is_none() && body != Value::Array(Vec::new()),
-            "{path}: {body}"
-        );
-        remove_volatile(&path, &mut body);
-        (path, body)
-    };
-    paths.split(' ').map(read).collect()
+fn command(api: &Api, mut body: Value) {
+    body["id"] = json!("fixture");
+    let response = api.post("/v1/commands", &body).expect("the node runs");
+    assert_eq!(response.status, 200, "{body}: {}", response.text);
 }
 
-fn remove_volatile(path: &str, body: &mut Value) {
-    for (_, names) in VOLATILE.iter().filter(|(list, _)| *list == path) {
-        for row in body
-            .as_array_mut()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_object_mut)
-        {
-            row.retain(|name, _| !names.contains(&name.as_str()));
-        }
-    }
+/// Waits for a string at a JSON pointer into `GET /v1/PATH`. It polls slowly, because some reads are audited.
+fn wait_for(api: &Api, path: &str, pointer: &str) -> String {
+    let mut body = Value::Null;
+    let found = within_time(JOB_TIMEOUT, || {
+        std::thread::sleep(Duration::from_millis(500));
+        body = response(api, &format!("/v1/{path}"));
+        body.pointer(pointer)?.as_str().map(str::to_owned)
+    });
+    found.unwrap_or_else(|| panic!("{path} has no {pointer}: {body}"))
 }
