@@ -70,10 +70,11 @@ pub fn run(session: &Session, args: &CaseTable) -> Result<Exit, Failure> {
         Ok(())
     })?;
     if file.dry_run {
-        return table::end_dry_run(session, table.row_count, rejects);
+        return table::end_dry_run(session, &table, rejects);
     }
     let path = rejects.file().map(|path| path.display().to_string());
-    session.one(&shape::CASES_TAKEN, &json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path}))?;
+    let result = json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path});
+    table::print_result(session, &table, &shape::CASES_TAKEN, result)?;
     let exit = rejects.finish()?;
     Ok(if is_unreachable {
         Exit::Unreachable

@@ -124,7 +124,7 @@ impl Import<'_> {
             Ok(())
         })?;
         self.count_warnings();
-        table::end_dry_run(self.session, self.table.row_count, self.rejects)
+        table::end_dry_run(self.session, self.table, self.rejects)
     }
 
     fn store(mut self, args: &ImportArgs, kind: &Kind, id: &str) -> Result<Exit, Failure> {
@@ -183,7 +183,7 @@ impl Import<'_> {
                 "{missing} further rejected rows are not listed; import the file again without --resume"
             );
         }
-        session.one(&shape::IMPORT, &json!(progress))?;
+        table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
         let exit = self.rejects.finish()?;
         Ok(if progress.rejected > 0 {
             Exit::Refused

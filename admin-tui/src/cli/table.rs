@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 use strowger_api::{CustomerReject, ImportCheck, Problem};
 use strowger_table::date::DateOrder;
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
@@ -14,7 +14,7 @@ use super::Session;
 use super::rejected::Rejects;
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{Output, shape};
+use crate::render::{Output, Shape, shape};
 use crate::text::clean;
 
 /// Bytes of text after which a batch is sent. With one more row and JSON escapes, it still fits a request.
@@ -63,15 +63,15 @@ impl TableArgs {
         session: &Session,
         notation: &NotationArgs,
     ) -> Result<Options, Failure> {
-        let cluster: serde_json::Value = match session.client.get("/v1/cluster") {
-            // An agent may import cases, but not read this.
+        let site: Value = match session.client.get("/v1/cluster") {
+            // An agent may import cases, but not read this. On older nodes, the session has no locale.
             Err(Failure::Answered {
                 status: Some(403), ..
-            }) => serde_json::Value::Null,
+            }) => session.client.get("/v1/session").unwrap_or_default(),
             answer => answer?,
         };
         let [country, timezone] = ["country", "timezone"]
-            .map(|field| cluster[field].as_str().unwrap_or_default().to_owned());
+            .map(|field| site[field].as_str().unwrap_or_default().to_owned());
         Ok(self.options_in(Locale { country, timezone }, notation))
     }
 
@@ -217,16 +217,36 @@ pub(super) fn check(session: &Session, rows: &ImportCheck) -> Result<Vec<Custome
     send(session, "/v1/imports/check", rows)
 }
 
+/// Prints the result of an import. JSON includes the reader's notes, such as an assumed date order.
+pub(super) fn print_result(
+    session: &Session,
+    table: &Table,
+    shape: &Shape,
+    mut result: Value,
+) -> Result<Exit, Failure> {
+    if let (Output::Json, Some(fields)) = (session.output, result.as_object_mut()) {
+        fields.insert("notes".to_owned(), json!(table.notes));
+    }
+    session.one(shape, &result)
+}
+
 /// Prints the result of a dry run.
-pub(super) fn end_dry_run(session: &Session, rows: u64, rejects: Rejects) -> Result<Exit, Failure> {
+pub(super) fn end_dry_run(
+    session: &Session,
+    table: &Table,
+    rejects: Rejects,
+) -> Result<Exit, Failure> {
+    let rows = table.row_count;
     let (valid, rejected) = (rows.saturating_sub(rejects.count()), rejects.count());
     match session.output {
         Output::Table => session.print(&format!(
             "dry run, nothing changed: {rows} rows, {valid} valid, {rejected} rejected\n"
         )),
-        Output::Json | Output::Csv => session.one(
+        Output::Json | Output::Csv => print_result(
+            session,
+            table,
             &shape::DRY_RUN,
-            &json!({"dry_run": true, "rows": rows, "valid": valid, "rejected": rejected}),
+            json!({"dry_run": true, "rows": rows, "valid": valid, "rejected": rejected}),
         ),
     }?;
     rejects.finish()

@@ -67,14 +67,16 @@ pub fn run(
         );
     }
     match session.output {
-        _ if args.dry_run => return table::end_dry_run(session, table.row_count, rejects),
+        _ if args.dry_run => return table::end_dry_run(session, &table, rejects),
         Output::Table => session.print(&format!(
             "{} new tasks, {} duplicates, {} rejected\n",
             total.made,
             total.known,
             rejects.count()
         )),
-        Output::Json | Output::Csv => session.one(&shape::TASKS_TAKEN, &json!(total)),
+        Output::Json | Output::Csv => {
+            table::print_result(session, &table, &shape::TASKS_TAKEN, json!(total))
+        }
     }?;
     rejects.finish()
 }

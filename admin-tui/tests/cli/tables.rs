@@ -35,6 +35,31 @@ fn exported_records_can_be_imported_again() {
 }
 
 #[test]
+fn an_assumed_date_order_is_reported() {
+    let site = r#"{"country":"49","timezone":"Europe/Berlin"}"#;
+    let forbidden = r#"{"error":{"code":"SW0600","what":"not for agents","next":"-"}}"#;
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().join("open.csv").display().to_string();
+    std::fs::write(&path, "Betreff;Due\nRouter;3/4/2025\n").expect("written");
+    for (status, cluster, flags) in [(200, site, &["--dry-run"][..]), (403, forbidden, &[])] {
+        let node = TinyNode::start(&[
+            ("GET /v1/cases/kinds", 200, "[]"),
+            ("GET /v1/cluster", status, cluster),
+            ("GET /v1/session", 200, site),
+            ("POST /v1/imports/check", 200, "[]"),
+            ("POST /v1/cases", 200, "{}"),
+        ]);
+        let output = node.run(&[&["case", "import", &path, "--json"][..], flags].concat());
+        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        for text in [stdout(&output), stderr(&output)] {
+            assert!(text.contains("assuming --date-order dmy"), "{text}");
+        }
+        let sent = node.asked().concat();
+        assert!(sent.contains(r#""due":"2025-04-03""#), "{sent}");
+    }
+}
+
+#[test]
 fn an_audit_trail_that_is_cut_says_so() {
     let entry = r#"{"cursor":"01","at":"2026-11-22T01:00:00.000Z","by":"sue","token":null,
         "what":"site apply","on":"","outcome":"done","error":null}"#;

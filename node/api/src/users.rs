@@ -100,6 +100,12 @@ pub struct LoginSession {
     pub agent: Option<String>,
     /// `null` for an access token.
     pub user: Option<User>,
+    /// The site's calling code, such as `49`; empty if it has none.
+    #[serde(default)]
+    pub country: String,
+    /// The site's time zone, such as `Europe/Berlin`.
+    #[serde(default)]
+    pub timezone: String,
 }
 
 /// A request to change one's password.

@@ -84,7 +84,7 @@ pub fn schema() -> Schema {
     Schema {
         adjust: Some(|headings, fields| {
             for (heading, field) in headings.iter().zip(fields) {
-                if !dates_of(heading).is_empty() {
+                if is_date(heading) {
                     *field = Some(GRID.to_owned());
                 }
             }
@@ -107,7 +107,10 @@ pub fn schema() -> Schema {
             .of_form(Form::Date),
             Field::new("shift", "hours time schicht 班次 时间"),
             Field::new("activity", "tätigkeit aktivität 活动"),
-            Field::new(GRID, "").repeated(),
+            Field {
+                has_date_headings: true,
+                ..Field::new(GRID, "").repeated()
+            },
         ])
     }
 }
@@ -160,15 +163,8 @@ fn read_row(
         Ok(())
     };
     if table.has(GRID) {
-        return grid_cells(table, row, GRID).try_for_each(|(heading, text)| {
-            match dates_of(heading).as_slice() {
-                [date] => add(Some(date.as_str()), ranges(text)?),
-                _ => Err(Error::new(
-                    format!("the date in the heading \"{heading}\" is ambiguous"),
-                    "write it like 2026-03-02",
-                )),
-            }
-        });
+        return grid_cells(table, row, GRID)
+            .try_for_each(|(date, text)| add(Some(date), ranges(text)?));
     }
     let times = match (value("start"), value("end"), value("shift")) {
         (Some(start), ..) if is_one_of(start, OFF_WORDS) => Vec::new(),
@@ -206,16 +202,10 @@ fn ranges(text: &str) -> Result<Vec<(&str, &str)>, Error> {
     })
 }
 
-/// The dates that a heading could mean. With dots, the day comes first.
-fn dates_of(heading: &str) -> Vec<String> {
-    let orders = [DateOrder::DayFirst, DateOrder::MonthFirst]
+fn is_date(heading: &str) -> bool {
+    [DateOrder::DayFirst, DateOrder::MonthFirst]
         .into_iter()
-        .take(if heading.contains('.') { 1 } else { 2 });
-    let mut dates: Vec<String> = orders
-        .filter_map(|order| date::normalize(heading, order))
-        .collect();
-    dates.dedup();
-    dates
+        .any(|order| date::parse(heading, order).is_some())
 }
 
 /// Also true for a mere dash.
@@ -338,4 +328,38 @@ fn check_days(parts: &[Shift]) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_table::Options;
+
+    use super::*;
+
+    #[test]
+    fn roster_headings_follow_the_date_order_rules() {
+        let month_first = Some(DateOrder::MonthFirst);
+        for (header, date_order, expected) in [
+            ("agent;3/4/2025;4/4/2025", None, "2025-04-03"),
+            ("agent;3/4/2025;3/13/2025", None, "2025-03-04"),
+            ("agent;3/4/2025;4/4/2025", month_first, "2025-03-04"),
+            ("agent,Do 3.4.2025,Fr 4.4.2025", None, "2025-04-03"),
+            ("agent,3/4/2025,4/4/2025", None, "\"3/4/2025\" is ambiguous"),
+            ("agent;3/4/2025;13/4/2025", month_first, "does not fit"),
+        ] {
+            let mut options = Options {
+                date_order,
+                ..Options::default()
+            };
+            options.locale.country = "49".to_owned();
+            let file = format!(
+                "{header}\n{}",
+                ["a1", "09:00-17:00", ""].join(&header[5..6])
+            );
+            let found = Table::open(&file.as_bytes().into(), &schema(), &options)
+                .and_then(|table| read(&table, None))
+                .map_or_else(|error| error.what, |shifts| shifts[0].day.to_string());
+            assert!(found.contains(expected), "{header}: {found}");
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Settles a column's date order or decimal mark: by option, else by its unambiguous cells, else by the site's locale.
+//! Settles a column's date order or decimal mark: by option, else by unambiguous cells, else by the site's locale.
 
 use crate::cell::excerpt;
 use crate::date::{self, DateOrder};
@@ -13,10 +13,15 @@ const EUROPEAN_POINT: [&str; 4] = ["London", "Dublin", "Malta", "Zurich"];
 /// Calling codes of countries that write the year first.
 const YEAR_FIRST: [&str; 7] = ["36", "46", "81", "82", "86", "370", "886"];
 
-/// Calling codes of countries that write dates with dots, so that one with slashes is of unknown origin.
+/// Calling codes of countries that write dates with dots. A date with slashes is local only if its file is.
 const DOTTED_DATES: [&str; 13] = [
     "7", "40", "41", "43", "47", "48", "49", "90", "358", "359", "380", "420", "421",
 ];
+
+/// Sweden writes the year first, but also `3/4 2025`.
+const SWEDEN: &str = "46";
+/// Switzerland uses both decimal marks, depending on the language.
+const SWITZERLAND: &str = "41";
 
 /// Where the site is.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +62,7 @@ impl Locale {
         let country = self.country.as_str();
         if YEAR_FIRST.contains(&country) && date::parse(sample, DateOrder::YearFirst).is_some() {
             Some(DateOrder::YearFirst)
-        } else if sample.trim_start_matches(char::is_numeric).starts_with('.') {
+        } else if date_delimiter(sample) == Some('.') {
             Some(DateOrder::DayFirst)
         } else if ["1", "63"].contains(&country) {
             Some(DateOrder::MonthFirst)
@@ -69,6 +74,17 @@ impl Locale {
         } else {
             Some(DateOrder::DayFirst)
         }
+    }
+
+    /// The order of a date in an unusual notation, if the file's separator and decimal mark are the country's.
+    fn date_order_of_file(&self, dialect: &Dialect) -> Option<DateOrder> {
+        let country = self.country.as_str();
+        // Spreadsheets in all of these countries separate with semicolons.
+        let is_day_first = DOTTED_DATES.contains(&country) || country == SWEDEN;
+        let agrees = dialect.separator == Some(';') || dialect.has_decimal_mark(',');
+        let contradicts = dialect.separator == Some(',')
+            || (dialect.has_decimal_mark('.') && country != SWITZERLAND);
+        (is_day_first && agrees && !contradicts).then_some(DateOrder::DayFirst)
     }
 
     /// A hint for encoding detection, which is unreliable on a few short names.
@@ -139,6 +155,70 @@ impl Notation {
     }
 }
 
+/// The character after a date's first number.
+fn date_delimiter(text: &str) -> Option<char> {
+    text.chars()
+        .skip_while(|char| !char.is_numeric())
+        .find(|char| !char.is_numeric())
+}
+
+/// What a whole file says about its notation.
+pub(crate) struct Dialect {
+    separator: Option<char>,
+    /// [`Evidence::proven`] of all columns.
+    proven: Vec<(Notation, Option<char>)>,
+}
+
+impl Dialect {
+    pub fn new<'e>(
+        separator: Option<char>,
+        columns: impl Iterator<Item = &'e Evidence>,
+        options: &Options,
+    ) -> Self {
+        let chosen = options
+            .decimal_mark
+            .map(|mark| (Notation::Decimal(mark), None));
+        let proven = columns.flat_map(|column| &column.proven).copied();
+        Self {
+            separator,
+            proven: proven.chain(chosen).collect(),
+        }
+    }
+
+    fn has_decimal_mark(&self, mark: char) -> bool {
+        self.proven.contains(&(Notation::Decimal(mark), None))
+    }
+
+    /// The notation to assume for `sample`, and the reason.
+    fn assume(
+        &self,
+        form: Form,
+        sample: &str,
+        possible: &[Notation],
+        locale: &Locale,
+    ) -> Option<(Notation, &'static str)> {
+        let country = "the site's country";
+        if form != Form::Date {
+            return match (locale.decimal_mark(), self.separator) {
+                // The separator shows that the file was saved in another locale.
+                (',', Some(',')) | ('.', Some(';')) => None,
+                (mark, _) => Some((Notation::Decimal(mark), country)),
+            };
+        }
+        // `3/22/2025` says nothing about `3.4.2025`.
+        let is_proven = |order: &Notation| self.proven.contains(&(*order, date_delimiter(sample)));
+        let proven: Vec<Notation> = possible.iter().copied().filter(is_proven).collect();
+        let local = match proven[..] {
+            [only] => return Some((only, "the file's other dates")),
+            [] => locale
+                .date_order(sample)
+                .or_else(|| locale.date_order_of_file(self)),
+            _ => locale.date_order(sample),
+        };
+        Some((Notation::Date(local?), country))
+    }
+}
+
 /// What the cells of one column say about its notation.
 pub(crate) struct Evidence {
     form: Form,
@@ -146,6 +226,8 @@ pub(crate) struct Evidence {
     candidates: Vec<(Notation, Option<u64>)>,
     /// The first cell whose value depends on the notation.
     ambiguous: Option<(u64, String)>,
+    /// The notations that are the only reading of some cell, with the delimiter of the first such date.
+    proven: Vec<(Notation, Option<char>)>,
 }
 
 impl Evidence {
@@ -155,6 +237,7 @@ impl Evidence {
             form,
             candidates: candidates.map(|notation| (notation, None)).collect(),
             ambiguous: None,
+            proven: Vec::new(),
         }
     }
 
@@ -170,9 +253,13 @@ impl Evidence {
         if readings.iter().flatten().any(|other| other != first) {
             self.ambiguous.get_or_insert_with(|| (line, excerpt(text)));
         }
-        for ((_, excluded), reading) in self.candidates.iter_mut().zip(&readings) {
+        let is_proof = readings.iter().flatten().count() == 1;
+        for ((notation, excluded), reading) in self.candidates.iter_mut().zip(&readings) {
             if reading.is_none() {
                 excluded.get_or_insert(line);
+            } else if is_proof && self.proven.iter().all(|(known, _)| *known != *notation) {
+                let delimiter = date_delimiter(text).filter(|_| self.form == Form::Date);
+                self.proven.push((*notation, delimiter));
             }
         }
     }
@@ -180,9 +267,9 @@ impl Evidence {
     /// The column's notation; `None` if no cell depends on one. An assumption is added to `notes`.
     pub fn settle(
         &self,
-        heading: &str,
+        place: &str,
         options: &Options,
-        separator: Option<char>,
+        dialect: &Dialect,
         notes: &mut Vec<String>,
     ) -> Result<Option<Notation>, Error> {
         let (chosen, subject) = match self.form {
@@ -207,21 +294,18 @@ impl Evidence {
         if let [only] = possible[..] {
             return Ok(Some(only));
         }
-        let local = match (self.form, options.locale.decimal_mark(), separator) {
-            (Form::Date, ..) => options.locale.date_order(sample).map(Notation::Date),
-            // The separator shows that the file was saved in another locale.
-            (_, ',', Some(',')) | (_, '.', Some(';')) => None,
-            (_, mark, _) => Some(Notation::Decimal(mark)),
-        };
-        let mut what = format!("column \"{heading}\": {subject} in \"{sample}\" is ambiguous");
-        if let Some(local) = local.filter(|local| possible.contains(local)) {
+        let assumed = dialect.assume(self.form, sample, &possible, &options.locale);
+        let mut what = format!("{place}: {subject} in \"{sample}\" is ambiguous");
+        if let Some((notation, reason)) = assumed.filter(|(one, _)| possible.contains(one)) {
             notes.push(format!(
-                "line {line}, {what}; assuming {} from the site's country",
-                local.flag()
+                "line {line}, {what}; assuming {} from {reason}",
+                notation.flag()
             ));
-            return Ok(Some(local));
+            return Ok(Some(notation));
         }
-        if let [(_, Some(one)), (_, Some(other)), ..] = self.candidates[..] {
+        if let [(_, Some(one)), (_, Some(other)), ..] = self.candidates[..]
+            && one != other
+        {
             what = format!(
                 "{what}, because lines {} and {} disagree",
                 one.min(other),
@@ -241,7 +325,7 @@ impl Evidence {
         Err(Error::new(
             what,
             format!(
-                "use {}, or write the column like {example}",
+                "use {}, or write the values like {example}",
                 flags.join(" or ")
             ),
         )

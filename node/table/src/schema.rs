@@ -29,6 +29,8 @@ pub struct Field {
     pub repeats: bool,
     /// Whether text that looks like a formula guard or a spreadsheet error is kept, as passwords need.
     pub is_verbatim: bool,
+    /// Whether its columns are headed by dates, as in a roster. These headings are normalised like a date column.
+    pub has_date_headings: bool,
     /// Recognises further headings, given in the form of [`fold`].
     pub pattern: Option<fn(&str) -> bool>,
 }

@@ -7,7 +7,7 @@ use encoding_rs::{Encoding, UTF_8};
 use crate::date::DateOrder;
 use crate::encoding::{self, Lines};
 use crate::header::{self, Header};
-use crate::notation::{Evidence, Notation};
+use crate::notation::{Dialect, Evidence, Notation};
 use crate::source::{Grid, NUMERIC};
 use crate::{Error, Form, Locale, Schema, Source, cell, fold, number, vcard, workbook};
 
@@ -235,11 +235,14 @@ impl Table {
             last_line: 0,
             written_width,
         };
-        table.settle_columns(options)?;
+        let dialect = table.settle_columns(options)?;
+        for field in schema.fields.iter().filter(|field| field.has_date_headings) {
+            table.settle_date_headings(&field.name, options, &dialect)?;
+        }
         Ok(table)
     }
 
-    fn settle_columns(&mut self, options: &Options) -> Result<(), Error> {
+    fn settle_columns(&mut self, options: &Options) -> Result<Dialect, Error> {
         let evidence = self
             .columns
             .iter()
@@ -263,14 +266,47 @@ impl Table {
         self.notes.extend(joined.map(|(line, rows)| {
             format!("line {line}: an unquoted comma was read as text (such rows: {rows})")
         }));
+        let separator = self.separator();
+        let dialect = Dialect::new(separator, evidence.iter().map(|(one, _)| one), options);
         for (column, (evidence, has_data)) in self.columns.iter_mut().zip(evidence) {
             column.has_data = has_data;
             column.notation = evidence.settle(
-                &column.heading,
+                &format!("column \"{}\"", column.heading),
                 options,
-                self.grid.separator(),
+                &dialect,
                 &mut self.notes,
             )?;
+        }
+        Ok(dialect)
+    }
+
+    fn settle_date_headings(
+        &mut self,
+        field: &str,
+        options: &Options,
+        dialect: &Dialect,
+    ) -> Result<(), Error> {
+        let line = self.header.as_ref().map_or(1, |row| row.line);
+        let headings: Vec<&mut String> = self
+            .columns
+            .iter_mut()
+            .filter(|column| column.field.as_deref() == Some(field))
+            .map(|column| &mut column.heading)
+            .collect();
+        let mut evidence = Evidence::new(Form::Date, &self.locale);
+        for heading in &headings {
+            evidence.add(line, heading);
+        }
+        let dates = Column {
+            form: Form::Date,
+            notation: evidence.settle("header", options, dialect, &mut self.notes)?,
+            ..Column::default()
+        };
+        for heading in headings {
+            if let Err(why) = dates.normalize(heading, &self.locale) {
+                let what = format!("the heading \"{}\" {why}", cell::excerpt(heading));
+                return Err(Error::new(what, "write it like 2026-03-04").at(line));
+            }
         }
         Ok(())
     }

@@ -98,7 +98,7 @@ pub(in crate::cli) fn run(
     args: &ForecastArgs,
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
-    let holidays = holidays(args)?;
+    let holidays = holidays(args, &session)?;
     let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
         let from = args.from.as_deref().map(date).transpose()?;
         let request = Request {
@@ -153,7 +153,10 @@ fn date(text: &str) -> Result<Date, Failure> {
     Ok(time.date())
 }
 
-fn holidays(args: &ForecastArgs) -> Result<Holidays, Failure> {
+fn holidays(
+    args: &ForecastArgs,
+    session: impl Fn() -> Result<Session, Failure>,
+) -> Result<Holidays, Failure> {
     let mut holidays = Holidays::new();
     for value in &args.holidays {
         if !value.contains(char::is_alphabetic) {
@@ -166,15 +169,17 @@ fn holidays(args: &ForecastArgs) -> Result<Holidays, Failure> {
             file: value.into(),
             ..TableArgs::default()
         };
-        let (schema, mut options) = (
-            forecast::holiday_schema(),
-            file.options_in(Locale::default(), &args.format.notation),
-        );
+        let schema = forecast::holiday_schema();
+        let mut options = match args.history {
+            Some(_) => file.options_in(Locale::default(), &args.format.notation),
+            None => file.options(&session()?, &args.format.notation)?,
+        };
         let mut table = file.open(&schema, &options)?;
         if !table.has("date") {
             options.map.push(("1".to_owned(), "date".to_owned()));
             table = file.open(&schema, &options)?;
         }
+        print_notes(&table.notes);
         holidays.extend(forecast::read_holidays(&table).map_err(|error| file.failure(error))?);
     }
     Ok(holidays)

@@ -141,7 +141,7 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
         },
     )
     .map_err(|failure| in_file(args, failure))?;
-    session.one(&shape::SHIFTS_IMPORTED, &summary)
+    table::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
 }
 
 /// Reports a line that the node has rejected like any other error in the file.

@@ -116,6 +116,13 @@ pub(super) fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
     table
         .require(&["id"])
         .map_err(|_| Stop::Failed("missing column id".to_owned()))?;
+    for note in &table.notes {
+        tracing::info!(
+            copy = taking.job.name.as_str(),
+            note,
+            "CRM sync file notice"
+        );
+    }
     let columns = CustomerColumns::of_table(&table, &options.locale);
     let names = columns.names();
     for row in table.rows() {

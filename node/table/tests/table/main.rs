@@ -12,6 +12,7 @@ fn schema() -> Schema {
         Field::new("id", "customerno"),
         Field::new("name", "姓名"),
         Field::new("date", "datum").of_form(Form::Date),
+        Field::new("due", "").of_form(Form::Date),
         Field::new("price", "preis").of_form(Form::Money),
     ])
 }

@@ -52,6 +52,66 @@ fn local_notation_is_assumed_and_reported() {
 }
 
 #[test]
+fn a_local_file_has_the_date_order_of_its_country() {
+    for country in "7 33 40 41 43 46 47 48 49 90 358 359 380 420 421".split(' ') {
+        for text in [
+            "date;price\n3/4/2025;12,50",
+            "date;price\n3/4/2025;12",
+            "date;name\n03-04-2025;Anna",
+            "date\tprice\n3/4/2025\t1.299,00 €",
+        ] {
+            let table = open(text, &options(country)).expect(text);
+            assert!(
+                rows(&table)[0].starts_with("2: 2025-04-03|"),
+                "{country}: {text}"
+            );
+            assert!(table.notes[0].ends_with("--date-order dmy from the site's country"));
+        }
+    }
+    let swiss = open("date;price\n3/4/2025;1'299.50", &options("41")).expect("local");
+    assert_eq!(rows(&swiss), ["2: 2025-04-03|1299.50"]);
+}
+
+#[test]
+fn a_file_of_foreign_or_unknown_origin_needs_a_date_order() {
+    for (country, text) in [
+        ("49", "date;price\n3/4/2025;12.50"),
+        ("49", "date;price\n3/4/2025;12,50\n3/4/2025;12.50"),
+        ("49", "date,price\n3/4/2025,\"12,50\""),
+        ("49", "date\tprice\n3/4/2025\t12"),
+        ("49", "date;id\n3/4/2025;1\n22/3/2025;2\n3/22/2025;3"),
+        ("49", "date;due\n3/4/2025;22/3/2025\n3/4/2025;3/22/2025"),
+        ("36", "date;price\n3/4/2025;12,50"),
+        ("86", "date,price\n3/4/2025,12.50"),
+        ("", "date;price\n3/4/2025;12,50"),
+    ] {
+        let error = open(text, &options(country)).expect_err(text);
+        assert!(
+            error.line == Some(2) && error.next.contains("--date-order"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn an_option_or_unambiguous_date_overrides_the_country() {
+    for (text, expected) in [
+        ("date;id\n3/4/2025;1\n3/22/2025;2", "2: 2025-03-04|1"),
+        ("date;due\n3/4/2025;3/22/2025", "2: 2025-03-04|2025-03-22"),
+        ("date;due\n3.4.2025;3/22/2025", "2: 2025-04-03|2025-03-22"),
+    ] {
+        assert_eq!(read(text)[0], expected, "{text}");
+    }
+    let chosen = Options {
+        date_order: Some(DateOrder::MonthFirst),
+        ..options("49")
+    };
+    let table = open("date;price\n3/4/2025;12,50", &chosen).expect("settled");
+    assert_eq!(rows(&table), ["2: 2025-03-04|12.50"]);
+    assert!(table.notes.is_empty());
+}
+
+#[test]
 fn values_are_normalised_or_refused() {
     let locale = options("49").locale;
     for (form, text, expected) in [

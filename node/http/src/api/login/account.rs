@@ -13,9 +13,10 @@ use strowger_service::commit::{applied, commit};
 use strowger_service::error::{Body, Refused};
 use strowger_service::login::{self, credentials};
 use strowger_service::principal::{Bearer, about};
-use strowger_service::tenant;
+use strowger_service::{fields, tenant};
 
 use super::{Peer, Shared, cookie, users};
+use crate::api::records;
 use crate::api::workplace::own_agent;
 use crate::limits;
 
@@ -25,11 +26,16 @@ pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Ref
     let bearer = Bearer::present()?;
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
     let user = login::current_user(&context).ok();
+    let locale = records::site(&context)
+        .map(|site| fields::locale(&site))
+        .unwrap_or_default();
     Ok(Json(api::LoginSession {
         role: bearer.role_name().to_owned(),
         name: bearer.name,
         agent: own_agent().map(|agent| agent.to_string()),
         user: user.map(|user| users::view(&user, sessions, context.now())),
+        country: locale.country,
+        timezone: locale.timezone,
     }))
 }
 
