@@ -99,7 +99,7 @@ pub(super) fn doctor(cluster: &Cluster, result: &str) -> String {
 /// The scenarios share one cluster, whose start takes longer than they do.
 #[test]
 fn mail_is_threaded_answered_and_sanitised() {
-    let (cluster, provider) = Provider::start();
+    let (cluster, provider) = Provider::start_on(Cluster::single);
     unsafe_accounts_are_rejected(&cluster);
     configure(
         &cluster,
@@ -393,7 +393,7 @@ impl Remote for Provider {
 }
 
 #[test]
-#[ignore = "takes about two minutes"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_thousand_mails_survive_node_kills() {
     let (mut cluster, provider) = Provider::start();
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}"));

@@ -69,3 +69,6 @@ fn roots(session: &Session) -> Result<Vec<CertificateDer<'static>>, String> {
             .unwrap_or_default(),
     )
 }
+
+#[cfg(test)]
+mod tests;

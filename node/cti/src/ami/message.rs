@@ -137,6 +137,35 @@ mod tests {
     }
 
     #[test]
+    fn requests_are_complete_pending_or_refused() {
+        let padded = |length: usize| format!("A: {}\n\n", "x".repeat(length - 5)).into_bytes();
+        let too_long = Err("Message exceeds 16384 bytes");
+        for (wire, expected) in [
+            (b"\r\n\r\n".to_vec(), Ok(false)),
+            (b"Action: Ping\r\n\r".to_vec(), Ok(false)),
+            (padded(REQUEST_BYTES), Ok(true)),
+            (padded(REQUEST_BYTES + 1), too_long),
+            (vec![b'x'; REQUEST_BYTES + 1], too_long),
+            (
+                b"A: \xfc\r\n\r\n".to_vec(),
+                Err("Message is not valid UTF-8"),
+            ),
+        ] {
+            let decoded = decode(&mut BytesMut::from(&wire[..]))
+                .map(|request| request.is_some())
+                .map_err(|error| error.to_string());
+            assert_eq!(decoded, expected.map_err(str::to_owned), "{}", wire.len());
+        }
+    }
+
+    #[test]
+    fn repeated_headers_keep_their_order() {
+        let mut wire = BytesMut::from("Variable:\r\nvariable: a=1\r\nVARIABLE : b=2 \r\n\r\n");
+        let request = decode(&mut wire).expect("valid").expect("complete");
+        assert_eq!(Vec::from_iter(request.all("Variable")), ["a=1", "b=2"]);
+    }
+
+    #[test]
     fn a_value_cannot_inject_a_header() {
         let mut text = String::new();
         Message::new(&mut text, "Event", "Newchannel")

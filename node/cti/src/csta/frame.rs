@@ -43,3 +43,50 @@ pub fn encode(output: &mut Vec<u8>, invoke: InvokeId, document: &[u8]) -> io::Re
     output.extend(document);
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FRAME: &[u8] = b"\0\0\0\x0c0042<a/>";
+
+    #[test]
+    fn only_a_complete_frame_is_consumed() {
+        for length in 0..FRAME.len() {
+            let mut input = BytesMut::from(&FRAME[..length]);
+            assert_eq!(decode(&mut input).expect("a valid prefix"), None);
+            assert_eq!(input.len(), length);
+        }
+        let mut input = BytesMut::from(&FRAME.repeat(2)[..]);
+        assert_eq!(
+            decode(&mut input).expect("valid"),
+            Some((*b"0042", BytesMut::from("<a/>")))
+        );
+        assert_eq!(&input[..], FRAME);
+    }
+
+    #[test]
+    fn invalid_headers_are_refused() {
+        for header in [
+            b"\0\x01\0\x080001",
+            b"\0\0\0\x070001",
+            b"\0\0\0\x0800a1",
+            b"GET / HT",
+        ] {
+            assert!(
+                decode(&mut BytesMut::from(&header[..])).is_err(),
+                "{header:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_length_includes_the_header() {
+        let mut output = Vec::new();
+        encode(&mut output, *b"0042", b"<a/>").expect("fits");
+        assert!(encode(&mut output, EVENT, &[b' '; 65_528]).is_err());
+        assert_eq!(output, FRAME);
+        encode(&mut output, EVENT, &[b' '; 65_527]).expect("fits");
+        assert!(output[FRAME.len()..].starts_with(b"\0\0\xff\xff9999"));
+    }
+}

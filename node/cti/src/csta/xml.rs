@@ -165,3 +165,58 @@ impl Element {
         output.extend(["</", name, ">"]);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_unescaped_and_found_by_local_name() {
+        for (document, value) in [
+            ("<?xml version='1.0'?><a><b> 1 </b></a>\0", Some("1")),
+            ("<c:a xmlns:c='u'><c:b type='x'>1</c:b></c:a>", Some("1")),
+            ("<a><c><b>1</b></c><b>2</b></a>", Some("1")),
+            (
+                "<a><b>&lt; &#x738b;<!-- c --><![CDATA[&]]></b></a>",
+                Some("< 王&"),
+            ),
+            ("<a><b/></a>", None),
+        ] {
+            let root = Element::parse(document.as_bytes()).expect(document);
+            assert_eq!((&*root.name, root.value("b")), ("a", value), "{document}");
+        }
+    }
+
+    #[test]
+    fn malformed_documents_are_refused_with_the_reason() {
+        let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
+        assert!(Element::parse(nested(DEPTH_MAX).as_bytes()).is_ok());
+        for (document, reason) in [
+            (nested(DEPTH_MAX + 1).as_bytes(), "nested elements"),
+            (b"", "one complete root"),
+            (b"<a><b/>", "one complete root"),
+            (b"<a/><a/>", "one complete root"),
+            (b"<a/>text", "one complete root"),
+            (b"<a></b>", "near byte 7"),
+            (b"<a>&x;</a>", "unknown entity"),
+            (b"<!DOCTYPE a><a/>", "DTD"),
+            (b"<a>\xfc</a>", "utf-8"),
+        ] {
+            let error = Element::parse(document).expect_err(reason);
+            assert!(error.contains(reason), "{reason}: {error}");
+        }
+    }
+
+    #[test]
+    fn written_text_cannot_become_markup() {
+        let root = Element::leaf("c", "<&\0")
+            .inside(&["a", "b"])
+            .in_namespace("u")
+            .with(Element::comment("-->"));
+        assert_eq!(
+            root.document(),
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\
+             <a xmlns=\"u\"><b><c>&lt;&amp;\u{fffd}</c></b><!-- - - &gt; --></a>"
+        );
+    }
+}

@@ -33,10 +33,15 @@ pub struct Provider {
 }
 
 impl Provider {
-    /// Starts a cluster, and the servers in its network.
+    /// Starts a three-node cluster, and the servers in its network.
     pub fn start() -> (Cluster, Self) {
+        Self::start_on(Cluster::start)
+    }
+
+    /// The same with another kind of cluster.
+    pub fn start_on(cluster: fn(&str) -> Cluster) -> (Cluster, Self) {
         succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
-        let cluster = Cluster::start("basic.toml");
+        let cluster = cluster("basic.toml");
         let directory = tempfile::tempdir().expect("a directory");
         self_signed(directory.path(), "mail", "IP:127.0.0.1");
         let template = programs::fixture("fixtures/dovecot.conf");

@@ -22,7 +22,7 @@ fn cli(cluster: &Cluster, line: &str, file: &str) -> String {
 
 #[test]
 fn shifts_are_imported_and_measured() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     check_import(&cluster);
     check_adherence(&cluster);
     let (_, _, err) = cluster.command(&["forecast"]);
