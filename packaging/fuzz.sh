@@ -10,12 +10,12 @@ out=$1 seconds=$2
 shift 2
 [ $# -gt 0 ] || set -- tests/fuzz/corpus/*
 
-features=libfuzzer-sys optimise=()
+features=libfuzzer-sys optimise=(--config profile.dev.package.strowger-fuzz.opt-level=2)
 for target in "${@##*/}"; do
     case $target in
         sip | sdp | rtp | formula)
             features=libfuzzer-sys,switch
-            optimise=(--config profile.dev.package.strowger-sip.opt-level=2
+            optimise+=(--config profile.dev.package.strowger-sip.opt-level=2
                 --config profile.dev.package.strowger-media.opt-level=2)
             ;;
     esac

@@ -6,23 +6,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, conversations};
 
-/// An attachment that is not stored yet.
-#[derive(Debug)]
-pub(crate) struct File {
-    pub name: String,
-    pub media_type: String,
-    pub bytes: Vec<u8>,
-}
-
-impl File {
-    pub fn new(name: &str, media_type: &str, bytes: Vec<u8>) -> Self {
-        Self {
-            name: name.to_owned(),
-            media_type: media_type.to_owned(),
-            bytes,
-        }
-    }
-}
+use crate::attachment::File;
 
 /// Uploads the files, then commits the message that names them.
 pub(crate) async fn store(

@@ -3,6 +3,7 @@
 //! Inbound, a message is committed with its cursor before the source is acknowledged. Outbound, it is claimed from
 //! the outbox, sent, and settled. Both are safe while two nodes briefly run the same connector.
 
+mod attachment;
 pub mod connector;
 mod email;
 mod inbound;

@@ -33,6 +33,8 @@ pub const FETCH_ATTEMPTS: u32 = 5;
 pub const EMAIL_BYTES: u32 = 36 << 20;
 /// The header section of a MIME part.
 pub const HEADER_BYTES: usize = 256 << 10;
+/// A subject, name or other header value; a longer one is truncated.
+pub const LABEL_BYTES: usize = 1 << 10;
 /// MIME parts of an e-mail.
 pub const MIME_PARTS: usize = 200;
 /// Nested multiparts; each level scans its content again.

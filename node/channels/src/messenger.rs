@@ -18,8 +18,9 @@ use strowger_platform::http_client::authorities;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, conversations};
 
+use crate::attachment::File;
 use crate::connector::{Connector, Session, blocking};
-use crate::inbound::{self, File};
+use crate::inbound;
 
 /// A message from a messenger's user.
 #[derive(Deserialize)]

@@ -1,10 +1,11 @@
 //! Fuzz targets for the parsers that we wrote; `make fuzz` runs them. `corpus/TARGET` holds the
 //! seeds and every input that once failed, and `make test` replays it.
 //!
-//! The CTI parsers are included by path: their crates would pull RocksDB and the whole node into the instrumented build.
+//! Most parsers are included by path: their crates would pull RocksDB and the whole node into the instrumented build.
 
 mod ami;
 mod csta;
+mod email;
 #[cfg(feature = "switch")]
 mod formula;
 mod media_streams;
@@ -12,6 +13,18 @@ mod media_streams;
 mod rtp;
 #[cfg(feature = "switch")]
 mod sip;
+mod smpp;
+mod t38;
+
+// What the included files import from their crate roots.
+#[path = "../../../node/channels/src/attachment.rs"]
+mod attachment;
+#[path = "../../../node/channels/src/limits.rs"]
+#[allow(dead_code, reason = "the server uses the rest")]
+mod limits;
+#[path = "../../../node/fax/src/link.rs"]
+#[allow(dead_code, reason = "the server uses the rest")]
+mod link;
 
 /// Panics if the input reveals a bug.
 pub type Target = fn(&[u8]);
@@ -21,7 +34,11 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("ami", ami::requests),
     ("csta", csta::frames),
     ("csta-xml", csta::document),
+    ("html", email::markup),
     ("media-streams", media_streams::message),
+    ("mime", email::message),
+    ("smpp", smpp::session),
+    ("udptl", t38::datagrams),
     #[cfg(feature = "switch")]
     ("sip", sip::message),
     #[cfg(feature = "switch")]

@@ -2,8 +2,8 @@
 
 use mail_parser::{Message, MimeHeaders};
 
-use super::{mime, parse};
-use crate::inbound::File;
+use super::mime;
+use crate::attachment::File;
 
 /// Who wrote a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,10 +97,10 @@ impl Report {
             .or(field("Status"))
             .unwrap_or("no reason given");
         Some(Self {
-            message_id: parse::label(returned_id.or(header.in_reply_to().as_text())?),
+            message_id: mime::label(returned_id.or(header.in_reply_to().as_text())?),
             failure: field("Action")?
                 .eq_ignore_ascii_case("failed")
-                .then(|| parse::label(&format!("bounced: {diagnostic}"))),
+                .then(|| mime::label(&format!("bounced: {diagnostic}"))),
         })
     }
 }

@@ -11,9 +11,10 @@ use strowger_service::conversations;
 
 use super::automatic::{Origin, Report};
 use super::parse::{self, Email};
-use super::thread;
+use super::{mime, thread};
+use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
-use crate::inbound::{self, File};
+use crate::inbound;
 use crate::limits;
 
 /// Commits a message with its cursor. One that can never be stored is returned with the reason.
@@ -96,7 +97,7 @@ pub(super) async fn set_aside(
         ),
         dedup: Some(cursor.to_owned()),
         cursor: Some(cursor.to_owned()),
-        routing: Routing::SetAside(parse::label(&why)),
+        routing: Routing::SetAside(mime::label(&why)),
         ..Inbound::default()
     };
     if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {

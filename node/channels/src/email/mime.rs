@@ -9,8 +9,7 @@ use mail_parser::decoders::charsets::map::charset_decoder;
 use mail_parser::{Message, MessageParser, MessagePart, MimeHeaders};
 
 use super::html;
-use super::parse::label;
-use crate::inbound::File;
+use crate::attachment::File;
 use crate::limits;
 
 /// Enough text to detect its encoding.
@@ -68,6 +67,16 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
 pub(super) fn decode(header: &Message<'_>, body: &[u8]) -> Result<(Body, Vec<File>), String> {
     let mut walk = Walk::default();
     Ok((walk.part(header, body, 0)?, walk.files))
+}
+
+/// A header value as one line of limited length.
+pub(super) fn label(text: &str) -> String {
+    let mut line = text.trim().replace(char::is_control, " ");
+    if line.len() > limits::LABEL_BYTES {
+        line.truncate(line.floor_char_boundary(limits::LABEL_BYTES - '…'.len_utf8()));
+        line.push('…');
+    }
+    line
 }
 
 impl Walk {

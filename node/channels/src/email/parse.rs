@@ -8,13 +8,15 @@ use strowger_core::limits::{BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
 use strowger_platform::mail_server::is_address;
 
 use super::automatic::{Origin, Report};
-use super::mime;
-use crate::inbound::File;
+use super::mime::{self, label};
+use crate::attachment::File;
 use crate::limits;
 
 /// A longer Message-ID would not fit on a header line of a reply.
 const MESSAGE_ID_BYTES: usize = 900;
 const SHORTENED: &str = "\n\n[Shortened. The full text is attached as message.txt.]";
+// The state machine rejects a longer label.
+const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES);
 
 pub(super) struct Email {
     /// Still without account, cursor and attachments.
@@ -89,16 +91,6 @@ pub(super) fn summary(raw: &[u8]) -> Result<(Party, String), String> {
         party(&header).unwrap_or_default(),
         label(header.subject().unwrap_or_default()),
     ))
-}
-
-/// A header value as one line of limited length.
-pub(super) fn label(text: &str) -> String {
-    let mut line = text.trim().replace(char::is_control, " ");
-    if line.len() > LABEL_BYTES {
-        line.truncate(line.floor_char_boundary(LABEL_BYTES - '…'.len_utf8()));
-        line.push('…');
-    }
-    line
 }
 
 /// `Reply-To` wins, because contact forms send every customer's mail from one address.

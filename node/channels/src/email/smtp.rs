@@ -12,7 +12,7 @@ use strowger_platform::limits::MAIL_GOODBYE;
 use strowger_platform::mail_server::Server;
 use tokio::time::timeout;
 
-use super::parse::label;
+use super::mime::label;
 use super::{Login, roots, thread};
 use crate::connector::{Connector, Session, blocking, within};
 use crate::limits;

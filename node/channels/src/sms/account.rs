@@ -12,8 +12,9 @@ use strowger_service::error::Refused;
 use strowger_service::{NodeContext, conversations};
 
 use super::limits;
+use crate::attachment::File;
 use crate::connector::Session;
-use crate::inbound::{File, store};
+use crate::inbound::store;
 
 /// An SMS account, on any node.
 #[derive(Clone, Copy)]

@@ -1,6 +1,6 @@
 //! SMS alphabets (3GPP TS 23.038), and the splitting of long texts into parts (TS 23.040 §9.2.3.24).
 
-use strowger_core::site::SmsAlphabet;
+use super::SmsAlphabet;
 
 /// The `data_coding` of the SMSC's default alphabet.
 pub const DEFAULT: u8 = 0;

@@ -14,7 +14,8 @@ mod reassembly;
 mod receipt;
 mod smpp;
 
-use strowger_core::site::SmsProtocol;
+// The codecs import their settings from here, so that the fuzz target builds without the core.
+use strowger_core::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
 
 use crate::connector::Session;
 

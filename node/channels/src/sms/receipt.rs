@@ -1,9 +1,7 @@
 //! Delivery receipts: their status words, the SMPP text format (Appendix B), and the forms of message ids.
 
-use strowger_core::site::{ReceiptIds, SmsAlphabet};
-
-use super::alphabet;
 use super::pdu::Delivery;
+use super::{ReceiptIds, SmsAlphabet, alphabet};
 
 /// The final state of a submitted part.
 #[derive(Debug, PartialEq, Eq)]
