@@ -149,7 +149,10 @@ fn soon(chance: &mut Chance, now: TimeMs) -> TimeMs {
 /// An agent says how the last talk went, and whatever follows from it.
 fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Option<CrmChange> {
     let last = agent.workplace.last.as_ref()?;
-    let has_offer = has_offer(world, node, state, last.call);
+    let marker = last.customer.as_ref().map_or("", |id| id.as_str());
+    // The answer to an offer is counted on the customer, whom an erasure may delete first.
+    let stays = site::marked_in(marker).is_some_and(|n| !world.erasures.contains_key(&n));
+    let has_offer = stays && has_offer(world, node, state, last.call);
     let may_refuse = last.task.is_some() && world.books.may_opt_out(&world.plan);
     let (calm, chance) = (world.calm, &mut world.chance);
     let refuses = may_refuse && chance.once_in(30);
@@ -172,7 +175,6 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
         return Some(CrmChange::EndTalk(Box::new(end)));
     }
     let now = state.meta.now;
-    let marker = last.customer.as_ref().map_or("", |id| id.as_str());
     end.is_done = chance.once_in(500);
     if chance.once_in(200) {
         end.note = Some(format!("note {} {marker}", chance.within(1, 99)));
