@@ -1,12 +1,13 @@
 //! A cluster is upgraded under calls, one node after the other: drained, stopped, started with
 //! the new program and the same data, and taken into service again. No call is lost, and no
 //! queue position and no agent's state changes. While two builds run side by side, new calls,
-//! sign-ins and the queue work.
+//! sign-ins and the queue work; from feature level 2, so do web chats and a campaign.
 //!
-//! The nodes are in network namespaces. Without the rights for that, each test says that it saw
-//! nothing.
+//! The nodes are in network namespaces. Without the rights for that, each test is skipped.
 
+mod campaign;
 mod centre;
+mod chats;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +22,9 @@ use strowger_tests::dice::Dice;
 use strowger_tests::poll::{eventually, within_time};
 use strowger_tests::programs;
 
+use self::campaign::Campaign;
 use self::centre::Centre;
+use self::chats::Chats;
 use crate::chaos::checks::Checks;
 use crate::chaos::load::{self, Load};
 
@@ -81,6 +84,8 @@ struct Upgrade {
     cluster: Apart,
     load: Load,
     centre: Centre,
+    /// Traffic that needs feature level 2.
+    level_2: Option<(Chats, Campaign)>,
     checks: Checks,
     served: usize,
     /// How long each end heard nothing, in ms, by stage.
@@ -98,6 +103,8 @@ fn upgrade(extent: &Extent, old: &Path) {
         let mut nodes = cluster.numbers();
         nodes.all(|node| cluster.sounds(node) == 2).then_some(())
     });
+    let before = level(&cluster);
+    let level_2 = (extent.has_two_builds && before >= 2).then(|| start_level_2(&cluster));
     let servers: Vec<_> = (1..=ADDRESSES).map(moving).collect();
     let centre = Centre::open(&cluster, &servers, extent.waiting);
     let load = Load::start(&servers, extent.calls, extent.callers, &mut Dice::new(1));
@@ -105,6 +112,7 @@ fn upgrade(extent: &Extent, old: &Path) {
         cluster,
         load,
         centre,
+        level_2,
         checks: Checks::default(),
         served: extent.served,
         silence: BTreeMap::new(),
@@ -112,7 +120,6 @@ fn upgrade(extent: &Extent, old: &Path) {
     for node in run.cluster.numbers() {
         assert_eq!(run.cluster.program(node), program_in(old));
     }
-    let before = level(&run.cluster);
     run.look("before the first node");
     let mut left: Vec<u8> = run.cluster.numbers().collect();
     while !left.is_empty() {
@@ -137,16 +144,27 @@ fn upgrade(extent: &Extent, old: &Path) {
         (level(&run.cluster) == after).then_some(())
     });
     println!("feature level {before} before, {after} after");
+    run.assert_progress();
     let mut cluster = run.finish();
     if after > before {
         refuses(&mut cluster, 1, old);
     }
 }
 
+fn start_level_2(cluster: &Apart) -> (Chats, Campaign) {
+    let file = cluster.file("site.toml");
+    std::fs::write(&file, campaign::add_to(chats::add_to(site())).text()).expect("writable");
+    let (code, _, err) = cluster.command(&["site", "apply", &file.to_string_lossy()]);
+    assert_eq!(code, 0, "{err}");
+    cluster.wait_caught_up();
+    (Chats::start(cluster), Campaign::start())
+}
+
 impl Upgrade {
     /// Upgrades one node.
     fn renew(&mut self, node: u8, new: &Path) {
         let name = self.cluster.id(node).to_string();
+        self.assert_progress();
         self.load.begin_fault();
         self.command(&["node", "drain", &name]);
         assert_eq!(calls_of(&self.cluster, node), Some(0), "none is left");
@@ -187,8 +205,17 @@ impl Upgrade {
         assert_eq!(code, 0, "{err}");
     }
 
+    /// Waits for new chat messages and a new campaign call.
+    fn assert_progress(&mut self) {
+        if let Some((chats, campaign)) = &mut self.level_2 {
+            chats.assert_progress();
+            campaign.assert_progress(&self.cluster);
+        }
+    }
+
     /// Checks that all ends hear each other, and notes how long they did not.
     fn listen(&mut self, stage: &'static str) {
+        self.assert_progress();
         let wrong = self.load.misses();
         for miss in &wrong {
             println!("  WRONG {stage}: {miss}");
@@ -225,10 +252,15 @@ impl Upgrade {
             cluster,
             load,
             centre,
+            level_2,
             mut checks,
             silence,
             ..
         } = self;
+        if let Some((chats, campaign)) = level_2 {
+            chats.finish(&cluster);
+            campaign.finish(&cluster);
+        }
         checks.wrong.extend(centre.serve(&cluster));
         let sums = load.finish(&cluster);
         checks.at_the_end(&cluster, &sums);
@@ -376,11 +408,14 @@ fn upgrade_of_another_build(leader_first: bool) {
     let old = std::env::var_os("STROWGER_FROM_DIR");
     let old = old.expect("STROWGER_FROM_DIR names the folder of the programs to start with");
     let asked = std::env::var("STROWGER_CALLS").ok();
+    let calls: usize = asked.and_then(|text| text.parse().ok()).unwrap_or(200);
+    // The queue traffic shrinks with a small run.
+    let callers = (calls / 6).clamp(2, 10);
     let extent = Extent {
-        calls: asked.and_then(|text| text.parse().ok()).unwrap_or(200),
-        callers: 10,
-        waiting: 10,
-        served: 20,
+        calls,
+        callers,
+        waiting: callers,
+        served: 2 * callers,
         leader_first,
         has_two_builds: true,
     };
@@ -388,13 +423,13 @@ fn upgrade_of_another_build(leader_first: bool) {
 }
 
 #[test]
-#[ignore = "needs the programs of another commit; make upgrade FROM=COMMIT runs it"]
+#[ignore = "make upgrade"]
 fn cluster_of_another_build_is_upgraded_under_calls() {
     upgrade_of_another_build(false);
 }
 
 #[test]
-#[ignore = "needs the programs of another commit; make upgrade FROM=COMMIT runs it"]
+#[ignore = "make upgrade"]
 fn cluster_of_another_build_is_upgraded_leader_first() {
     upgrade_of_another_build(true);
 }
