@@ -1,10 +1,13 @@
 //! The command client: proposes typed commands and reads typed replies.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use strowger_core::ports::{Outcome, RequestId, SharedProposer};
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::state::engine::machine::{decode_reply, encode_command};
+use strowger_core::state::{FEATURE_LEVEL, SharedState};
 
 /// Why a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,12 +31,43 @@ pub enum CommandError {
 #[derive(Clone)]
 pub struct CommandClient {
     proposer: SharedProposer,
+    gate: Option<Arc<LevelGate>>,
+}
+
+/// Keeps commands of an inactive feature level out of the log. An older node would skip an unknown field and apply the
+/// rest, so refusing them in `apply` is too late.
+struct LevelGate {
+    state: SharedState,
+    /// The level only rises, so a cached one saves taking the state's lock.
+    active: AtomicU32,
+}
+
+impl LevelGate {
+    fn allows(&self, command: &Command) -> bool {
+        let mut active = self.active.load(Ordering::Relaxed);
+        if active < FEATURE_LEVEL {
+            active = self.state.read().meta.feature_level;
+            self.active.store(active, Ordering::Relaxed);
+        }
+        command.is_allowed_at(active)
+    }
 }
 
 impl CommandClient {
     /// A client that proposes through `proposer`.
     pub fn new(proposer: SharedProposer) -> Self {
-        Self { proposer }
+        Self {
+            proposer,
+            gate: None,
+        }
+    }
+
+    /// The same client, which refuses commands above the feature level of `state` without proposing them.
+    #[must_use]
+    pub fn gated_by(mut self, state: SharedState) -> Self {
+        let active = AtomicU32::new(0);
+        self.gate = Some(Arc::new(LevelGate { state, active }));
+        self
     }
 
     /// Proposes `command` and waits for its reply, at most `deadline`.
@@ -42,6 +76,9 @@ impl CommandClient {
         command: &Command,
         deadline: Duration,
     ) -> Result<Reply, CommandError> {
+        if self.gate.as_ref().is_some_and(|gate| !gate.allows(command)) {
+            return Ok(Reply::Refused(Refusal::Unreadable));
+        }
         let encoded = encode_command(command);
         let outcome = if command.is_patient() {
             self.proposer.propose_patiently(encoded, deadline)

@@ -18,6 +18,7 @@ pub mod emergency;
 pub mod fax;
 pub mod ids;
 pub mod ivr;
+pub mod levels;
 pub mod limits;
 pub mod nearest;
 pub mod number;

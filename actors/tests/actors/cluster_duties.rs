@@ -9,7 +9,7 @@ use strowger_actors::command_client::CommandClient;
 use strowger_actors::membership::{ClusterDuties, Membership};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
-use strowger_core::state::command::Command;
+use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::time::TimeMs;
 use strowger_kit::rows::Copy;
@@ -123,6 +123,22 @@ fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterDuties {
         commands: CommandClient::new(Arc::new(Door(Arc::clone(log)))),
         cluster,
     }
+}
+
+#[tokio::test]
+async fn a_command_of_an_inactive_level_never_reaches_the_log() {
+    let log = log();
+    log.begin_life(1, 1);
+    let duties = cluster_duties(&log, 0);
+    let commands = duties.commands.clone().gated_by(duties.state.clone());
+    let level_2 = Command::ArchivePurged(Vec::new());
+    let before = duties.state.read().meta.index;
+    let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
+    assert_eq!(reply, Ok(Reply::Refused(Refusal::Unreadable)));
+    assert_eq!(duties.state.read().meta.index, before);
+    duties.raise().await;
+    let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
+    assert_eq!(reply, Ok(Reply::Done));
 }
 
 #[tokio::test]

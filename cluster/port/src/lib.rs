@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// The feature level this program reads. It rises when `apply` changes its results, or when a command, row
 /// or peer message gets a form that older programs cannot read. Nothing of a level is written or applied
 /// before the `Raise` command has put it in force.
-pub const FEATURE_LEVEL: u32 = 2;
+pub const FEATURE_LEVEL: u32 = 3;
 
 /// The number of a node, as written in its certificate and its node file. 1-based.
 pub type NodeNumber = u64;

@@ -341,7 +341,7 @@ impl NodeContext {
                     .map(|host| host.context.windows.clone())
                     .unwrap_or_default(),
             ),
-            commands: CommandClient::new(Arc::new(cluster.clone())),
+            commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
             cluster,
             state,
             vault,

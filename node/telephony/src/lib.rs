@@ -325,7 +325,7 @@ impl Telephony {
             let shared = Arc::new(Shared {
                 node: parts.node,
                 address: parts.address,
-                commands: CommandClient::new(log),
+                commands: CommandClient::new(log).gated_by(state.clone()),
                 cluster: parts.cluster.clone(),
                 state,
                 conditions: conditions.clone(),

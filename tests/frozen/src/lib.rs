@@ -8,11 +8,12 @@
 //! - Its fields and variants keep their names and types.
 //! - A new field may be absent, and is left out while it has its default. Then a value written
 //!   before is read, and written again with the same bytes: nodes compare hashes of them.
-//! - A new variant belongs to a new feature level, because older programs cannot read it.
+//! - Every addition belongs to the open feature level. The files of sealed levels ([`releases`]) are never written.
 //!
 //! This does not check the meaning of values, nor which version may write them.
 
 mod explore;
+pub mod releases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -21,8 +22,6 @@ use explore::Trace;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// If set, the file of the level in force is written, provided that lines were only added.
-const RECORD: &str = "STROWGER_RECORD";
 /// The first line of a file: the version of the programs that it describes.
 const PROGRAM: &str = concat!("program ", env!("CARGO_PKG_VERSION"));
 /// The beginning of a line with the bytes of a value.
@@ -110,21 +109,25 @@ impl Listing {
     /// Older programs and this one would not understand each other, or something has to be
     /// recorded. The message says what to do.
     pub fn check(&self, folder: &Path, level: u32) {
+        self.check_or_record(folder, level, releases::is_recording());
+    }
+
+    fn check_or_record(&self, folder: &Path, level: u32, is_recording: bool) {
         let mut inherited = BTreeSet::new();
         for older in 1..level {
             let file = file(folder, older);
-            let (_, kept) = read(&file);
+            let kept = read(&file);
             self.compare(&file, &kept);
             inherited.extend(kept);
         }
         let file = file(folder, level);
-        let (program, kept) = if file.exists() {
+        let kept = if file.exists() {
             read(&file)
         } else {
             Default::default()
         };
         self.compare(&file, &kept);
-        if std::env::var_os(RECORD).is_some() {
+        if is_recording && !releases::is_sealed(level) {
             let mut text = PROGRAM.to_owned();
             for line in (&kept | &self.lines()).difference(&inherited) {
                 text.extend(["\n", line]);
@@ -133,20 +136,17 @@ impl Listing {
             std::fs::write(&file, text + "\n").expect("the sources are writable");
             return;
         }
-        let file = file.display();
-        let kept = &kept | &inherited;
-        let new = self.new_variants(&kept);
+        let added = &self.lines() - &(&kept | &inherited);
+        let added: Vec<String> = added.iter().map(|line| format!("{line:.100}")).collect();
+        let next = match releases::is_sealed(level) {
+            true => "The level is sealed: open the next one first.",
+            false => "Record them with STROWGER_RECORD=1.",
+        };
         assert!(
-            new.is_empty(),
-            "{file} does not have these variants: {new:#?}\nPrograms of level {level} cannot read \
-             them. Raise the feature level, let them be written from that level on only, and \
-             record its file with {RECORD}=1."
-        );
-        let added: Vec<String> = self.lines().difference(&kept).cloned().collect();
-        assert!(
-            program == PROGRAM || added.is_empty(),
-            "{file} is of {program:?}, and this is {PROGRAM:?}. Record what programs write that \
-             somebody has, with {RECORD}=1: {added:#?}"
+            added.is_empty(),
+            "{} lacks these lines: {added:#?}
+{next}",
+            file.display()
         );
     }
 
@@ -185,41 +185,46 @@ impl Listing {
             );
         }
     }
+}
 
-    /// Variants that are not in `kept`, of enums that are.
-    fn new_variants(&self, kept: &BTreeSet<String>) -> BTreeSet<String> {
-        let known: BTreeSet<&str> = kept.iter().filter_map(|line| variant(line)).collect();
-        let enums: BTreeSet<&str> = known.iter().map(|name| enum_of(name)).collect();
-        let lines = self.lines();
-        let now = lines.iter().filter_map(|line| variant(line));
-        let new = now.filter(|name| !known.contains(name) && enums.contains(enum_of(name)));
-        new.map(str::to_owned).collect()
+/// The names in the listings of `folder` that need a declared level, each with the level that first lists it: every
+/// variant, and the fields that level `fields_from` or a later one adds to an older type.
+pub fn recorded_levels(folder: &Path, fields_from: u32) -> BTreeMap<String, u32> {
+    let (mut owners, mut names) = (BTreeMap::new(), BTreeMap::new());
+    for level in (1..).take_while(|level| file(folder, *level).exists()) {
+        for line in read(&file(folder, level))
+            .iter()
+            .filter(|line| !line.starts_with(BYTES))
+        {
+            let owner = line.split(['.', '(']).next().unwrap_or(line);
+            let owner_level = *owners.entry(owner.to_owned()).or_insert(level);
+            if owner.contains("::") {
+                names.insert(owner.to_owned(), owner_level);
+            }
+            if level >= fields_from
+                && level > owner_level
+                && let Some((field, _)) = line.split_once(": ")
+            {
+                names.insert(field.to_owned(), level);
+            }
+        }
     }
-}
-
-/// The variant that a line describes, with the name of its enum.
-fn variant(line: &str) -> Option<&str> {
-    let name = line.split(['.', '(']).next()?;
-    (name.contains("::") && !line.starts_with(BYTES)).then_some(name)
-}
-
-fn enum_of(variant: &str) -> &str {
-    variant.split("::").next().unwrap_or(variant)
+    names
 }
 
 fn file(folder: &Path, level: u32) -> PathBuf {
     folder.join(format!("level-{level}.txt"))
 }
 
-/// The program that a file describes, and the description.
-fn read(file: &Path) -> (String, BTreeSet<String>) {
+/// The lines of a listing, without its header.
+fn read(file: &Path) -> BTreeSet<String> {
     let text = std::fs::read_to_string(file)
         .unwrap_or_else(|error| panic!("{} is part of the sources: {error}", file.display()));
-    let mut lines = text.lines().map(str::to_owned);
-    (lines.next().unwrap_or_default(), lines.collect())
+    text.lines().skip(1).map(str::to_owned).collect()
 }
 
-fn hex(bytes: &[u8]) -> String {
+/// Lower-case hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -133,7 +133,7 @@ mod stage {
     pub enum Longer {
         Parked,
         Ringing,
-        Talking { since: u64, by: Option<String> },
+        Talking { since: u64 },
     }
 }
 
@@ -191,16 +191,69 @@ fn every_other_change_of_a_record_is_refused() {
     }
 }
 
+/// Listings up to `level`, with the lines of `recorded` in level 1.
+fn folder(recorded: &Listing, level: u32) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let lines: String = recorded
+        .lines()
+        .iter()
+        .map(|line| {
+            format!(
+                "
+{line}"
+            )
+        })
+        .collect();
+    for level in 1..=level {
+        let added = if level == 1 { lines.as_str() } else { "" };
+        std::fs::write(file(folder.path(), level), format!("{PROGRAM}{added}")).expect("writable");
+    }
+    folder
+}
+
+fn additions() -> [(Listing, Listing, &'static str); 2] {
+    [
+        (
+            listing::<stage::Recorded>(),
+            listing::<stage::Longer>(),
+            "Stage::Parked",
+        ),
+        (
+            listing::<row::Recorded>(),
+            listing::<row::WithDefault>(),
+            "Row.more",
+        ),
+    ]
+}
+
+fn failure(check: impl FnOnce()) -> String {
+    let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(check));
+    *caught.expect_err("it fails").downcast().expect("a message")
+}
+
 #[test]
-fn a_new_variant_needs_a_new_level() {
-    let kept = listing::<stage::Recorded>().lines();
-    let new = |now: Listing| now.new_variants(&kept).into_iter().collect::<Vec<_>>();
-    assert_eq!(new(listing::<stage::Longer>()), ["Stage::Parked"]);
-    assert!(new(listing::<stage::Recorded>()).is_empty());
-    assert!(
-        new(listing::<row::Recorded>()).is_empty(),
-        "a new type is none"
-    );
+fn recording_cannot_extend_a_sealed_level() {
+    for (before, now, name) in additions() {
+        let folder = folder(&before, 2);
+        let message = failure(|| now.check_or_record(folder.path(), 2, true));
+        assert!(
+            message.contains(name) && message.contains("sealed"),
+            "{message}"
+        );
+        assert_eq!(read(&file(folder.path(), 2)), BTreeSet::new());
+    }
+}
+
+#[test]
+fn an_addition_fails_until_it_is_recorded_in_the_open_level() {
+    let open = releases::sealed_level() + 1;
+    for (before, now, name) in additions() {
+        let folder = folder(&before, open);
+        assert!(failure(|| now.check_or_record(folder.path(), open, false)).contains(name));
+        now.check_or_record(folder.path(), open, true);
+        now.check_or_record(folder.path(), open, false);
+        assert_eq!(recorded_levels(folder.path(), open).get(name), Some(&open));
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | [`dialer`] | a predictive campaign on virtual time |
+//! | [`log_text`] | log entries as lines of a golden log |
 //! | [`rows`] | one node's copy of the state machine, over rows in memory |
 //! | [`site`] | a small site |
 //! | [`world`] | the state machine with phones and a clock that a test moves; it checks every entry |
@@ -17,6 +18,7 @@
 #[cfg(feature = "cluster")]
 pub mod cluster;
 pub mod dialer;
+pub mod log_text;
 pub mod rows;
 pub mod site;
 #[cfg(feature = "sound")]

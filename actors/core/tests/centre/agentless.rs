@@ -402,3 +402,23 @@ fn campaign_calls_avoid_nodes_without_media_cpu() {
         [NodeId(1); 2]
     );
 }
+
+#[test]
+fn only_a_contacted_lead_can_convert() {
+    let mut world = ivr(|_| {});
+    let lead = add(&mut world, &number(1));
+    let convert = |world: &mut World| {
+        change(
+            world,
+            TaskChange::Convert {
+                task: lead,
+                converted: true,
+            },
+        );
+        task(world, lead).response.is_reported
+    };
+    assert!(!convert(&mut world));
+    let call = round(&mut world)[0];
+    answer(&mut world, call);
+    assert!(convert(&mut world));
+}

@@ -2,6 +2,7 @@
 
 use strowger_core::ids::NodeId;
 use strowger_core::limits;
+use strowger_core::operations::alarm::AcknowledgementRow;
 use strowger_core::operations::condition::{Condition, Severity};
 use strowger_core::state::command::{Command, Refusal, Reply};
 use strowger_core::time::TimeMs;
@@ -86,4 +87,34 @@ fn conditions_are_bounded_and_only_changes_are_events() {
     let events = world.events();
     let cleared = events.iter().filter(|event| event.kind == "alarm.cleared");
     assert_eq!(cleared.count(), limits::CONDITIONS_MAX);
+}
+
+#[test]
+fn a_cluster_alarm_is_raised_once_acknowledged_and_cleared() {
+    let mut world = World::new();
+    let (node, alarm) = (NodeId(1), condition("a", "x"));
+    for _ in 0..2 {
+        world.propose(Command::Alarms {
+            node,
+            raised: vec![alarm.clone()],
+            cleared: Vec::new(),
+        });
+    }
+    world.propose(Command::Acknowledge(AcknowledgementRow {
+        code: alarm.code.clone(),
+        by: String::new(),
+        at: TimeMs(world.now),
+        faults: [1].into(),
+    }));
+    world.propose(Command::Alarms {
+        node,
+        raised: Vec::new(),
+        cleared: vec![(alarm.code, alarm.key)],
+    });
+    let kinds = world.events().into_iter().map(|event| event.kind);
+    let kinds: Vec<_> = kinds.filter(|kind| kind.starts_with("alarm.")).collect();
+    assert_eq!(
+        kinds,
+        ["alarm.raised", "alarm.acknowledged", "alarm.cleared"]
+    );
 }

@@ -289,6 +289,11 @@ fn a_clients_dnc_list_blocks_only_its_campaigns() {
         dnc_lists(&world),
         [Some("acme".into()), Some("zeta".into())]
     );
+    world.propose(command(TaskChange::ClientOptIn {
+        client: "acme".into(),
+        number: CALLER.parse().expect("a number"),
+    }));
+    assert_eq!(dnc_lists(&world), [Some("zeta".into())]);
 }
 
 #[test]

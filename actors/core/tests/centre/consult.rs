@@ -255,7 +255,7 @@ fn party_passed_on_is_taken_back_while_it_rings() {
 }
 
 #[test]
-#[ignore = "rows with so many legs are slow unoptimised; make test-long runs it"]
+#[ignore = "make test-long PART=core"]
 fn questions_in_vain_do_not_fill_the_row() {
     let mut world = phones();
     world

@@ -422,7 +422,7 @@ fn a_thousand_assignments_are_as_the_reference_says() {
 }
 
 #[test]
-#[ignore = "takes many minutes; make test-long runs it optimised"]
+#[ignore = "make test-long PART=core"]
 fn a_million_assignments_are_as_the_reference_says() {
     let wanted = from_environment("STROWGER_ASSIGNMENTS", 1_000_000);
     let wanted = usize::try_from(wanted).expect("a number that fits");

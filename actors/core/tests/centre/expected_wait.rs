@@ -170,7 +170,7 @@ fn waits_are_estimated_within_a_quarter() {
 }
 
 #[test]
-#[ignore = "takes minutes; make test-long runs it optimised"]
+#[ignore = "make test-long PART=core"]
 fn waits_of_long_days_are_estimated_within_a_quarter() {
     for seed in 2..6 {
         rehearse(seed, 4_000, 0.25);

@@ -293,7 +293,7 @@ fn with_equal_calls_nobody_handles_more_than_two_beyond_another() {
 }
 
 #[test]
-#[ignore = "takes minutes; make test-long runs it optimised"]
+#[ignore = "make test-long PART=core"]
 fn no_strategy_departs_from_its_order_in_a_long_run() {
     every_strategy_holds_its_order(10_000, 2);
     equal_calls_are_spread_evenly(10_000, 2);

@@ -126,7 +126,7 @@ fn customers_are_sorted_alike_each_time() {
 }
 
 #[test]
-#[ignore = "measures time; make test-long runs it optimised"]
+#[ignore = "make test-long PART=core"]
 fn a_million_customers_are_sorted_within_a_minute() {
     let begun = Instant::now();
     let found = sort(1_000_000);

@@ -30,6 +30,7 @@ use strowger_core::crm::{
 use strowger_core::desktop::faq::FaqRow;
 use strowger_core::encoding::encode_in_order;
 use strowger_core::fax::FaxMailRow;
+use strowger_core::levels;
 use strowger_core::operations::alarm::AcknowledgementRow;
 use strowger_core::operations::condition::Condition;
 use strowger_core::operations::dead_letter::DeadLetterRow;
@@ -185,6 +186,18 @@ fn commands_and_rows_keep_their_encodings() {
     let all = all.in_order::<Binding>("BindingInOrder", 23, encode_in_order, decode_row);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
+
+    let mut recorded = strowger_frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
+    // The address types of other crates.
+    recorded.retain(|name, _| !name.ends_with("::V4") && !name.ends_with("::V6"));
+    let declared = levels::DECLARED.keys().copied();
+    for name in recorded.keys().map(String::as_str).chain(declared) {
+        assert_eq!(
+            levels::DECLARED.get(name),
+            recorded.get(name),
+            "{name}: src/levels/declared.rs (left) must state the level of the listings (right)"
+        );
+    }
 }
 
 #[test]

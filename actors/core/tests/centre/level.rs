@@ -143,3 +143,27 @@ fn a_command_of_a_later_level_is_refused_as_unreadable() {
     let refused = Reply::Refused(Refusal::Unreadable);
     assert_eq!(world.propose(Command::Tick), refused);
 }
+
+#[test]
+fn the_level_of_a_command_follows_from_its_nested_variants() {
+    use strowger_core::ids::{CallId, LegId};
+    use strowger_core::levels::required_by;
+    use strowger_core::state::command::LegAction;
+
+    let act = |action| Command::Act {
+        id: String::new(),
+        tenant: crate::harness::tenant(),
+        action,
+    };
+    let (call, leg, action) = (CallId(1), LegId(2), LegAction::Hold);
+    assert_eq!(required_by(&act(Action::Hangup { call })), 1);
+    assert_eq!(
+        required_by(&act(Action::Leg {
+            call,
+            leg,
+            action,
+            agent: None
+        })),
+        2
+    );
+}

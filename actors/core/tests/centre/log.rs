@@ -1,15 +1,14 @@
-//! The log: repeated requests, restarts, determinism and the golden hash.
+//! The log: repeated requests, restarts and determinism.
 
 use strowger_core::call::Cause;
 use strowger_core::call::stage::Stage;
-use strowger_core::cluster::meta::FEATURE_LEVEL_FIRST;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::limits;
 use strowger_core::operations::event::event_position;
 use strowger_core::ports::{Machine, Meta, Proposal, RequestId, RowsRead, Table};
 use strowger_core::state::command::{Action, Command, Late, Refusal, Reply};
 use strowger_core::state::engine::machine::{decode_command, encode_command};
-use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, Wake};
+use strowger_core::state::{ExchangeMachine, SharedState, Wake};
 
 use crate::harness::{Phone, World, caller, tenant};
 use crate::rows::{Copy, MemRows, Recorder};
@@ -335,83 +334,4 @@ fn old_events_go_and_a_busy_hour_does_not_hold_them() {
     assert!(world.events().is_empty(), "{} left", world.events().len());
     let due = world.state(|state| state.next_deadline());
     assert!(due.is_some(), "and looks again");
-}
-
-/// `apply` may not change its results within a feature level: the log recorded at each level must
-/// still end at the hash recorded with it. If this fails, either put the change behind the next
-/// feature level, or, before the first release, record anew:
-/// `STROWGER_RECORD=1 cargo test -p strowger-core --test centre golden`.
-#[test]
-fn the_golden_logs_end_at_their_golden_hashes() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre");
-    let file = |level: u32| folder.join(format!("golden-{level}.log"));
-    if std::env::var_os("STROWGER_RECORD").is_some() {
-        let text = record(&short_day());
-        std::fs::write(file(FEATURE_LEVEL), text).expect("the folder is writable");
-    }
-    for level in FEATURE_LEVEL_FIRST..=FEATURE_LEVEL {
-        let text = std::fs::read_to_string(file(level)).expect("it is part of the sources");
-        let (copy, golden) = replay(&text);
-        assert_eq!(copy.state.read().meta.feature_level, level);
-        assert_eq!(Some(hex(&copy.machine.state_hash())), golden, "{level}");
-    }
-}
-
-/// A copy that has applied a recorded log, and the hash written at its end.
-fn replay(text: &str) -> (Copy, Option<String>) {
-    let mut copy = Copy::new();
-    let mut golden = None;
-    for line in text.lines() {
-        let words: Vec<&str> = line.split(' ').collect();
-        match words.as_slice() {
-            ["entry", index, stamp, rest @ ..] => {
-                let meta = Meta {
-                    index: index.parse().expect("a number"),
-                    stamp_ms: stamp.parse().expect("a number"),
-                };
-                let batch: Vec<Proposal> = rest.chunks(2).map(read_proposal).collect();
-                copy.apply(meta, &batch);
-            }
-            ["hash", hash] => golden = Some((*hash).to_string()),
-            other => panic!("not a line of a recorded log: {other:?}"),
-        }
-    }
-    (copy, golden)
-}
-
-fn record(world: &World) -> String {
-    let mut text = String::new();
-    for (meta, batch) in &world.log {
-        text += &format!("entry {} {}", meta.index, meta.stamp_ms);
-        for one in batch {
-            let RequestId {
-                node,
-                incarnation,
-                sequence,
-            } = one.request;
-            text += &format!(" {node}/{incarnation}/{sequence} {}", hex(&one.command));
-        }
-        text.push('\n');
-    }
-    text + &format!("hash {}\n", hex(&world.copy.machine.state_hash()))
-}
-
-fn read_proposal(pair: &[&str]) -> Proposal {
-    let numbers: Vec<u64> = pair[0]
-        .split('/')
-        .map(|part| part.parse().expect("a number"))
-        .collect();
-    let digits = pair[1].as_bytes().chunks(2);
-    let command = digits.map(|two| {
-        let two = std::str::from_utf8(two).expect("hexadecimal digits");
-        u8::from_str_radix(two, 16).expect("hexadecimal digits")
-    });
-    Proposal {
-        request: request(numbers[0], numbers[1], numbers[2]),
-        command: command.collect(),
-    }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

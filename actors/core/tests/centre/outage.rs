@@ -114,3 +114,15 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
         );
     }
 }
+
+#[test]
+fn an_outage_can_be_ended_early() {
+    let mut world = World::new();
+    start(&mut world, Some("support"));
+    assert_eq!(
+        world.propose(Command::OutageEnd("outage_1".into())),
+        Reply::Done
+    );
+    let call = world.call("+4930555002", "4008");
+    assert_eq!(world.word(call), "queued");
+}

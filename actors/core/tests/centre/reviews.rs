@@ -349,3 +349,31 @@ fn retention_and_erasure_delete_the_review_but_keep_its_score() {
         assert_eq!(counted(&world), [800]);
     }
 }
+
+#[test]
+fn a_reviewer_edits_comments_and_answers_a_dispute() {
+    let mut world = staffed(|_, _| {});
+    let (call, sue) = (talk(&mut world), supervisor(&mut world));
+    let id = open(&mut world, call, Origin::Manual).expect("opened");
+    assert!(act(
+        &mut world,
+        sue,
+        id,
+        Act::Comment(Some(2_000), "typo".to_owned())
+    ));
+    let comment = reviews(&world, call)[0].last_comment;
+    for action in [
+        Act::DeleteComment(comment),
+        score(&[1, 1, 1, 1], false),
+        Act::Dispute("too low".to_owned()),
+        Act::Respond("it stands".to_owned()),
+    ] {
+        assert!(act(&mut world, sue, id, action));
+    }
+    let review = &reviews(&world, call)[0];
+    assert!(review.comments.iter().all(|one| one.text != "typo"));
+    assert_eq!(
+        (review.state, review.replies.len()),
+        (ReviewState::Scored, 2)
+    );
+}

@@ -538,7 +538,7 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
 }
 
 #[test]
-#[ignore = "measures time; make test-long runs it optimised"]
+#[ignore = "make test-long PART=core"]
 fn a_million_standings_take_less_than_a_minute() {
     let mut site = shop();
     let more = ["sum(purchase.price, age < 1 year) > 500", "money > 300"];

@@ -278,6 +278,11 @@ fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
     let kinds = world.events().into_iter().map(|event| event.kind);
     let kinds: Vec<_> = kinds.filter(|kind| kind.starts_with("target.")).collect();
     assert_eq!(kinds, ["target.breached", "target.recovered"]);
+    assert_eq!(
+        change(&mut world, "abandons", TargetChange::BreachMailed),
+        Reply::Done
+    );
+    assert!(world.state(|state| state.targets.values().all(|row| !row.is_mail_due)));
     let outdated = TargetChange::Checked(Goal::default(), check(5, 900, 50));
     assert_eq!(
         change(&mut world, "abandons", outdated),
@@ -324,4 +329,19 @@ fn service_level_misses_follow_the_formula() {
             "{fact:?}"
         );
     }
+}
+
+#[test]
+fn a_manual_rollback_stops_the_candidate() {
+    let mut world = World::with_site(canary_site(100, false));
+    assert_eq!(
+        change(&mut world, "trial", TargetChange::RollbackMailed),
+        Reply::Refused(Refusal::Stale)
+    );
+    change(&mut world, "trial", TargetChange::RollBack);
+    assert!(!visit(&mut world, "+4930555", true));
+    assert_eq!(
+        change(&mut world, "trial", TargetChange::RollbackMailed),
+        Reply::Done
+    );
 }

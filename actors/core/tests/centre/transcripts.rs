@@ -62,6 +62,13 @@ fn transcripts_and_jobs_go_with_their_recordings() {
             .map(|table| world.copy.rows.scan(table, &[], None, 9).len())
     };
     assert_eq!(counts(&world), [3, 3]);
+    for (change, pending) in [
+        (TranscriptChange::Failed("HTTP 400".to_owned()), 2),
+        (TranscriptChange::Request, 3),
+    ] {
+        world.propose(Command::Transcript(other, change));
+        assert_eq!(counts(&world), [3, pending]);
+    }
     finish(&mut world, erased, "This is Anna");
     finish(&mut world, other, "Ring her on 139 1234 5678");
     assert_eq!(

@@ -143,3 +143,37 @@ fn hot_desking_locks_after_wrong_pins_and_replaces_the_previous_agent() {
     change(&mut world, UserChange::Remove);
     assert_eq!(signed_in(&world), [false, false]);
 }
+
+#[test]
+fn a_logout_or_new_password_ends_sessions_but_a_failed_login_does_not() {
+    let mut world = world();
+    for (next, left) in [
+        (UserChange::LoginFailed("192.0.2.9".to_owned()), 1),
+        (UserChange::Logout, 0),
+        (UserChange::Password("hash".to_owned()), 0),
+    ] {
+        change(&mut world, login(None, None));
+        assert_eq!(change(&mut world, next), Reply::Done);
+        assert_eq!(sessions(&world), left);
+    }
+}
+
+#[test]
+fn a_secret_is_stored_and_deleted() {
+    use strowger_core::ports::{RowsRead, Table};
+
+    let mut world = world();
+    for sealed in [Some(b"sealed".to_vec()), None] {
+        let is_set = sealed.is_some();
+        world.propose(Command::SecretSet {
+            tenant: tenant(),
+            name: "oauth".into(),
+            sealed,
+        });
+        let secrets = world.copy.rows.scan(Table::Secret, &[], None, 9);
+        assert_eq!(
+            secrets.iter().any(|(_, value)| value.ends_with(b"sealed")),
+            is_set
+        );
+    }
+}

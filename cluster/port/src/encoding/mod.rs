@@ -10,6 +10,7 @@
 //!   taken for a length that only claims to be there.
 
 pub mod bytes;
+pub mod names;
 pub mod optional_bytes;
 mod texts;
 

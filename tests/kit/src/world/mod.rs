@@ -221,6 +221,7 @@ impl World {
             self.assigned += self.state(|state| before.check(state, freed.as_ref()));
         }
         assert_eq!(replies.len(), batch.len(), "one reply for each proposal");
+        crate::log_text::capture(meta, &batch);
         self.log.push((meta, batch));
         if self.check_every > 0 && self.index.is_multiple_of(self.check_every) {
             let broken = self.state(State::check);

@@ -1,6 +1,8 @@
 //! Properties of commands: their urgency, and the feature level they need.
 
 use super::{Command, Observation};
+use crate::levels;
+use crate::ports::FEATURE_LEVEL;
 use crate::site::{DialAs, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
@@ -27,13 +29,20 @@ impl Command {
 
     /// The feature level from which on it may be proposed. Before, it is refused as unreadable
     /// everywhere, since nodes may be up that cannot read it.
-    ///
-    /// The contents of a command count as well: a new variant of [`Action`] or [`Observation`]
-    /// needs an arm of its own here, and so does a new field that is stored. An older node would drop
-    /// it, and its state would diverge.
-    ///
-    /// [`Action`]: super::Action
     pub fn level(&self) -> u32 {
+        match levels::required_by(self) {
+            level @ levels::FIRST_DERIVED.. => level,
+            _ => self.sealed_level(),
+        }
+    }
+
+    /// True if the command may be applied at feature level `active`. Outside an upgrade, this costs one comparison.
+    pub fn is_allowed_at(&self, active: u32) -> bool {
+        active >= FEATURE_LEVEL || self.level() <= active
+    }
+
+    /// Level 1 or 2, exactly as the level-2 release decides it.
+    fn sealed_level(&self) -> u32 {
         match self {
             Self::SiteRollback { .. }
             | Self::AgentLoan { .. }
@@ -97,51 +106,8 @@ impl Command {
             } => 2,
             Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,
             Self::Statement(row) if row.statement.inbound.is_some() => 2,
-            Self::Tick
-            | Self::NodeUp { .. }
-            | Self::NodeDown { .. }
-            | Self::SiteApply(_)
-            | Self::Register(_)
-            | Self::CallArrived(_)
-            | Self::CallObserved { .. }
-            | Self::Act { .. }
-            | Self::Crm { .. }
-            | Self::Released { .. }
-            | Self::Compare
-            | Self::HashTold { .. }
-            | Self::PhoneSeen(_)
-            | Self::HoursSet { .. }
-            | Self::Refounded
-            | Self::AddressBarred { .. }
-            | Self::Raise { .. }
-            | Self::Conditions { .. }
-            | Self::DestinationSeen(_)
-            | Self::AddressFree { .. }
-            | Self::HostTold { .. }
-            | Self::SiteReturned(_)
-            | Self::LoginsFailed { .. }
-            | Self::RegistrarSeen(_)
-            | Self::CallObservedLate { .. }
-            | Self::TokenCreate { .. }
-            | Self::TokenRevoke { .. }
-            | Self::AdminRenew
-            | Self::PhonesAdd { .. }
-            | Self::PhoneRemove { .. }
-            | Self::PhoneRenew { .. }
-            | Self::PhoneFetch { .. }
-            | Self::Subscribe(_)
-            | Self::SubscriptionLost { .. }
-            | Self::Dial { .. }
-            | Self::Recording { .. }
-            | Self::RecordingKeys { .. }
-            | Self::RecordingCopies { .. }
-            | Self::Message { .. }
-            | Self::Progress(_)
-            | Self::Suspects { .. }
-            | Self::BanAdd(_)
-            | Self::BanLift { .. }
-            | Self::Statement(_) => 1,
-            Self::Given(given) => given.command.level(),
+            Self::Given(given) => given.command.sealed_level(),
+            _ => 1,
         }
     }
 }

@@ -252,7 +252,7 @@ impl Machine for ExchangeMachine {
                 continue;
             }
             let reply = match decode_command(&proposal.command) {
-                Some(command) if command.level() <= state.meta.feature_level => {
+                Some(command) if command.is_allowed_at(state.meta.feature_level) => {
                     state.apply(rows, command)
                 }
                 Some(_) | None => Reply::Refused(Refusal::Unreadable),

@@ -143,3 +143,16 @@ fn fax_of_a_removed_line_fails_and_can_be_retried_after_a_rollback() {
     world.advance(1);
     assert_eq!(progress(&world, second), (Status::Sending, 1));
 }
+
+#[test]
+fn a_received_fax_is_due_for_e_mail_until_it_is_sent() {
+    let mut site = with_line();
+    site.faxes.get_mut("office").expect("a line").email = vec!["fax@example.org".to_owned()];
+    let mut world = World::with_site(site);
+    let fax = Box::new(inbound("fax:office", "+4930555001", "1 page"));
+    world.propose(Command::Fax(tenant(), FaxChange::Received(fax)));
+    let due = |world: &World| world.state(|state| state.fax_mail.values().next().map(|row| row.id));
+    let id = due(&world).expect("it is due");
+    world.propose(Command::Fax(tenant(), FaxChange::Mailed(id)));
+    assert_eq!(due(&world), None);
+}

@@ -1,0 +1,308 @@
+//! The feature level of every stored variant, and of fields from level 3 on. A test compares these lists with the
+//! recorded listings, so nothing can be added to a sealed level.
+
+/// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
+pub(super) const FIELDS: &[(&str, u32)] = &[];
+
+/// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
+macro_rules! variants {
+    ($($path:path as $owner:ident { $($level:literal: $($variant:ident $(= $stored:ident)?)+;)+ })*) => {
+        $(const _: fn(&$path) = |value| {
+            type Enum = $path;
+            match value { // To fix "not covered", list the new variant below under the open level.
+                $($(Enum::$variant { .. } => {})+)+
+            }
+        };)*
+
+        pub(super) const VARIANTS: &[(&str, u32)] = &[$($($(
+            (concat!(stringify!($owner), "::", variants!(@name $($stored)? $variant)), $level),
+        )+)+)*];
+    };
+    (@name $name:ident $($in_rust:ident)?) => { stringify!($name) };
+}
+
+variants! {
+    crate::acd::agent::Activity as Activity { 1: Idle Offered Talking WrapUp; }
+    crate::acd::agent::AgentState as AgentState {
+        1: SignedOut Ready Offered Talking Held WrapUp Paused NoPhone;
+    }
+    crate::acd::callback::CallbackState as CallbackState {
+        1: Waiting Dialling Resting Offered;
+        2: Suspended;
+    }
+    crate::acd::explanation::Exclusion as Exclusion {
+        1: Skills Missed State Meant;
+        2: Capacity Away;
+    }
+    crate::acd::monitoring::Listens as Listens { 1: Hears Whispers Joins TakesOver; }
+    crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
+    crate::acd::wait_reason::Hindrance as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
+    crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
+    crate::call::Confirmation as Confirmation { 1: Done Refused; }
+    crate::call::Desired as Desired { 1: Alert Answer End; }
+    crate::call::Disposition as Disposition {
+        1: Answered Abandoned Busy NoAnswer Rejected Failed Overflowed CallbackTaken NodeLost;
+        2: SelfService;
+    }
+    crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed Key; }
+    crate::call::LegRole as LegRole { 1: Caller Extension Agent Trunk Supervisor; }
+    crate::call::Observed as Observed { 1: Fresh Answered Ended; }
+    crate::call::Stranger as Stranger { 1: Silent Heard; }
+    crate::call::Transport as Transport { 1: Udp Tcp Tls Ws Wss; }
+    crate::call::Why as Why { 1: Phone Set Transfer; }
+    crate::call::segment::SegmentKind as SegmentKind {
+        1: Ring Queue Talk Hold Park Consult Conference;
+    }
+    crate::call::stage::AbandonStep as AbandonStep { 2: Message Offer Input; }
+    crate::call::stage::DepositStep as LeavingStep { 1: Greeted Speaks Told; }
+    crate::call::stage::RetrievalStep as CollectingStep {
+        1: Pin Counted Announced Played Choices Dials NoMore Asked Speaks;
+    }
+    crate::call::stage::Stage as Stage {
+        1: Ringing Waiting Bridged Confirming Clearing Telling Dialling Offering
+           Originating=Prompting Pickup=Fetching Parked Consulting Conference ConferencePin=Entering
+           Replaying Ivr=Guided TtsPreview=Saying VoicemailDeposit=Leaving
+           VoicemailRetrieval=Collecting VoicemailPreview=Hearing Reporting SecureDtmf=Confiding
+           Arriving;
+        2: Preview Outdial Detecting Connecting AbandonMessage HotDesk Paging Training Fax Outage;
+    }
+    crate::cluster::host::Bar as Bar {
+        1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
+    }
+    crate::cluster::host::Disk as Disk { 1: Fine Low Full; }
+    crate::conversation::CloseReason as CloseReason {
+        2: Resolved Abandoned Idle Automatic SetAside;
+    }
+    crate::conversation::ConversationAction as ConversationAction {
+        2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
+    }
+    crate::conversation::ConversationChange as ConversationChange {
+        2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
+    }
+    crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
+    crate::conversation::Phase as ConversationPhase { 2: Deferred Waiting Active Closed; }
+    crate::conversation::Routing as Routing { 2: Queue Offline Store SetAside; }
+    crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; }
+    crate::conversation::Sender as Sender { 2: Customer Agent Note Automatic; }
+    crate::conversation::Status as Status {
+        2: Received SetAside Queued Sending Sent Delivered Failed Unknown;
+    }
+    crate::conversation::sms::Reassembly as Reassembly { 2: Duplicate Pending Finished; }
+    crate::conversation::sms::SmsChange as SmsChange { 2: Part Finished Stop; }
+    crate::crm::case::CaseChange as CaseChange { 1: Open Edit; }
+    crate::crm::case::CaseOwner as CaseOwner { 1: Agent Team Queue; }
+    crate::crm::case::CaseState as CaseState { 1: Open Waiting Closed; }
+    crate::crm::case::StepTo as StepTo { 1: Next Named; }
+    crate::crm::case::TermUnit as TermUnit { 1: Minute Hour Day; }
+    crate::crm::field::FieldForm as FieldForm {
+        1: Text Number Money Date Yes Choice Phone Email Link;
+    }
+    crate::crm::history::Versioned as Versioned { 1: Customer Record Case; }
+    crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; }
+    crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
+    crate::crm::interaction::Direction as Direction { 1: In Out; }
+    crate::crm::segmentation::OfferResult as OfferResult { 1: Taken Declined; }
+    crate::crm::segmentation::SortStep as SortStep { 1: Begin Portion; }
+    crate::crm::segmentation::Worth as Worth { 1: Number Text Day Yes; }
+    crate::desktop::notes::SecretOutcome as SecretOutcome {
+        1: Valid Invalid Unchecked Missing Unfinished;
+    }
+    crate::fax::FaxChange as FaxChange { 2: Received Transmitted Mailed; }
+    crate::ivr::feature_code_result::Said as Said {
+        1: Refused NoAgent SignedOut Ready Paused WrapUp ChooseOutcome NoPhone InCall Afterwards
+           Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
+           Rings Name Digits;
+    }
+    crate::ivr::flow::MenuAnswer as MenuAnswer {
+        1: Silence Key Digits Code Found Unknown Unchecked;
+    }
+    crate::ivr::flow::bot::BotFailure as BotFailure {
+        2: Unreachable Disconnected Timeout Idle MaxDuration InvalidMessage InvalidHandover;
+    }
+    crate::ivr::flow::bot::BotStatus as BotStatus {
+        2: Connecting Active Completed Handover Failed;
+    }
+    crate::ivr::flow::record::Take as Take { 1: Asked Speaks Saves Chooses Hears; }
+    crate::ivr::speech::Announcement as Announcement {
+        1: Waiting CallbackKept CallerLeft Closed PinAsked PinWrong PinRefused RoomFull SoundMissing
+           NotCalled;
+        2: NoAgent OptOutOffer OptedOut;
+    }
+    crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
+    crate::ivr::text::SpokenPart as SpokenPart { 1: Sound Value; }
+    crate::ivr::text::TextPart as TextPart { 1: Fixed Value; }
+    crate::ivr::value::Currency as Currency { 1: Usd Eur Cny; }
+    crate::ivr::value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
+    crate::operations::condition::Severity as Severity { 1: Warning Critical; }
+    crate::operations::dead_letter::DeadLetterChange as DeadLetterChange {
+        2: Rejected Resend Remove;
+    }
+    crate::operations::dead_letter::Delivery as Delivery { 2: Event Call; }
+    crate::operations::event::Value as Value { 1: Text Number Absent; }
+    crate::operations::progress::Duty as Duty { 1: Report Webhook; }
+    crate::operations::removed::RemovedContent as RemovedContent {
+        2: Forwarding Usage Phone Token User Progress Hours;
+    }
+    crate::outbound::compliance::Fate as Fate {
+        2: Reserved Ringing Machine Waiting Connected Abandoned;
+    }
+    crate::outbound::response::SurveyStatus as SurveyStatus { 2: Partial Complete OverQuota; }
+    crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; }
+    crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
+    crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
+    crate::pbx::transfer::Progress as Progress { 1: Rings Returns Over; }
+    crate::quality::review::Contact as ReviewContact { 2: Call Conversation Training; }
+    crate::quality::review::Origin as ReviewOrigin {
+        2: Manual Sampling Keyword Training Calibration;
+    }
+    crate::quality::review::ReviewAction as ReviewAction {
+        2: Score Comment DeleteComment Acknowledge Dispute Respond Close Delete;
+    }
+    crate::quality::review::ReviewChange as ReviewChange { 2: Open Act; }
+    crate::quality::review::ReviewState as ReviewState {
+        2: Pending Scored Acknowledged Disputed Calibrating Calibrated;
+    }
+    crate::security::access::Author as Author { 1: Admin Token; }
+    crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; }
+    crate::security::ban::Hold as Hold { 1: Account Slowed Logins Banned; }
+    crate::security::ban::Offence as Offence { 1: Guesses Scan ByHand ManyAccounts; }
+    crate::security::spending::Limit as Limit {
+        1: Calls CallsPerHour MinutesPerDay MinutesPerMonth CostPerDay CostPerMonth Numbers Hours
+           Price;
+    }
+    crate::security::spending::Payer as Payer { 1: Extension Client Trunk; }
+    crate::security::usage::Unusual as Unusual {
+        1: AtBound ManyCalls NewCountries Crowded Emergencies Queued;
+    }
+    crate::security::user::Credential as Credential { 2: Password Oidc; }
+    crate::security::user::UserChange as UserChange {
+        2: Login LoginFailed Password Totp Pin Reset Logout Remove;
+    }
+    crate::site::AnswersFrom as AnswersFrom { 1: Customers Url Line; }
+    crate::site::AskedDigits as AskedDigits { 1: Any Code Checked; }
+    crate::site::Attribute as Attribute { 2: Customer Skill Priority Sms; }
+    crate::site::CallerId as CallerId { 1: Fixed Own; }
+    crate::site::CallsTo as CallsTo { 1: Url Line; }
+    crate::site::Closed as Closed { 1: To Told; }
+    crate::site::CopyFrom as CopyFrom { 1: Url File Line; }
+    crate::site::DialAs as DialAs { 1: AsDialled E164 National; 2: E164NoPlus; }
+    crate::site::DiallingMode as DiallingMode { 1: Preview Progressive; 2: Predictive Agentless; }
+    crate::site::DigestAlgorithm as DigestAlgorithm { 1: Md5 Sha256; }
+    crate::site::FlowStep as FlowStep {
+        1: Play Ask When During Set Go LookUp Record;
+        2: Assign Bot;
+    }
+    crate::site::FromAs as FromAs { 1: Caller Account; }
+    crate::site::KeysAs as KeysAs { 1: Events Info Sound; }
+    crate::site::Listening as Listening { 1: Shown Hidden; }
+    crate::site::MailboxOwner as MailboxOwner { 1: Extension Queue; }
+    crate::site::Onward as Onward { 1: To Repeat Back HangUp; }
+    crate::site::OutcomeRule as OutcomeRule { 1: Asked Forced; }
+    crate::site::PricedUnit as PricedUnit {
+        1: Call Minute Outcome Month AgentMinute TrunkMinute;
+        2: InboundMinute TrunkRental Conversation SmsPart;
+    }
+    crate::site::ReceiptIds as ReceiptIds { 2: Decimal Hex Same; }
+    crate::site::RecordRule as RecordRule { 1: OnDemand Always Never; }
+    crate::site::RecordingOwner as RecordingOwner { 1: Mailbox Queue; }
+    crate::site::ReportBy as ReportBy { 1: Day Hour Quarter Whole; }
+    crate::site::ReportEvery as ReportEvery { 1: Day Month; 2: Week; }
+    crate::site::ReportFormat as ReportFormat { 1: Csv Xlsx; 2: Html; }
+    crate::site::ReportOf as ReportOf {
+        1: Agent Calls Client Queue Statement Team Tenant;
+        2: Channel;
+    }
+    crate::site::Retry as Retry { 1: Done Again Never; }
+    crate::site::RingOrder as RingOrder { 1: All InTurn; }
+    crate::site::RungFirst as RungFirst { 1: Customer Agent; }
+    crate::site::Script as Script { 1: Menu Flow Mailbox; 2: Fax; }
+    crate::site::Secure as Secure { 1: Off Wanted Required; }
+    crate::site::Shows as Shows { 1: Full LastFour Nothing; }
+    crate::site::SmsAlphabet as SmsAlphabet { 2: Gsm Latin1; }
+    crate::site::SmsProtocol as SmsProtocol { 2: Http Kannel Smpp Twilio; }
+    crate::site::Strategy as Strategy {
+        1: LongestIdle RoundRobin FewestCalls LeastTalk Linear RingAll Random;
+    }
+    crate::site::TakeoverMode as TakeoverMode { 1: Address Reinvite; }
+    crate::site::Target as Target { 1: Queue Extension Outside Group Script; }
+    crate::site::TrunkAuth as TrunkAuth { 1: Ip Register Both; }
+    crate::site::ValueForm as ValueForm { 1: Number Text Date Yes; }
+    crate::state::command::Action as Action {
+        1: SignIn SignOut Pause Ready Hangup Drain Forget Prioritize Prefer ExtendWrapUp Override
+           Withdraw CallBack UseTrunk Forward DoNotDisturb Transfer Park Consult Complete Reconnect
+           Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
+           EndWrapUp Help HelpSeen Message;
+        2: SetData Leg Connect;
+    }
+    crate::state::command::Command as Command {
+        1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare
+           HashTold PhoneSeen HoursSet Refounded AddressBarred Raise CallObservedLate Conditions
+           DestinationSeen AddressFree HostTold SiteReturned LoginsFailed RegistrarSeen Given
+           TokenCreate TokenRevoke AdminRenew PhonesAdd PhoneRemove PhoneRenew PhoneFetch Subscribe
+           SubscriptionLost Dial Recording RecordingKeys RecordingCopies Message Progress Suspects
+           BanLift Statement BanAdd;
+        2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
+           OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
+           AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
+    }
+    crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
+    crate::state::command::CrmChange as CrmChange {
+        1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
+           Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
+    }
+    crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
+    crate::state::command::MessageChange as MessageChange { 1: Remove Heard PassOn Mailed; }
+    crate::state::command::Observation as Observation {
+        1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
+           PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
+        2: Amd Bot;
+    }
+    crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
+    crate::state::command::Refusal as Refusal {
+        1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
+           NobodyDue CallersWait;
+    }
+    crate::state::command::Reply as Reply {
+        1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
+           Phones PhoneSettings Record Case Task Erasure;
+        2: Conversation Review;
+    }
+    crate::state::command::TaskChange as TaskChange {
+        1: Next Add List Drop Again Pause OptOut OptIn;
+        2: Pace Blend ClientOptOut ClientOptIn Preview Agentless Convert;
+    }
+    crate::state::command::TaskReply as TaskReply { 1: Made Begun Listed; }
+    crate::state::engine::deadline::Deadline as Deadline {
+        1: Call Agent Registration Clearing Events Wait Leftover Place Callback Usage Hours Token
+           Subscription Minute Ban Case CasesOf Merge;
+        2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
+           ConversationRetention EmailIndex SmsParts;
+    }
+    crate::statistics::tally::Fact as Fact {
+        1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred
+           Talked Advert Expected Surveyed CalledAgain Closed Rang Wrapped Staffed;
+        2: Outbound OutboundWrapped Ivr;
+    }
+    crate::statistics::tally::Formula as Formula { 1: A B C D; }
+    crate::statistics::tally::Subject as Subject {
+        1: Queue Agent Tier;
+        2: Ivr Client ChannelQueue ChannelAgent;
+    }
+    crate::targets::TargetChange as TargetChange {
+        2: Checked BreachMailed RollBack RollbackMailed Restart;
+    }
+    crate::targets::metric::Driver as Driver { 2: Offered Asa Aht Missed Transfers Overflowed; }
+    crate::targets::metric::Metric as Metric { 2: ServiceLevel Abandonment Fcr Csat Quality; }
+    crate::transcript::Speaker as Speaker { 2: Customer Agent; }
+    crate::transcript::TranscriptChange as TranscriptChange { 2: Request Done Failed; }
+    crate::trunk::Reach as Reach { 1: Down Unknown Up; }
+    crate::voicemail::mailbox::MailSound as MailSound { 1: Words Site Spoken Tone; }
+    crate::voicemail::prompts::MailWords as MailWords {
+        1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial PassedOn Refused NoMore
+           Speak GreetingSaved Missing;
+    }
+    strowger_types::amd::AmdPhase as AmdPhase { 2: Classify AwaitBeep; }
+    strowger_types::amd::AmdResult as AmdResult { 2: Human Machine Unknown GreetingEnded; }
+    strowger_types::codec::Codec as Codec { 1: Pcmu Pcma G722 Opus; }
+    strowger_types::srtp::MediaKind as MediaKind { 1: Rtp Srtp; }
+}
