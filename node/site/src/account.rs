@@ -17,7 +17,9 @@ const ACCOUNTS_MAX: usize = 256;
 const YEAR_S: u64 = 31_536_000;
 
 pub(super) const ACCOUNT: &[AccountKey] = &[
-    AccountKey::apart("name", "\"support\"", "account name").needed(),
+    AccountKey::apart("name", "\"support\"", "account name")
+        .since(2)
+        .needed(),
     AccountKey::text(
         "queue",
         "\"main\"",
@@ -27,6 +29,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|account| account.queue.to_string()),
     AccountKey::text(
@@ -38,50 +41,58 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|account| words::optional(account.hours.as_ref())),
     AccountKey::flag(
         "interruptible",
         "true",
         "whether an agent with such a conversation is still offered calls",
         |account| &mut account.interruptible,
-    ),
+    )
+    .since(2),
     AccountKey::flag(
         "auto_accept",
         "false",
         "whether conversations are assigned without an offer",
         |account| &mut account.auto_accept,
-    ),
+    )
+    .since(2),
     AccountKey::seconds("accept_s", "30", 1..=86_400, "offer timeout", |account| {
         &mut account.accept_ms
-    }),
+    })
+    .since(2),
     AccountKey::seconds(
         "sl_s",
         "60",
         1..=YEAR_S,
         "service-level target, until an agent accepts",
         |account| &mut account.sl_ms,
-    ),
+    )
+    .since(2),
     AccountKey::seconds(
         "reply_s",
         "600",
         0..=YEAR_S,
         "time without the agent's reply before the conversation is requeued; 0 = never",
         |account| &mut account.reply_ms,
-    ),
+    )
+    .since(2),
     AccountKey::seconds(
         "idle_s",
         "900",
         0..=YEAR_S,
         "idle time before an answered conversation is closed; 0 = never",
         |account| &mut account.idle_ms,
-    ),
+    )
+    .since(2),
     AccountKey::seconds(
         "reopen_s",
         "86400",
         0..=YEAR_S,
         "time in which a reply reopens a closed conversation",
         |account| &mut account.reopen_ms,
-    ),
+    )
+    .since(2),
     AccountKey::text(
         "survey",
         "\"How did we do, from 1 to 5?\"",
@@ -98,6 +109,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|account| words::optional(account.survey.as_ref())),
 ];
 
@@ -112,7 +124,7 @@ pub(super) const CAPACITY: AgentKey = AgentKey::own(
         }
         Ok(())
     },
-)
+).since(2)
 .shown(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
 
 /// The channel-specific keys of a section.

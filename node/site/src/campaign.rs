@@ -23,7 +23,7 @@ const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day"
 
 /// The keys about who is called, and who calls.
 pub(super) const CAMPAIGN: &[CampaignKey] = &[
-    CampaignKey::apart("name", "\"heat-pump-check\"", "campaign name").needed(),
+    CampaignKey::apart("name", "\"heat-pump-check\"", "campaign name").since(1).needed(),
     CampaignKey::text(
         "title",
         "\"Check before winter\"",
@@ -32,7 +32,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.title = line(text, limits::NAME_LETTERS_MAX)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| campaign.title.clone()),
     CampaignKey::text(
         "client",
@@ -42,7 +42,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.client = Some(reading.client_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.client.as_ref())),
     CampaignKey::text(
         "queue",
@@ -52,14 +52,14 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.queue = Some(reading.queue_named(&text.value, &text.place)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.queue.as_ref())),
     CampaignKey::word(
         "record",
         "\"on-demand\"",
         "recording policy; defaults to the queue's, then the client's",
         |campaign| &mut campaign.record,
-    ),
+    ).since(2),
     CampaignKey::texts(
         "agents",
         "[\"a1\"]",
@@ -72,7 +72,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::list(&campaign.agents)),
     CampaignKey::text(
         "skills",
@@ -82,7 +82,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.skills = reading.rule(&text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| campaign.skills.to_string()),
     CampaignKey::text(
         "when",
@@ -94,7 +94,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.when = Some(reading.formula("when", &text, check)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.when.as_ref())),
     CampaignKey::text(
         "hours",
@@ -104,7 +104,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.hours = reading.hours_named(&text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .needed()
     .shown(|campaign| campaign.hours.to_string()),
     CampaignKey::own(
@@ -123,7 +123,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| {
         let abroad = campaign.abroad.iter();
         words::list(abroad.map(|(beginning, hours)| format!("{beginning}={hours}")))
@@ -134,14 +134,14 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         1..=20,
         "maximum attempts when there is no answer",
         |campaign| &mut campaign.attempts,
-    ),
+    ).since(1),
     CampaignKey::seconds(
         "pause_s",
         "14400",
         60..=2_592_000,
         "retry interval",
         |campaign| &mut campaign.pause_ms,
-    ),
+    ).since(1),
     CampaignKey::own(
         "retry",
         "{\"complaint/late delivery\" = \"again in 2 days\"}",
@@ -155,7 +155,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| {
         let rules = campaign.retry.iter();
         words::list(rules.map(|(outcome, next)| format!("{outcome}={}", retry_words(*next))))
@@ -166,21 +166,21 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         1..=1_000_000,
         "maximum calls per day; unlimited by default",
         |campaign| &mut campaign.calls_per_day,
-    ),
+    ).since(1),
     CampaignKey::number(
         "calls_per_customer",
         "2",
         1..=20,
         "maximum calls per customer per day, across all campaigns",
         |campaign| &mut campaign.calls_per_customer,
-    ),
+    ).since(1),
     CampaignKey::number(
         "open_max",
         "1000",
         1..=100_000,
         "call list size at which `when` stops adding customers",
         |campaign| &mut campaign.open_max,
-    ),
+    ).since(1),
     CampaignKey::own(
         "repeat_days",
         "365",
@@ -190,7 +190,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.repeat_ms = days.map(|days| days.value * DAY_MS);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("when")
     .shown(|campaign| words::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
     CampaignKey::text(
@@ -203,7 +203,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.trunk = Some(TrunkName::from(text.value));
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.trunk.as_ref())),
     CampaignKey::text(
         "caller_id",
@@ -214,7 +214,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.caller_id = Some(reading.shown_outside(text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.caller_id.as_ref())),
     CampaignKey::text(
         "script",
@@ -227,7 +227,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.guide = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.guide.as_ref())),
     CampaignKey::word(
         "pace",
@@ -236,20 +236,20 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          automatically for each Ready agent. `predictive`: more calls than Ready agents, within \
          `abandon_max_percent`",
         |campaign| &mut campaign.pace,
-    ),
+    ).since(1),
     CampaignKey::word(
         "outcome",
         "\"forced\"",
         "whether an `[[outcome]]` is optional (`asked`) or required (`forced`) after the call, if any are defined",
         |campaign| &mut campaign.outcome,
-    ),
+    ).since(1),
     CampaignKey::seconds(
         "wrap_s",
         "30",
         0..=3_600,
         "wrap-up time, unless set on the agent",
         |campaign| &mut campaign.wrap_ms,
-    ),
+    ).since(1),
     CampaignKey::text(
         "consent",
         "\"Agreed to on the order form, box 3\"",
@@ -258,7 +258,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.consent = line(text, TASK_TEXT_BYTES / 4)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| campaign.consent.clone()),
     CampaignKey::text(
         "from",
@@ -268,7 +268,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.from = Some(reading.day(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.from)),
     CampaignKey::text(
         "until",
@@ -278,7 +278,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             campaign.until = Some(reading.day(&text)?.plus(DAY_MS));
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|campaign| words::optional(campaign.until)),
 ];
 

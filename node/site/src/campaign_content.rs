@@ -39,6 +39,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.content.creative.flow.as_ref())),
     CampaignKey::text(
         "sms",
@@ -49,6 +50,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("text")
     .shown(|spec| account_name(spec, Medium::Sms)),
     CampaignKey::text(
@@ -60,6 +62,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("subject")
     .shown(|spec| account_name(spec, Medium::Email)),
     CampaignKey::text(
@@ -71,6 +74,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| quoted(spec.content.creative.text.as_deref())),
     CampaignKey::text(
         "subject",
@@ -81,6 +85,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("text")
     .shown(|spec| words::optional(spec.content.creative.subject.as_ref())),
     CampaignKey::text(
@@ -92,6 +97,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("text")
     .shown(|spec| spec.content.footer.clone()),
     CampaignKey::text(
@@ -103,6 +109,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("text")
     .shown(|spec| words::optional(spec.content.message_cost.map(amount))),
     CampaignKey::number(
@@ -112,6 +119,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "maximum concurrent IVR calls",
         |spec| &mut spec.content.lines,
     )
+    .since(2)
     .needs("flow"),
     CampaignKey::number(
         "per_minute",
@@ -119,7 +127,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         1..=1_200,
         "maximum agentless calls or messages started per minute",
         |spec| &mut spec.content.per_minute,
-    ),
+    )
+    .since(2),
     CampaignKey::texts(
         "fields",
         "[\"doctor\"]",
@@ -129,6 +138,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.content.fields)),
     CampaignKey::seconds(
         "remind_s",
@@ -136,7 +146,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         60..=2_592_000,
         "how long before its `appointment` a reminder is due",
         |spec| &mut spec.content.remind_ms,
-    ),
+    )
+    .since(2),
     CampaignKey::texts(
         "questions",
         "[\"age\", \"score\"]",
@@ -146,6 +157,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("flow")
     .shown(|spec| words::list(&spec.content.questions)),
     CampaignKey::number(
@@ -155,6 +167,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "complete responses after which dialling stops",
         |spec| &mut spec.content.quota,
     )
+    .since(2)
     .needs("questions"),
     CampaignKey::own(
         "quotas",
@@ -173,6 +186,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("questions")
     .shown(|spec| {
         words::list(
@@ -191,13 +205,15 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.content.quota_flow.as_ref())),
     CampaignKey::flag(
         "amd",
         "true",
         "answering-machine detection, in predictive and IVR campaigns",
         |spec| &mut spec.content.amd,
-    ),
+    )
+    .since(2),
     CampaignKey::text(
         "amd_flow",
         "\"message\"",
@@ -207,6 +223,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.content.amd_flow.as_ref())),
     CampaignKey::own(
         "variants",
@@ -217,6 +234,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(spec.content.variants.iter().map(variant_summary))),
     CampaignKey::texts(
         "conversion",
@@ -235,18 +253,22 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.content.conversion)),
 ];
 
 pub(super) const VARIANT: &[VariantKey] = &[
-    VariantKey::apart("name", "\"b\"", "name under which its results are counted").needed(),
+    VariantKey::apart("name", "\"b\"", "name under which its results are counted")
+        .since(2)
+        .needed(),
     VariantKey::number(
         "weight",
         "1",
         1..=100,
         "relative share of the call list",
         |spec| &mut spec.weight,
-    ),
+    )
+    .since(2),
     VariantKey::text(
         "script",
         "\"order\"",
@@ -256,6 +278,7 @@ pub(super) const VARIANT: &[VariantKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.script.as_ref())),
     VariantKey::text(
         "offer",
@@ -266,11 +289,13 @@ pub(super) const VARIANT: &[VariantKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.offer.as_ref())),
     VariantKey::text("flow", "\"notice\"", "IVR flow", |reading, spec, text| {
         spec.creative.flow = Some(reading.flow_named(&text)?);
         Ok(())
     })
+    .since(2)
     .shown(|spec| words::optional(spec.creative.flow.as_ref())),
     VariantKey::text(
         "text",
@@ -281,6 +306,7 @@ pub(super) const VARIANT: &[VariantKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| quoted(spec.creative.text.as_deref())),
     VariantKey::text(
         "subject",
@@ -291,6 +317,7 @@ pub(super) const VARIANT: &[VariantKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.creative.subject.as_ref())),
 ];
 

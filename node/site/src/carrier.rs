@@ -20,7 +20,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "authentication: `ip` (by IP address), `register` (by outbound registration) or `both` \
          (either is sufficient)",
         |trunk| &mut trunk.auth,
-    ),
+    ).since(1),
     TrunkKey::text(
         "registrar",
         "\"sip:192.0.2.50:5060\"",
@@ -30,7 +30,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.account.get_or_insert_default().registrar = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("user")
     .shown(|trunk| words::optional(trunk.registrar())),
     TrunkKey::text(
@@ -43,7 +43,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.outbound_proxy = Some(text.value);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|trunk| words::optional(trunk.outbound_proxy.as_ref())),
     TrunkKey::text(
         "user",
@@ -53,7 +53,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.account.get_or_insert_default().user = user_name(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .needs("password_file")
     .shown(|trunk| words::optional(trunk.account.as_ref().map(|account| &account.user))),
     TrunkKey::text(
@@ -64,14 +64,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.account.get_or_insert_default().login = Some(user_name(text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("user")
     .shown(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.login.as_ref()))),
     TrunkKey::apart(
         "password_file",
         "\"telco.secret\"",
         "file containing only the password, which is stored encrypted and never displayed",
-    )
+    ).since(1)
     .needs("user"),
     TrunkKey::text(
         "realm",
@@ -85,7 +85,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.account.get_or_insert_default().realm = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("user")
     .shown(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.realm.as_ref()))),
     TrunkKey::number(
@@ -94,7 +94,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         60..=86_400,
         "requested registration expiry; the registration is refreshed at half this interval",
         |trunk| &mut trunk.account.get_or_insert_default().expires_s,
-    )
+    ).since(1)
     .needs("registrar"),
     TrunkKey::text(
         "dial_as",
@@ -111,7 +111,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| trunk.dial_as.as_str().to_owned()),
     TrunkKey::text(
         "dial_prefix",
@@ -127,7 +127,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             trunk.dial_prefix = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| words::optional(Some(&trunk.dial_prefix).filter(|own| !own.is_empty()))),
     TrunkKey::word(
         "from",
@@ -136,7 +136,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
          caller ID in P-Asserted-Identity and P-Preferred-Identity). Defaults to `account` with \
          `auth = \"register\"`",
         |trunk| &mut trunk.from,
-    )
+    ).since(1)
     .needs("user")
     .shown(|trunk| trunk.calls_as().as_str().to_owned()),
 ];

@@ -17,19 +17,21 @@ pub(super) const NUMBER: NumberKey = NumberKey::apart(
     "cost_per_minute",
     "\"0.04\"",
     "the carrier's price per started inbound minute of a toll-free number, in the tenant's `currency`",
-);
+).since(2);
 
 pub(super) const TRUNK: &[TrunkKey] = &[
     TrunkKey::apart(
         "rental_per_month",
         "\"300.00\"",
         "monthly trunk rental, in the tenant's `currency`",
-    ),
+    )
+    .since(2),
     TrunkKey::apart(
         "rental_clients",
         "[\"acme\"]",
         "clients whose statements share the rental equally as a cost; all by default",
     )
+    .since(2)
     .needs("rental_per_month"),
 ];
 

@@ -27,7 +27,7 @@ pub(super) const CASE: &[CaseKey] = &[
         "name used in commands, files and formulas: letters, digits and `_`. `complaint`, \
          `repair`, `appointment` and `enquiry` are built in; redeclaring one overrides the keys \
          you set and adds your fields",
-    )
+    ).since(1)
     .needed(),
     CaseKey::text(
         "title",
@@ -37,7 +37,7 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.title = title(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| kind.title.clone()),
     CaseKey::text(
         "due",
@@ -47,7 +47,7 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.due = Some(term(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::optional(kind.due)),
     CaseKey::text(
         "remind",
@@ -57,7 +57,7 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.remind = Some(term(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::optional(kind.remind)),
     CaseKey::text(
         "hours",
@@ -68,7 +68,7 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.hours = Some(reading.hours_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::optional(kind.hours.as_ref())),
     CaseKey::own(
         "steps",
@@ -81,14 +81,14 @@ pub(super) const CASE: &[CaseKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::list(kind.steps.iter().map(step_words))),
     CaseKey::own(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
         "custom fields, each with the keys of `[[field]]`",
         |reading, kind, part| reading.fields_of_case(part, kind),
-    )
+    ).since(1)
     .shown(|kind| words::list(kind.fields.iter().map(whole_field))),
     CaseKey::text(
         "owner",
@@ -99,7 +99,7 @@ pub(super) const CASE: &[CaseKey] = &[
             kind.owner = reading.owner_of_case(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| {
         let owner = kind.owner.as_ref().map(ToString::to_string);
         owner.unwrap_or_else(|| TAKER.to_owned())
@@ -114,7 +114,7 @@ pub(super) const CASE: &[CaseKey] = &[
             reading.named.campaigns.push(text);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::optional(kind.campaign.as_ref())),
     CaseKey::number(
         "priority",
@@ -122,7 +122,7 @@ pub(super) const CASE: &[CaseKey] = &[
         0..=core_limits::PRIORITY_MAX.unsigned_abs(),
         "queue priority added to the tier weight for callers with an open case",
         |kind| &mut kind.priority,
-    ),
+    ).since(1),
 ];
 
 /// The keys of a step.
@@ -131,6 +131,7 @@ const STEP: &[StepKey] = &[
         step.title = title(text)?;
         Ok(())
     })
+    .since(1)
     .needed(),
     StepKey::text(
         "due",
@@ -140,7 +141,8 @@ const STEP: &[StepKey] = &[
             step.due = Some(term(&text)?);
             Ok(())
         },
-    ),
+    )
+    .since(1),
 ];
 
 fn step_words(step: &CaseStep) -> String {

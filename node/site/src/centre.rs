@@ -38,66 +38,74 @@ pub(super) struct Named {
 }
 
 /// The name of a skill or team.
-const NAME: &[NameKey] = &[NameKey::apart("name", "\"lang\"", "unique name").needed()];
+const NAME: &[NameKey] = &[NameKey::apart("name", "\"lang\"", "unique name")
+    .since(1)
+    .needed()];
 
 pub(super) const SKILL: &[NameKey] = NAME;
 
-pub(super) const TEAM: &[NameKey] = &[NameKey::apart("name", "\"night\"", "unique name").needed()];
+pub(super) const TEAM: &[NameKey] = &[NameKey::apart("name", "\"night\"", "unique name")
+    .since(1)
+    .needed()];
 
 pub(super) const PAUSE: &[PauseKey] = &[
-    PauseKey::apart("reason", "\"lunch break\"", "reason code shown to agents").needed(),
+    PauseKey::apart("reason", "\"lunch break\"", "reason code shown to agents")
+        .since(1)
+        .needed(),
     PauseKey::seconds(
         "limit_s",
         "1800",
         1..=86_400,
         "time limit, unlimited by default; overruns are flagged to supervisors",
         |pause| &mut pause.limit_ms,
-    ),
+    )
+    .since(1),
     PauseKey::flag(
         "productive",
         "false",
         "whether the time counts as working time, as for training",
         |pause| &mut pause.productive,
-    ),
+    )
+    .since(1),
 ];
 
 /// The choice of agents for the callers of a queue, and of callers for agents.
 pub(super) const QUEUE: &[QueueKey] = &[
-    QueueKey::apart("name", "\"main\"", "unique name").needed(),
+    QueueKey::apart("name", "\"main\"", "unique name").since(1).needed(),
     QueueKey::word(
         "strategy",
         "\"longest-idle\"",
         "[ring strategy](../supervisors/acd-routing.md#ring-strategies): which agent is offered the call first",
         |queue| &mut queue.strategy,
-    ),
+    ).since(1),
     QueueKey::seconds(
         "ring_s",
         "15",
         1..=600,
         "ring timeout before the call is offered to the next agent",
         |queue| &mut queue.ring_ms,
-    ),
+    ).since(1),
     QueueKey::seconds(
         "wrap_s",
         "10",
         0..=3_600,
         "wrap-up time, unless set on the agent",
         |queue| &mut queue.wrap_ms,
-    ),
+    ).since(1),
     QueueKey::number(
         "missed_max",
         "3",
         0..=1_000,
         "consecutive missed offers before the agent is set to Not ready; 0 = never",
         |queue| &mut queue.missed_max,
-    ),
+    ).since(1),
     QueueKey::seconds(
         "hold_max_s",
         "180",
         0..=3_600,
         "hold time after which the call is flagged to supervisors; 0 = no limit",
         |queue| &mut queue.hold_max_ms,
-    )
+    ).since(1)
     .shown(|queue| {
         let max_ms = queue.hold_max_ms.unwrap_or(core_limits::HOLD_MAX_MS);
         (max_ms / 1_000).to_string()
@@ -108,13 +116,13 @@ pub(super) const QUEUE: &[QueueKey] = &[
         0..=3_600,
         "hold timeout after which the caller is requeued, ahead of later callers; 0 = never",
         |queue| &mut queue.hold_return_ms,
-    ),
+    ).since(1),
     QueueKey::sound(
         "music",
         "\"hold.wav\"",
         "music on hold for waiting callers; silence by default",
         |queue| &mut queue.music,
-    ),
+    ).since(1),
     QueueKey::text(
         "agent_announcement",
         "\"sales.wav\"",
@@ -124,7 +132,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.agent_announcement = Some(reading.short_sound(&text, most_ms)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| words::sound(queue.agent_announcement.as_ref())),
     QueueKey::seconds(
         "sl_s",
@@ -132,14 +140,14 @@ pub(super) const QUEUE: &[QueueKey] = &[
         1..=3_600,
         "service level threshold",
         |queue| &mut queue.sl_ms,
-    ),
+    ).since(1),
     QueueKey::number(
         "sl_percent",
         "80",
         1..=100,
         "service level goal; the console and wallboard highlight queues below it",
         |queue| &mut queue.sl_percent,
-    )
+    ).since(1)
     .shown(|queue| {
         let percent = queue.sl_percent.unwrap_or(core_limits::SL_PERCENT);
         percent.to_string()
@@ -150,7 +158,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         0..=600,
         "short abandon threshold: earlier hang-ups do not count against the service level",
         |queue| &mut queue.short_abandon_ms,
-    ),
+    ).since(1),
     QueueKey::word(
         "sl_formula",
         "\"SL-C\"",
@@ -158,28 +166,28 @@ pub(super) const QUEUE: &[QueueKey] = &[
          offered (`SL-D`), or offered minus those abandoned within `short_abandon_s` (`SL-C`). \
          `SL-B` also counts calls abandoned within `sl_s`",
         |queue| &mut queue.sl_formula,
-    ),
+    ).since(1),
     QueueKey::number(
         "weight",
         "0",
         0..=1_000_000,
         "base priority added to each caller's score",
         |queue| &mut queue.weight,
-    ),
+    ).since(1),
     QueueKey::number(
         "slope",
         "1",
         0..=10_000,
         "priority gained per second of waiting",
         |queue| &mut queue.slope,
-    ),
+    ).since(1),
     QueueKey::seconds(
         "age_max_s",
         "600",
         0..=86_400,
         "wait time after which no later caller can overtake",
         |queue| &mut queue.age_max_ms,
-    ),
+    ).since(1),
     QueueKey::text(
         "skills",
         "\"lang>=2\"",
@@ -188,7 +196,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.skills = reading.rule(&text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| queue.skills.to_string()),
     QueueKey::own(
         "relax",
@@ -198,7 +206,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.relax = reading.steps(part)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| words::list(queue.relax.iter().map(step_words))),
     QueueKey::seconds(
         "sticky_s",
@@ -207,7 +215,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "how long a caller waits for a preferred agent, such as the customer's `owner`, before \
          any agent is eligible",
         |queue| &mut queue.sticky_ms,
-    ),
+    ).since(1),
     recording::QUEUE,
     QueueKey::text(
         "survey",
@@ -217,7 +225,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             queue.survey = Some(reading.flow_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| words::optional(queue.survey.as_ref())),
     workplace::RULE,
     workplace::SCRIPT,
@@ -234,6 +242,7 @@ pub(super) const STEP: &[StepKey] = &[
         "wait time at which the step takes effect",
         |step| &mut step.after_ms,
     )
+    .since(1)
     .needed(),
     StepKey::text(
         "skills",
@@ -243,7 +252,8 @@ pub(super) const STEP: &[StepKey] = &[
             step.skills = Some(reading.rule(&text)?);
             Ok(())
         },
-    ),
+    )
+    .since(1),
     StepKey::texts(
         "queues",
         "[\"main\"]",
@@ -256,7 +266,8 @@ pub(super) const STEP: &[StepKey] = &[
             reading.named.step_queues.extend(texts);
             Ok(())
         },
-    ),
+    )
+    .since(1),
     StepKey::texts(
         "teams",
         "[\"night\"]",
@@ -269,16 +280,18 @@ pub(super) const STEP: &[StepKey] = &[
             reading.named.step_teams.extend(texts);
             Ok(())
         },
-    ),
+    )
+    .since(1),
 ];
 
 pub(super) const AGENT: &[AgentKey] = &[
-    AgentKey::apart("id", "\"a1\"", "agent ID, without spaces"),
+    AgentKey::apart("id", "\"a1\"", "agent ID, without spaces").since(1),
     AgentKey::apart(
         "range",
         "\"a1-a9\"",
         "range of agent IDs with the same settings",
     )
+    .since(1)
     .instead_of("id"),
     AgentKey::own(
         "name",
@@ -291,6 +304,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|agent| words::optional(agent.name.as_ref())),
     AgentKey::text(
         "extension",
@@ -301,6 +315,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| words::optional(agent.extension.as_ref())),
     AgentKey::text(
         "contact",
@@ -311,6 +326,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| words::optional(agent.contact.as_ref())),
     AgentKey::texts(
         "devices",
@@ -326,6 +342,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| words::list(&agent.devices)),
     AgentKey::texts(
         "queues",
@@ -338,6 +355,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| words::list(&agent.queues)),
     AgentKey::own(
         "skills",
@@ -348,6 +366,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| {
         let skills = agent.skills.iter();
         words::list(skills.map(|(skill, level)| format!("{skill}={level}")))
@@ -361,6 +380,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|agent| words::optional(agent.team.as_ref())),
     AgentKey::seconds(
         "wrap_s",
@@ -368,26 +388,30 @@ pub(super) const AGENT: &[AgentKey] = &[
         0..=3_600,
         "wrap-up time; overrides the queue's `wrap_s`",
         |agent| &mut agent.wrap_ms,
-    ),
+    )
+    .since(1),
     AgentKey::flag(
         "signed_in",
         "false",
         "whether the agent is signed in when the site file is applied",
         |agent| &mut agent.signed_in,
-    ),
+    )
+    .since(1),
     AgentKey::number(
         "qualify_s",
         "4",
         0..=3_600,
         "qualify (SIP OPTIONS) interval for static devices; 0 = off",
         |agent| &mut agent.qualify_s,
-    ),
+    )
+    .since(1),
     AgentKey::flag(
         "auto_answer",
         "false",
         "whether to request auto-answer for queue calls",
         |agent| &mut agent.auto_answer,
-    ),
+    )
+    .since(1),
     super::account::CAPACITY,
     recording::AGENT,
 ];
@@ -410,7 +434,7 @@ fn step_words(step: &RelaxStep) -> String {
 impl Reading<'_> {
     /// Reads `[[skill]]`.
     pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[SKILL], &mut part)?;
+        check(&[SKILL], self, &mut part)?;
         let name = named(&mut part, "name")?;
         if self.named.skills.insert(SkillName::from(&*name.value)) {
             return Ok(());
@@ -420,7 +444,7 @@ impl Reading<'_> {
 
     /// Reads `[[team]]`.
     pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[TEAM], &mut part)?;
+        check(&[TEAM], self, &mut part)?;
         let name = named(&mut part, "name")?;
         if self.named.teams.insert(TeamName::from(&*name.value)) {
             return Ok(());

@@ -20,6 +20,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.chat.origins)),
     AccountKey::text(
         "title",
@@ -30,6 +31,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| shown(&spec.chat.title)),
     AccountKey::text(
         "greeting",
@@ -40,6 +42,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| shown(&spec.chat.greeting)),
     AccountKey::texts(
         "proxies",
@@ -53,6 +56,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.chat.proxies)),
     AccountKey::number(
         "connections_per_address",
@@ -60,21 +64,24 @@ pub(super) const CHAT: &[AccountKey] = &[
         1..=10_000,
         "open widgets per IP address and node",
         |spec| &mut spec.chat.connections_per_address,
-    ),
+    )
+    .since(2),
     AccountKey::number(
         "chats_per_hour",
         "30",
         1..=1_000_000,
         "new chats per IP address and node",
         |spec| &mut spec.chat.chats_per_hour,
-    ),
+    )
+    .since(2),
     AccountKey::number(
         "messages_per_minute",
         "120",
         1..=1_000_000,
         "messages, connections and downloads per IP address and node",
         |spec| &mut spec.chat.messages_per_minute,
-    ),
+    )
+    .since(2),
     AccountKey::texts(
         "callback_numbers",
         "[\"+4915\", \"+4930\"]",
@@ -84,6 +91,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.chat.callback_numbers)),
     AccountKey::text(
         "callback_caller_id",
@@ -95,6 +103,7 @@ pub(super) const CHAT: &[AccountKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needs("callback_numbers")
     .shown(|spec| shown(&spec.chat.callback_caller_id)),
     AccountKey::number(
@@ -104,6 +113,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "callbacks in any 24 hours, for all visitors together",
         |spec| &mut spec.chat.callbacks_per_day,
     )
+    .since(2)
     .needs("callback_numbers"),
 ];
 

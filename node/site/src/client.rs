@@ -18,7 +18,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "name",
         "\"acme\"",
         "client name, referenced by `client` in queues and numbers",
-    )
+    ).since(1)
     .needed(),
     ClientKey::text(
         "title",
@@ -28,20 +28,20 @@ pub(super) const CLIENT: &[ClientKey] = &[
             client.title = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|client| client.title.clone()),
     ClientKey::sound(
         "greeting",
         "\"hello.wav\"",
         "greeting for callers entering the client's queues, unless the number has a `greeting`",
         |client| &mut client.greeting,
-    ),
+    ).since(1),
     ClientKey::word(
         "record",
         "\"on-demand\"",
         "recording policy, unless set on the queue or number",
         |client| &mut client.record,
-    ),
+    ).since(1),
     ClientKey::text(
         "script",
         "\"order\"",
@@ -50,7 +50,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
             client.guide = Some(reading.guide_named(text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|client| words::optional(client.guide.as_ref())),
     ClientKey::text(
         "pop",
@@ -61,62 +61,64 @@ pub(super) const CLIENT: &[ClientKey] = &[
             reading.pop_urls.push(text);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|client| words::optional(client.pop.as_ref())),
     ClientKey::flag(
         "own_dnc",
         "true",
         "whether opt-outs during the client's calls go to its own do-not-call list instead of the global one",
         |client| &mut client.own_dnc,
-    ),
+    ).since(2),
     ClientKey::number(
         "records_days",
         "90",
         1..=limits::RECORDS_DAYS_MAX,
         "CDR retention, at most the tenant's",
         |client| &mut client.records_days,
-    ),
+    ).since(2),
     ClientKey::number(
         "recordings_days",
         "30",
         1..=limits::RECORDS_DAYS_MAX,
         "recording retention, at most the tenant's",
         |client| &mut client.recordings_days,
-    ),
+    ).since(2),
     ClientKey::number(
         "channels_in",
         "30",
         1..=100_000,
         "quota of concurrent inbound calls; further callers get busy",
         |client| &mut client.quotas.channels_in,
-    ),
+    ).since(2),
     ClientKey::number(
         "storage_mb",
         "50000",
         1..=1_000_000_000,
         "storage quota in MB; when it is used up, new calls are not recorded",
         |client| &mut client.quotas.storage_mb,
-    ),
+    ).since(2),
     ClientKey::number(
         "api_per_minute",
         "600",
         60..=1_000_000,
         "quota of API requests per minute and node, shared by the client's tokens and users except agents",
         |client| &mut client.quotas.api_per_minute,
-    ),
+    ).since(2),
 ];
 
 pub(super) const QUEUE: QueueKey = QueueKey::apart(
     "client",
     "\"acme\"",
     "[client](../supervisors/clients.md) that the queue belongs to",
-);
+)
+.since(1);
 
 pub(super) const NUMBER: NumberKey = NumberKey::apart(
     "client",
     "\"acme\"",
     "client that the number belongs to; defaults to the target queue's client",
-);
+)
+.since(1);
 
 impl Reading<'_> {
     /// Reads `[[client]]`.

@@ -23,7 +23,7 @@ macro_rules! codes {
             CodeKey::text(stringify!($name), $example, $meaning, |_, codes, text| {
                 codes.$name = one(text)?;
                 Ok(())
-            })
+            }).since(1)
             .shown(|codes| codes.$name.clone()),
         )*];
     };

@@ -22,21 +22,21 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
             spec.endpoint = text.value;
             Ok(())
         },
-    )
+    ).since(2)
     .needed()
     .shown(|spec| spec.endpoint.clone()),
     AccountKey::apart(
         "secret_file",
         "\"bridge.secret\"",
         "file containing only the secret for both directions, of at least 16 characters; stored encrypted",
-    )
+    ).since(2)
     .needed(),
     AccountKey::flag(
         "inside",
         "false",
         "whether the URL may use `http:`, or a loopback or private address",
         |spec| &mut spec.connector.inside,
-    ),
+    ).since(2),
     AccountKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -45,7 +45,7 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
             spec.connector.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| authority_words(spec.connector.authorities.as_ref())),
 ];
 

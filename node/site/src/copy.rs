@@ -16,7 +16,7 @@ use crate::limits;
 type CopyKey = SiteKey<CopySpec>;
 
 pub(super) const COPY: &[CopyKey] = &[
-    CopyKey::apart("name", "\"people\"", "name shown in lists and alarms").needed(),
+    CopyKey::apart("name", "\"people\"", "name shown in lists and alarms").since(1).needed(),
     CopyKey::text(
         "url",
         "\"https://erp.example/customers.csv\"",
@@ -26,7 +26,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = CopyFrom::Url(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|spec| match &spec.from {
         CopyFrom::Url(url) => url.clone(),
         CopyFrom::File(_) | CopyFrom::Line(_) => "none".to_owned(),
@@ -40,7 +40,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = CopyFrom::File(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .instead_of("url")
     .shown(|spec| match &spec.from {
         CopyFrom::File(name) => name.clone(),
@@ -55,7 +55,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.from = CopyFrom::Line(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .instead_of("path")
     .shown(|spec| match &spec.from {
         CopyFrom::Line(address) => address.clone(),
@@ -66,7 +66,7 @@ pub(super) const COPY: &[CopyKey] = &[
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
-    )
+    ).since(1)
     .shown(|spec| words::secret(spec.has_secret)),
     CopyKey::text(
         "ca_file",
@@ -76,7 +76,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|spec| authority_words(spec.authorities.as_ref())),
     CopyKey::text(
         "items",
@@ -86,7 +86,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.json.items = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.json.items.as_ref())),
     CopyKey::own(
         "fields",
@@ -98,7 +98,7 @@ pub(super) const COPY: &[CopyKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(2)
     .needs("items")
     .shown(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
     CopyKey::text(
@@ -109,7 +109,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.json.next_page = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .needs("items")
     .shown(|spec| words::optional(spec.json.next_page.as_ref())),
     CopyKey::text(
@@ -120,7 +120,7 @@ pub(super) const COPY: &[CopyKey] = &[
             spec.json.page_parameter = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .needs("items")
     .shown(|spec| words::optional(spec.json.page_parameter.as_ref())),
     CopyKey::seconds(
@@ -129,7 +129,7 @@ pub(super) const COPY: &[CopyKey] = &[
         60..=604_800,
         "interval from the end of one sync to the start of the next",
         |spec| &mut spec.every_ms,
-    ),
+    ).since(1),
 ];
 
 /// Checks the address of a file.

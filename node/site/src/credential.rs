@@ -16,7 +16,7 @@ use crate::limits;
 type CredentialKey = SiteKey<CredentialSpec>;
 
 pub(super) const CREDENTIAL: &[CredentialKey] = &[
-    CredentialKey::apart("name", "\"shop\"", "name shown in errors").needed(),
+    CredentialKey::apart("name", "\"shop\"", "name shown in errors").since(2).needed(),
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
@@ -28,14 +28,14 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(2)
     .needed()
     .shown(|spec| words::list(&spec.applies_to)),
     CredentialKey::apart(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the OAuth client secret, API key or password; stored encrypted",
-    )
+    ).since(2)
     .needed(),
     CredentialKey::text(
         "token_url",
@@ -45,7 +45,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.token_url = Some(token_url(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.token_url.as_ref())),
     CredentialKey::text(
         "header",
@@ -55,7 +55,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.header = Some(header(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .instead_of("token_url")
     .shown(|spec| words::optional(spec.header.as_ref())),
     CredentialKey::text(
@@ -66,7 +66,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.user = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .instead_of("header")
     .shown(|spec| words::optional(spec.user.as_ref())),
     CredentialKey::text(
@@ -77,7 +77,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.client_id = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.client_id.as_ref())),
     CredentialKey::text(
         "scope",
@@ -87,13 +87,13 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.scope = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.scope.as_ref())),
     CredentialKey::apart(
         "refresh_token_file",
         "\"orders.secret\"",
         "file containing only the initial refresh token; omit it for the client credentials grant",
-    )
+    ).since(2)
     .shown(|spec| words::secret(spec.has_refresh_token)),
     CredentialKey::text(
         "ca_file",
@@ -103,7 +103,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| authority_words(spec.authorities.as_ref())),
 ];
 

@@ -45,7 +45,7 @@ pub(super) const COUNTRY: WholeKey = WholeKey::text(
         site.numbering = numbering;
         Ok(())
     },
-)
+).since(1)
 .shown(|site| site.numbering.country.clone());
 
 pub(super) const AREA: WholeKey = WholeKey::text(
@@ -65,6 +65,7 @@ pub(super) const AREA: WholeKey = WholeKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| site.numbering.area.clone());
 
 pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
@@ -76,6 +77,7 @@ pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| site.numbering.trunk_prefix.clone());
 
 pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
@@ -87,6 +89,7 @@ pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| site.numbering.international_prefix.clone());
 
 /// The calling code of a country that the program does not know.

@@ -18,40 +18,40 @@ pub(super) const DIALER: &[CampaignKey] = &[
         1..=50,
         "hard limit of a [predictive](../supervisors/dialer.md) campaign: abandoned calls among those answered, per 30 days",
         |campaign| &mut campaign.dialer.abandon_max_percent,
-    ),
+    ).since(2),
     CampaignKey::sound(
         "abandon_message",
         "\"hello.wav\"",
         "played on an abandoned call for up to a minute, before the opt-out offer; name your company and its number",
         |campaign| &mut campaign.dialer.abandon_message,
-    ),
+    ).since(2),
     CampaignKey::seconds(
         "ring_s",
         "25",
         15..=60,
         "ring timeout of calls that are dialled without an agent",
         |campaign| &mut campaign.dialer.ring_ms,
-    ),
+    ).since(2),
     CampaignKey::seconds(
         "preview_s",
         "120",
         5..=3_600,
         "makes every call that an agent requests a preview, which is skipped after this time",
         |campaign| &mut campaign.dialer.preview_ms,
-    ),
+    ).since(2),
     CampaignKey::flag(
         "local_hours",
         "true",
         "apply `hours` in the time zone of the callee's number; on by default unless `pace` is `preview` or `progressive`",
         |campaign| &mut campaign.dialer.local_hours,
-    ),
+    ).since(2),
     CampaignKey::number(
         "blend_below_percent",
         "80",
         1..=99,
         "service level of `queue` below which its agents leave the campaign",
         |campaign| &mut campaign.dialer.blend_below_percent,
-    )
+    ).since(2)
     .needs("queue"),
     CampaignKey::number(
         "blend_resume_percent",
@@ -59,7 +59,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
         2..=100,
         "service level at which they return; 10 points higher by default",
         |campaign| &mut campaign.dialer.blend_resume_percent,
-    )
+    ).since(2)
     .needs("blend_below_percent"),
 ];
 

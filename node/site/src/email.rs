@@ -21,7 +21,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.address = address(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .needed()
     .shown(|spec| spec.email.address.clone()),
     AccountKey::text(
@@ -32,7 +32,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.display_name = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.email.display_name.as_ref())),
     AccountKey::text(
         "imap",
@@ -42,7 +42,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.imap = Some(imap(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.email.imap.as_ref())),
     AccountKey::text(
         "smtp",
@@ -52,7 +52,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.smtp = smtp(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .needed()
     .shown(|spec| spec.email.smtp.clone()),
     AccountKey::text(
@@ -63,13 +63,13 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.user = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.email.user.as_ref())),
     AccountKey::apart(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
-    )
+    ).since(2)
     .shown(|spec| words::secret(spec.has_secret)),
     AccountKey::text(
         "folder",
@@ -79,7 +79,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.folder = Some(single_line(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .needs("imap")
     .shown(|spec| words::optional(spec.email.folder.as_ref())),
     AccountKey::text(
@@ -90,7 +90,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.auto_reply = Some(auto_reply(text)?);
             Ok(())
         },
-    )
+    ).since(2)
     .needs("imap")
     .shown(|spec| words::optional(spec.email.auto_reply.as_ref())),
     AccountKey::text(
@@ -101,7 +101,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             spec.email.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| authority_words(spec.email.authorities.as_ref())),
 ];
 

@@ -107,6 +107,7 @@ pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| words::list(&site.emergency));
 
 /// Emergency numbers that the house answers itself.
@@ -127,6 +128,7 @@ pub(super) const HERE: WholeKey = WholeKey::texts(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| words::list(&site.emergency_here));
 
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
@@ -137,7 +139,7 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
         extension.emergency_caller_id = Some(caller_id(&text.value, &text.place)?);
         Ok(())
     },
-)
+).since(2)
 .shown(|extension| words::optional(extension.emergency_caller_id.as_ref()));
 
 /// The digits of an emergency caller ID.

@@ -19,6 +19,7 @@ pub(super) const FAX: &[FaxKey] = &[
         "\"office\"",
         "name of the line; route a number to it with `fax:NAME`",
     )
+    .since(2)
     .needed(),
     FaxKey::text(
         "queue",
@@ -29,6 +30,7 @@ pub(super) const FAX: &[FaxKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|fax| words::optional(fax.queue.as_ref())),
     FaxKey::texts(
         "email",
@@ -49,6 +51,7 @@ pub(super) const FAX: &[FaxKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|fax| words::list(&fax.email)),
     FaxKey::text(
         "caller_id",
@@ -59,6 +62,7 @@ pub(super) const FAX: &[FaxKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|fax| words::optional(fax.caller_id.as_ref())),
     FaxKey::text(
         "header",
@@ -78,34 +82,39 @@ pub(super) const FAX: &[FaxKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|fax| fax.header.clone()),
     FaxKey::flag(
         "t38",
         "false",
         "whether to offer and accept T.38; otherwise G.711 is used",
         |fax| &mut fax.t38,
-    ),
+    )
+    .since(2),
     FaxKey::number(
         "channels",
         "2",
         1..=32,
         "concurrent calls in each direction",
         |fax| &mut fax.channels,
-    ),
+    )
+    .since(2),
     FaxKey::number(
         "attempts",
         "5",
         1..=10,
         "calls before an outbound fax fails",
         |fax| &mut fax.attempts,
-    ),
+    )
+    .since(2),
     FaxKey::seconds(
         "retry_s",
         "60",
         1..=3_600,
         "pause between attempts",
         |fax| &mut fax.retry_ms,
-    ),
+    )
+    .since(2),
 ];
 
 impl Reading<'_> {

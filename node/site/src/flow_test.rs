@@ -41,7 +41,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             };
             Ok(())
         },
-    )
+    ).since(1)
     .needed(),
     TestKey::text(
         "keys",
@@ -55,7 +55,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.keys = text.value;
             Ok(())
         },
-    ),
+    ).since(1),
     TestKey::text(
         "ends",
         "\"queue:main\"",
@@ -75,7 +75,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             };
             Ok(())
         },
-    )
+    ).since(1)
     .needed(),
     TestKey::text(
         "from",
@@ -85,12 +85,12 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.number = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(1),
     TestKey::own("data", "{verstat = \"failed\"}", "[call data](../operators/call-data.md) with which the call arrives", |_, test, part| {
         let data = part.named_texts("data")?.into_iter();
         test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
         Ok(())
-    }),
+    }).since(2),
     TestKey::text(
         "bot",
         "\"failed\"",
@@ -100,7 +100,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.bot.status = status.ok_or_else(|| wrong(&text, "a bot result", BOT_RESULTS))?;
             Ok(())
         },
-    ),
+    ).since(2),
     TestKey::own(
         "bot_data",
         "{intent = \"billing\"}",
@@ -110,13 +110,13 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.caller.bot.data = data.map(|(name, text)| (name.value, text.value)).collect();
             Ok(())
         },
-    ),
+    ).since(2),
     TestKey::flag(
         "silent",
         "true",
         "whether the caller stays silent in `record` steps",
         |test| &mut test.caller.is_silent,
-    ),
+    ).since(1),
     TestKey::texts(
         "open",
         "[\"office\"]",
@@ -127,7 +127,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             }
             Ok(())
         },
-    ),
+    ).since(1),
     TestKey::own(
         "found",
         "{state = \"sent\"}",
@@ -139,7 +139,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.found = is_written.then(|| found.collect());
             Ok(())
         },
-    ),
+    ).since(1),
 ];
 
 impl Reading<'_> {

@@ -20,25 +20,25 @@ pub(super) const HOLIDAY: &[NameKey] = &[
         "hours",
         "\"office\"",
         "the `[[hours]]` schedule it applies to",
-    )
+    ).since(1)
     .needed(),
-    NameKey::apart("name", "\"New Year\"", "label for error messages"),
+    NameKey::apart("name", "\"New Year\"", "label for error messages").since(2),
     NameKey::apart(
         "date",
         "\"2027-01-01\"",
         "date (YYYY-MM-DD, quotes optional), inclusive range such as `\"2027-12-24..2027-12-31\"`, or a list of these",
-    ),
+    ).since(1),
     NameKey::apart(
         "file",
         "\"holidays.ics\"",
         "iCalendar file of all-day events; `date` entries override it",
-    )
+    ).since(2)
     .instead_of("date"),
     NameKey::apart(
         "open",
         "\"\"",
         "hours on those dates, such as `09:00-12:00`; closed if empty or omitted",
-    ),
+    ).since(1),
 ];
 
 impl Reading<'_> {
@@ -50,7 +50,7 @@ impl Reading<'_> {
     }
 
     fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[HOLIDAY], &mut part)?;
+        check(&[HOLIDAY], self, &mut part)?;
         let schedule = part.required("hours")?;
         let hours = self.hours_named(&schedule)?;
         let label = part

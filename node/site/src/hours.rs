@@ -18,7 +18,9 @@ use super::words;
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
-    HoursKey::apart("name", "\"office\"", "schedule name").needed(),
+    HoursKey::apart("name", "\"office\"", "schedule name")
+        .since(1)
+        .needed(),
     HoursKey::text(
         "timezone",
         "\"Asia/Shanghai\"",
@@ -28,6 +30,7 @@ pub(super) const HOURS: &[HoursKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|hours| hours.timezone.clone()),
     day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
     day_of_week::<1>("tue", "\"09:00-18:00\"", "Tuesday hours"),
@@ -47,6 +50,7 @@ const fn day_of_week<const DAY: usize>(
         hours.week[DAY] = spans(&text)?;
         Ok(())
     })
+    .since(1)
     .shown(|hours| spans_words(&hours.week[DAY]))
 }
 
@@ -61,6 +65,7 @@ pub(super) const LANGUAGE: NumberKey = NumberKey::text(
         Ok(())
     },
 )
+.since(1)
 .needs("hours");
 
 /// The place where a number leads outside its hours.
@@ -75,7 +80,7 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
         }
         Ok(())
     },
-)
+).since(1)
 .needs("hours")
 .shown(|number| {
     let closed = number.hours.as_ref().map(|(_, closed)| match closed {

@@ -25,6 +25,8 @@ use super::words;
 /// One key of a section that describes an `S`.
 pub(super) struct SiteKey<S: 'static> {
     pub(super) name: &'static str,
+    /// The feature level of the release that introduced it.
+    pub(super) level: u32,
     /// A value as it is written.
     pub(super) example: &'static str,
     pub(super) meaning: &'static str,
@@ -35,6 +37,28 @@ pub(super) struct SiteKey<S: 'static> {
     needs: Option<&'static str>,
     /// Another key: exactly one of the two must be written. That one may stand instead of a third.
     pub(super) instead_of: Option<&'static str>,
+}
+
+/// A key that cannot go into a table until [`NeedsLevel::since`] has stated its feature level.
+pub(super) struct NeedsLevel<S: 'static>(SiteKey<S>);
+
+impl<S> NeedsLevel<S> {
+    /// A new key takes the open level, as a literal.
+    pub(super) const fn since(mut self, level: u32) -> SiteKey<S> {
+        self.0.level = level;
+        self.0
+    }
+}
+
+/// The key with the highest feature level in a site file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewestKey {
+    /// Its name.
+    pub name: &'static str,
+    /// Its level.
+    pub level: u32,
+    /// File, line and column.
+    pub place: String,
 }
 
 /// Checks a value of kind `V` and puts it into an `S`.
@@ -173,8 +197,9 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         value: Value<S>,
-    ) -> Self {
-        Self {
+    ) -> NeedsLevel<S> {
+        NeedsLevel(Self {
+            level: 0,
             name,
             example,
             meaning,
@@ -183,7 +208,7 @@ impl<S> SiteKey<S> {
             needed: false,
             needs: None,
             instead_of: None,
-        }
+        })
     }
 
     /// A key that is read apart from the others: by the function of its section, such as
@@ -192,7 +217,7 @@ impl<S> SiteKey<S> {
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Apart)
     }
 
@@ -203,7 +228,7 @@ impl<S> SiteKey<S> {
         range: RangeInclusive<u64>,
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Number,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Number(range, 1, field))
     }
 
@@ -214,7 +239,7 @@ impl<S> SiteKey<S> {
         range: RangeInclusive<u64>,
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Number,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Number(range, 1_000, field))
     }
 
@@ -224,7 +249,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         field: fn(&mut S) -> &mut bool,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Flag(field))
     }
 
@@ -234,7 +259,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Word,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Word(field))
     }
 
@@ -245,7 +270,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         field: fn(&mut S) -> &mut Option<BlobId>,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Sound(field))
     }
 
@@ -255,7 +280,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         read: Read<S, At<String>>,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Text(read))
     }
 
@@ -265,7 +290,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         read: Read<S, Vec<At<String>>>,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Texts(read))
     }
 
@@ -275,7 +300,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
         read: fn(&mut Reading<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), Fault>,
-    ) -> Self {
+    ) -> NeedsLevel<S> {
         Self::new(name, example, meaning, Value::Own(read))
     }
 
@@ -432,13 +457,21 @@ pub(super) fn told<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<Str
 }
 
 /// Checks which keys a section has: none unknown, none missing, none without the one it needs.
-pub(super) fn check<S>(keys: &[&[SiteKey<S>]], part: &mut Part<'_, '_>) -> Result<(), Fault> {
-    misused(keys, part).into_iter().next().map_or(Ok(()), Err)
+pub(super) fn check<S>(
+    keys: &[&[SiteKey<S>]],
+    reading: &mut Reading<'_>,
+    part: &mut Part<'_, '_>,
+) -> Result<(), Fault> {
+    misused(keys, reading, part)
+        .into_iter()
+        .next()
+        .map_or(Ok(()), Err)
 }
 
 /// The part of a [`SiteKey`] that tells whether it is used rightly. It has no type parameter, so
 /// the checks are compiled once, and not for each kind of section.
 struct Rule {
+    level: u32,
     name: &'static str,
     example: &'static str,
     needed: bool,
@@ -465,6 +498,7 @@ fn choices(all: &[Rule], last: &Rule) -> Vec<&'static str> {
 
 fn rules<S>(keys: &[&[SiteKey<S>]]) -> Vec<Rule> {
     let rules = keys.iter().copied().flatten().map(|key| Rule {
+        level: key.level,
         name: key.name,
         example: key.example,
         needed: key.needed,
@@ -483,9 +517,25 @@ pub(super) fn others<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'sta
     others.filter(|other| *other != name).collect()
 }
 
-/// All mistakes that [`check`] looks for.
-fn misused<S>(keys: &[&[SiteKey<S>]], part: &mut Part<'_, '_>) -> Vec<Fault> {
-    broken(&rules(keys), part)
+/// All mistakes that [`check`] looks for. Also notes the newest key.
+fn misused<S>(
+    keys: &[&[SiteKey<S>]],
+    reading: &mut Reading<'_>,
+    part: &mut Part<'_, '_>,
+) -> Vec<Fault> {
+    let rules = rules(keys);
+    note_newest(&rules, part, &mut reading.read.newest_key);
+    broken(&rules, part)
+}
+
+fn note_newest(rules: &[Rule], part: &Part<'_, '_>, newest: &mut Option<NewestKey>) {
+    for &Rule { name, level, .. } in rules {
+        if newest.as_ref().is_none_or(|newest| newest.level < level)
+            && let Some(place) = part.written(name)
+        {
+            *newest = Some(NewestKey { name, level, place });
+        }
+    }
 }
 
 fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<Fault> {
@@ -533,7 +583,7 @@ pub(super) fn fill<S>(
     spec: &mut S,
 ) -> Result<(), Fault> {
     let mut first = None;
-    for fault in misused(keys, part) {
+    for fault in misused(keys, reading, part) {
         first.get_or_insert_with(|| fault.clone());
         reading.noted.add(fault);
     }

@@ -39,6 +39,7 @@ pub(super) const FIELD: &[FieldKey] = &[
          `name`, `number`, `tier` and `owner` can be declared to set a title or make them key \
          fields",
     )
+    .since(1)
     .needed(),
     FieldKey::text(
         "title",
@@ -49,6 +50,7 @@ pub(super) const FIELD: &[FieldKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|field| field.title.clone()),
     FieldKey::text(
         "form",
@@ -62,6 +64,7 @@ pub(super) const FIELD: &[FieldKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|field| form_words(&field.form)),
     FieldKey::texts(
         "choices",
@@ -80,13 +83,15 @@ pub(super) const FIELD: &[FieldKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|field| words::list(choices_of(&field.form))),
     FieldKey::flag(
         "key",
         "true",
         "whether this is a key field, which agents are prompted to fill in",
         |field| &mut field.key,
-    ),
+    )
+    .since(1),
     FieldKey::text(
         "ask",
         "\"In which region do you live?\"",
@@ -101,6 +106,7 @@ pub(super) const FIELD: &[FieldKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|field| field.ask.clone()),
     FieldKey::number(
         "confirm_days",
@@ -110,6 +116,7 @@ pub(super) const FIELD: &[FieldKey] = &[
          once. By default, no confirmation is needed",
         |field| &mut field.confirm_days,
     )
+    .since(1)
     .needs("key"),
 ];
 
@@ -119,7 +126,7 @@ pub(super) const KIND: &[KindKey] = &[
         "\"station\"",
         "name used in commands, files and formulas: letters, digits and `_`. `product`, \
          `purchase` and `lead` are built in; redeclaring one adds fields to it",
-    )
+    ).since(1)
     .needed(),
     KindKey::text(
         "title",
@@ -129,7 +136,7 @@ pub(super) const KIND: &[KindKey] = &[
             kind.title = title(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| kind.title.clone()),
     KindKey::own(
         "fields",
@@ -139,7 +146,7 @@ pub(super) const KIND: &[KindKey] = &[
             kind.fields = reading.fields_of_kind(part)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|kind| words::list(kind.fields.iter().map(whole_field))),
 ];
 

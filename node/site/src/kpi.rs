@@ -22,48 +22,50 @@ type TargetKey = SiteKey<TargetSpec>;
 type CanaryKey = SiteKey<CanarySpec>;
 
 pub(super) const TARGET: &[TargetKey] = &[
-    TargetKey::apart("name", "\"abandons\"", "unique name").needed(),
-    TargetKey::word("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).needed(),
+    TargetKey::apart("name", "\"abandons\"", "unique name").since(2).needed(),
+    TargetKey::word("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).since(2).needed(),
     TargetKey::own("percent", "5", "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum", |_, spec, part| {
         spec.goal.permille = part.permille("percent")?.unwrap_or_default();
         Ok(())
-    })
+    }).since(2)
     .needed()
     .shown(|spec| percent_text(spec.goal.permille)),
     TargetKey::text("owner", "\"Anna Meyer\"", "the accountable person or team", |_, spec, text| {
         spec.owner = label(&text)?;
         Ok(())
-    })
+    }).since(2)
     .needed()
     .shown(|spec| spec.owner.clone()),
     TargetKey::texts("email", "[\"anna@example.com\"]", "recipients of breach and rollback notices", |_, spec, texts| {
         spec.email = list(&texts, address)?;
         Ok(())
-    })
+    }).since(2)
     .shown(|spec| words::list(&spec.email)),
     TargetKey::texts("queues", "[\"main\"]", "queues that are measured together; all by default", |reading, spec, texts| {
         for text in texts {
             spec.goal.queues.insert(reading.queue_named(&text.value, &text.place)?);
         }
         Ok(())
-    })
+    }).since(2)
     .shown(|spec| words::list(&spec.goal.queues)),
-    TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days),
-    TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample),
+    TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days).since(2),
+    TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample).since(2),
     TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
         spec.process = list(&texts, label)?;
         Ok(())
-    })
+    }).since(2)
     .shown(|spec| words::list(&spec.process)),
     TargetKey::texts("drivers", "[\"offered\", \"aht\"]", "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`", |_, spec, texts| {
         spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
         Ok(())
-    })
+    }).since(2)
     .shown(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
 ];
 
 pub(super) const CANARY: &[CanaryKey] = &[
-    CanaryKey::apart("name", "\"order-first\"", "unique name").needed(),
+    CanaryKey::apart("name", "\"order-first\"", "unique name")
+        .since(2)
+        .needed(),
     CanaryKey::text(
         "baseline",
         "\"menu:main\"",
@@ -73,6 +75,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| spec.baseline.to_string()),
     CanaryKey::text(
@@ -84,6 +87,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| spec.candidate.to_string()),
     CanaryKey::number(
@@ -93,13 +97,15 @@ pub(super) const CANARY: &[CanaryKey] = &[
         "the candidate's share of calls",
         |spec| &mut spec.percent,
     )
+    .since(2)
     .needed(),
     CanaryKey::flag(
         "sticky",
         "true",
         "give each caller ID the same version on every call",
         |spec| &mut spec.is_sticky,
-    ),
+    )
+    .since(2),
     CanaryKey::texts(
         "targets",
         "[\"abandons\"]",
@@ -112,6 +118,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::list(&spec.targets)),
 ];

@@ -26,19 +26,19 @@ pub(super) const LANGUAGE: &[NameKey] = &[
         "name",
         "\"fr\"",
         "language code, matching the prefix of its TTS voice names",
-    )
+    ).since(1)
     .needed(),
     NameKey::apart(
         "words",
         "\"french\"",
         "directory with the language's words and rules, relative to the site file",
-    )
+    ).since(1)
     .needed(),
     NameKey::apart(
         "voice",
         "\"fr\"",
         "TTS voice for system prompts without a recording; defaults to the tenant's if it speaks this language, else to `name`",
-    ),
+    ).since(2),
 ];
 
 /// The meaning of the `language` keys.
@@ -92,7 +92,7 @@ pub(super) fn of_program() -> BTreeMap<String, Rc<Words>> {
 impl Reading<'_> {
     /// Reads `[[language]]`.
     pub(super) fn language(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[LANGUAGE], &mut part)?;
+        check(&[LANGUAGE], self, &mut part)?;
         let (name, folder) = (part.required("name")?, part.required("words")?);
         let is_code = |name: &str| name.bytes().all(|one| one.is_ascii_lowercase());
         if !(2..=3).contains(&name.value.len()) || !is_code(&name.value) {

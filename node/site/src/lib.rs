@@ -97,6 +97,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::toml_reader::{Codes, Section, Source};
 use strowger_speech::tts::of_site::{Speaks, Unheard};
 
+pub use self::keys::NewestKey;
 use self::mistakes::Mistakes;
 
 /// A site as read from its files.
@@ -118,6 +119,8 @@ pub struct SiteRead {
     pub generated: BTreeSet<Extension>,
     /// Warnings about keys and table columns that are accepted but have no effect.
     pub ineffective: Vec<String>,
+    /// The key that needs the highest feature level.
+    pub newest_key: Option<NewestKey>,
     /// Sound files by content.
     pub blobs: BTreeMap<BlobId, Vec<u8>>,
 }

@@ -44,7 +44,7 @@ macro_rules! limit_keys {
                 0..=COUNT_MAX,
                 "maximum outbound calls in any hour. See [toll fraud](../operators/toll-fraud.md)",
                 |spec| &mut spec.limits.calls_per_hour,
-            )
+            ).since(1)
             .shown(|spec| most(spec.limits.calls_per_hour)),
             SiteKey::<$spec>::number(
                 "minutes_per_day",
@@ -53,7 +53,7 @@ macro_rules! limit_keys {
                 "maximum outbound minutes per day in the tenant's `timezone`, rounded up per \
                  call; calls are disconnected at the limit",
                 |spec| &mut spec.limits.minutes_per_day,
-            )
+            ).since(1)
             .shown(|spec| most(spec.limits.minutes_per_day)),
             SiteKey::<$spec>::number(
                 "minutes_per_month",
@@ -61,7 +61,7 @@ macro_rules! limit_keys {
                 0..=COUNT_MAX,
                 "the same limit per month",
                 |spec| &mut spec.limits.minutes_per_month,
-            )
+            ).since(1)
             .shown(|spec| most(spec.limits.minutes_per_month)),
             SiteKey::<$spec>::text(
                 "cost_per_day",
@@ -71,7 +71,7 @@ macro_rules! limit_keys {
                     spec.limits.cost_per_day = Some(money(&text)?);
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| most(spec.limits.cost_per_day.map(amount))),
             SiteKey::<$spec>::text(
                 "cost_per_month",
@@ -81,7 +81,7 @@ macro_rules! limit_keys {
                     spec.limits.cost_per_month = Some(money(&text)?);
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| most(spec.limits.cost_per_month.map(amount))),
             SiteKey::<$spec>::texts(
                 "countries",
@@ -93,7 +93,7 @@ macro_rules! limit_keys {
                     spec.limits.is_free = false;
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| countries_of(&spec.limits.numbers)),
             SiteKey::<$spec>::texts(
                 "numbers_open",
@@ -105,7 +105,7 @@ macro_rules! limit_keys {
                     spec.limits.is_free = false;
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| beginnings_of(&spec.limits.numbers, true)),
             SiteKey::<$spec>::texts(
                 "numbers_closed",
@@ -116,7 +116,7 @@ macro_rules! limit_keys {
                     spec.limits.numbers.extend(rules);
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| beginnings_of(&spec.limits.numbers, false)),
             SiteKey::<$spec>::text(
                 "hours_out",
@@ -126,7 +126,7 @@ macro_rules! limit_keys {
                     spec.limits.hours = Some(reading.hours_named(&text)?);
                     Ok(())
                 },
-            )
+            ).since(1)
             .shown(|spec| words::optional(spec.limits.hours.as_ref())),
         ]
     };
@@ -141,7 +141,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = limit_keys!(ExtensionSpec:
             extension.client = Some(reading.client_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|extension| words::optional(extension.client.as_ref()))
 );
 
@@ -152,7 +152,7 @@ pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
         0..=COUNT_MAX,
         "maximum concurrent outbound calls for the client",
         |client| &mut client.limits.calls,
-    )
+    ).since(1)
     .shown(|client| most(client.limits.calls))
 );
 
@@ -163,7 +163,7 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
         0..=COUNT_MAX,
         "maximum concurrent outbound calls; `channels` also counts inbound calls",
         |trunk| &mut trunk.limits.calls,
-    )
+    ).since(1)
     .shown(|trunk| most(trunk.limits.calls))
 );
 
@@ -182,6 +182,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|site| {
         let own = Some(&site.tariff.currency);
         words::optional(own.filter(|own| !own.is_empty()))
@@ -197,6 +198,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|site| countries_of(&own_rules(site))),
     WholeKey::texts(
         "numbers_open",
@@ -208,6 +210,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|site| beginnings_of(&own_rules(site), true)),
     WholeKey::texts(
         "numbers_closed",
@@ -219,6 +222,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|site| beginnings_of(&own_rules(site), false)),
 ];
 
@@ -228,6 +232,7 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
         "\"+86\"",
         "number prefix; the longest match wins, and an empty prefix matches all numbers",
     )
+    .since(1)
     .needed(),
     SiteKey::<RateSpec>::text(
         "per_minute",
@@ -238,6 +243,7 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|rate| amount(rate.per_minute)),
 ];

@@ -20,7 +20,7 @@ use crate::limits;
 type LookUpKey = SiteKey<LookUpSpec>;
 
 pub(super) const LOOK_UP: &[LookUpKey] = &[
-    LookUpKey::apart("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").needed(),
+    LookUpKey::apart("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).needed(),
     LookUpKey::text(
         "url",
         "\"https://crm.example/orders/{key}\"",
@@ -30,7 +30,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = AnswersFrom::Url(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|spec| match &spec.from {
         AnswersFrom::Url(url) => url.clone(),
         AnswersFrom::Customers | AnswersFrom::Line(_) => "none".to_owned(),
@@ -47,7 +47,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = AnswersFrom::Customers;
             Ok(())
         },
-    )
+    ).since(1)
     .instead_of("url"),
     LookUpKey::text(
         "line",
@@ -58,7 +58,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.from = AnswersFrom::Line(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .instead_of("from")
     .shown(|spec| match &spec.from {
         AnswersFrom::Line(address) => address.clone(),
@@ -82,7 +82,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needed()
     .shown(|spec| words::list(&spec.fields)),
     LookUpKey::apart(
@@ -90,7 +90,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
-    )
+    ).since(1)
     .shown(|spec| words::secret(spec.has_secret)),
     LookUpKey::text(
         "ca_file",
@@ -100,7 +100,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|spec| authority_words(spec.authorities.as_ref())),
     LookUpKey::number(
         "at_once",
@@ -108,14 +108,14 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         1..=32,
         "maximum concurrent requests per node; further requests are queued",
         |spec| &mut spec.at_once,
-    ),
+    ).since(1),
     LookUpKey::seconds(
         "keep_s",
         "60",
         0..=86_400,
         "cache TTL per key; 0 = no caching",
         |spec| &mut spec.keep_ms,
-    ),
+    ).since(1),
 ];
 
 /// The first digits of the hash of certificates: enough to see that they changed.

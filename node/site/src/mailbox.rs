@@ -22,7 +22,8 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
     1..=limits::RECORDS_DAYS_MAX,
     "[voicemail](../operators/voicemail.md) retention period",
     |site| &mut site.mailboxes.days,
-);
+)
+.since(1);
 
 pub(super) const MAILBOX: &[MailboxKey] = &[
     MailboxKey::apart(
@@ -30,20 +31,23 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "\"1001\"",
         "extension whose unanswered calls go to this voicemail box. A range such as `1001-1020` \
          creates one box each",
-    ),
+    )
+    .since(1),
     MailboxKey::apart(
         "queue",
         "\"main\"",
         "queue whose agents share this voicemail box and return its calls. Route to it with a \
          target such as `mailbox:main`, for example in the queue's `no_agents`",
     )
+    .since(1)
     .instead_of("extension"),
     MailboxKey::sound(
         "greeting",
         "\"hello.wav\"",
         "greeting, unless the owner has recorded one; defaults to the system prompt",
         |mailbox| &mut mailbox.greeting,
-    ),
+    )
+    .since(1),
     MailboxKey::text(
         "pin",
         "\"4711\"",
@@ -62,6 +66,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|mailbox| words::optional(mailbox.pin.as_ref())),
     MailboxKey::text(
         "language",
@@ -72,6 +77,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|mailbox| mailbox.language.code()),
     MailboxKey::text(
         "email",
@@ -87,6 +93,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|mailbox| words::optional(mailbox.email.as_ref())),
 ];
 

@@ -20,7 +20,9 @@ use crate::record_kind::customer_kind;
 type CrmKey = SiteKey<CrmSpec>;
 
 pub(super) const CRM: &[CrmKey] = &[
-    CrmKey::apart("name", "\"own\"", "name used in commands and alarms").needed(),
+    CrmKey::apart("name", "\"own\"", "name used in commands and alarms")
+        .since(1)
+        .needed(),
     CrmKey::text(
         "card",
         "\"orders\"",
@@ -34,6 +36,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|crm| words::optional(crm.card.as_ref())),
     CrmKey::own(
         "fields",
@@ -47,6 +50,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needs("card")
     .shown(|crm| {
         let fields = crm.fields.iter();
@@ -58,7 +62,8 @@ pub(super) const CRM: &[CrmKey] = &[
         0..=2_592_000,
         "cache TTL for customer records from the CRM",
         |crm| &mut crm.cache_ms,
-    ),
+    )
+    .since(1),
     CrmKey::number(
         "wait_ms",
         "300",
@@ -66,7 +71,8 @@ pub(super) const CRM: &[CrmKey] = &[
         "how long routing waits for the lookup of an unknown caller, so that tier and owner apply \
          to the first offer; the caller hears ringback or music. 0 = do not wait",
         |crm| &mut crm.wait_ms,
-    ),
+    )
+    .since(1),
     CrmKey::text(
         "calls",
         "\"https://crm.example/calls\"",
@@ -83,6 +89,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|crm| words::optional(crm.calls.as_ref().map(CallsTo::address))),
     CrmKey::apart(
         "secret_file",
@@ -90,6 +97,7 @@ pub(super) const CRM: &[CrmKey] = &[
         "file containing only the shared secret that authenticates write-back to `calls`; stored \
          encrypted and never displayed",
     )
+    .since(1)
     .needs("calls")
     .shown(|crm| words::secret(crm.has_secret)),
     CrmKey::text(
@@ -101,6 +109,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needs("calls")
     .shown(|crm| authority_words(crm.authorities.as_ref())),
     CrmKey::flag(
@@ -108,7 +117,8 @@ pub(super) const CRM: &[CrmKey] = &[
         "false",
         "whether the URL in `calls` may use a loopback or private address, and `http:`",
         |crm| &mut crm.inside,
-    ),
+    )
+    .since(1),
     CrmKey::text(
         "links",
         "\"https://pbx.example:8080\"",
@@ -120,6 +130,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needs("calls")
     .shown(|crm| words::optional(crm.links.as_ref())),
     CrmKey::number(
@@ -128,7 +139,8 @@ pub(super) const CRM: &[CrmKey] = &[
         1..=3_650,
         "lifetime of a recording link; anyone with the link can use it",
         |crm| &mut crm.link_days,
-    ),
+    )
+    .since(1),
     CrmKey::text(
         "client",
         "\"acme\"",
@@ -138,6 +150,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|crm| words::optional(crm.client.as_ref())),
     CrmKey::texts(
         "queues",
@@ -151,6 +164,7 @@ pub(super) const CRM: &[CrmKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|crm| words::list(&crm.queues)),
 ];
 

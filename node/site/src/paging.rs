@@ -16,7 +16,9 @@ use super::{emergency, words};
 type PageKey = SiteKey<PageSpec>;
 
 pub(super) const PAGE: &[PageKey] = &[
-    PageKey::apart("number", "\"650\"", "number that extensions dial to page").needed(),
+    PageKey::apart("number", "\"650\"", "number that extensions dial to page")
+        .since(2)
+        .needed(),
     PageKey::texts(
         "members",
         "[\"1001\"]",
@@ -26,6 +28,7 @@ pub(super) const PAGE: &[PageKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|page| words::list(&page.members)),
     PageKey::texts(
@@ -37,6 +40,7 @@ pub(super) const PAGE: &[PageKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|page| words::list(&page.callers)),
 ];
 
@@ -49,6 +53,7 @@ pub(super) const INTERCOM: ExtensionKey = ExtensionKey::own(
         Ok(())
     },
 )
+.since(2)
 .shown(|extension| (!extension.no_intercom).to_string());
 
 fn extensions(reading: &Reading<'_>, texts: &[At<String>]) -> Result<BTreeSet<Extension>, Fault> {

@@ -11,14 +11,17 @@ use super::read::{Part, Reading, checked, duplicate, names};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
-    ParkKey::apart("range", "\"701-720\"", "parking slot number or range").needed(),
+    ParkKey::apart("range", "\"701-720\"", "parking slot number or range")
+        .since(1)
+        .needed(),
     ParkKey::seconds(
         "return_s",
         "120",
         10..=3_600,
         "parking timeout, after which the call returns to the phone that parked it",
         |park| &mut park.return_ms,
-    ),
+    )
+    .since(1),
 ];
 
 impl Reading<'_> {

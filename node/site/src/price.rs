@@ -32,6 +32,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|site| words::list(&site.issuer)),
     WholeKey::texts(
         "statement_footer",
@@ -42,6 +43,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|site| words::list(&site.statement_footer)),
 ];
 
@@ -80,6 +82,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|client| words::list(&client.address)),
     ClientKey::seconds(
         "sl_s",
@@ -88,20 +91,23 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "service level threshold for the client's [monthly \
          statement](../supervisors/statements.md); its queues have their own thresholds",
         |client| &mut client.agreed.sl_ms,
-    ),
+    )
+    .since(1),
     ClientKey::number(
         "sl_percent",
         "80",
         1..=100,
         "contracted service level goal",
         |client| &mut client.agreed.sl_percent,
-    ),
+    )
+    .since(1),
     ClientKey::word(
         "sl_formula",
         "\"SL-C\"",
         "service level formula; see a queue's `sl_formula`",
         |client| &mut client.agreed.sl_formula,
-    ),
+    )
+    .since(1),
     ClientKey::own(
         "price",
         "[{per = \"call\", amount = \"0.80\"}, {per = \"month\", amount = \"500\"}]",
@@ -111,6 +117,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|client| words::list(client.prices.iter().map(price_words))),
     ClientKey::text(
         "agent_minute",
@@ -122,6 +129,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|client| words::optional(client.agent_minute.map(amount))),
 ];
 
@@ -149,8 +157,9 @@ pub(super) const PRICE: &[PriceKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed(),
-    PriceKey::apart("name", "\"order\"", "the billable `[[outcome]]`"),
+    PriceKey::apart("name", "\"order\"", "the billable `[[outcome]]`").since(1),
     PriceKey::text(
         "amount",
         "\"0.80\"",
@@ -160,6 +169,7 @@ pub(super) const PRICE: &[PriceKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed(),
 ];
 

@@ -15,19 +15,22 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
         "what supervisors see of external parties: `full`, `last 4` (last four digits) or `none` \
          (no numbers or names)",
         |privacy| &mut privacy.supervisor,
-    ),
+    )
+    .since(1),
     PrivacyKey::word(
         "agent",
         "\"full\"",
         "number masking for agents, on screen and on their phones for queue calls",
         |privacy| &mut privacy.agent,
-    ),
+    )
+    .since(1),
     PrivacyKey::word(
         "reader",
         "\"last 4\"",
         "number masking for the reader role, such as wallboards and reports",
         |privacy| &mut privacy.reader,
-    ),
+    )
+    .since(1),
 ];
 
 impl Reading<'_> {

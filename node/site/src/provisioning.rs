@@ -31,7 +31,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|phones| words::list(&phones.networks)),
     ProvisioningKey::texts(
         "lamps",
@@ -48,7 +48,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
 ];
 
@@ -59,18 +59,21 @@ pub(super) const PHONE_MODEL: &[NameKey] = &[
         "\"reception\"",
         "model name for `strowger phone add`",
     )
+    .since(1)
     .needed(),
     NameKey::apart(
         "like",
         "\"yealink-t4x\"",
         "built-in model that it is based on",
     )
+    .since(1)
     .needed(),
     NameKey::apart(
         "template",
         "\"reception.cfg\"",
         "provisioning template file",
     )
+    .since(1)
     .needed(),
 ];
 

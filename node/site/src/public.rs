@@ -22,6 +22,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|public| public.address.to_string()),
     PublicKey::texts(
@@ -41,6 +42,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|public| words::list(&public.inside).replace(',', ", ")),
 ];
 

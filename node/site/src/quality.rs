@@ -24,7 +24,9 @@ type RuleKey = SiteKey<SamplingRule>;
 const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) const SCORECARD: &[CardKey] = &[
-    CardKey::apart("name", "\"service\"", "name of the scorecard").needed(),
+    CardKey::apart("name", "\"service\"", "name of the scorecard")
+        .since(2)
+        .needed(),
     CardKey::text(
         "title",
         "\"Customer service\"",
@@ -34,6 +36,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|card| card.title.clone()),
     CardKey::text(
         "client",
@@ -44,6 +47,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|card| words::optional(card.client.as_ref())),
     CardKey::number(
         "pass_percent",
@@ -51,13 +55,15 @@ pub(super) const SCORECARD: &[CardKey] = &[
         0..=100,
         "lowest passing score",
         |card| &mut card.pass_percent,
-    ),
+    )
+    .since(2),
     CardKey::flag(
         "agent_playback",
         "false",
         "whether agents may play their reviewed calls",
         |card| &mut card.agent_playback,
-    ),
+    )
+    .since(2),
     CardKey::own(
         "criteria",
         "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
@@ -67,6 +73,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|card| {
         words::list(
@@ -78,7 +85,9 @@ pub(super) const SCORECARD: &[CardKey] = &[
 ];
 
 pub(super) const CRITERION: &[CriterionKey] = &[
-    CriterionKey::apart("name", "\"solution\"", "unique within the scorecard").needed(),
+    CriterionKey::apart("name", "\"solution\"", "unique within the scorecard")
+        .since(2)
+        .needed(),
     CriterionKey::text(
         "title",
         "\"Solves the problem\"",
@@ -88,6 +97,7 @@ pub(super) const CRITERION: &[CriterionKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|criterion| criterion.title.clone()),
     CriterionKey::text(
         "help",
@@ -98,33 +108,40 @@ pub(super) const CRITERION: &[CriterionKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|criterion| criterion.help.clone()),
     CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| {
         &mut criterion.weight
-    }),
+    })
+    .since(2),
     CriterionKey::number(
         "scale",
         "5",
         1..=SCORECARD_SCALE as u64,
         "highest rating, from 0; 1 = yes or no",
         |criterion| &mut criterion.scale,
-    ),
+    )
+    .since(2),
     CriterionKey::flag(
         "critical",
         "true",
         "a rating of 0 fails the review with a score of 0",
         |criterion| &mut criterion.critical,
-    ),
+    )
+    .since(2),
     CriterionKey::flag(
         "optional",
         "true",
         "allows N/A, which removes its weight",
         |criterion| &mut criterion.optional,
-    ),
+    )
+    .since(2),
 ];
 
 pub(super) const SAMPLING: &[RuleKey] = &[
-    RuleKey::apart("name", "\"weekly\"", "name of the rule").needed(),
+    RuleKey::apart("name", "\"weekly\"", "name of the rule")
+        .since(2)
+        .needed(),
     RuleKey::text(
         "scorecard",
         "\"service\"",
@@ -134,6 +151,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|rule| rule.scorecard.clone()),
     RuleKey::number(
@@ -142,14 +160,16 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         1..=100,
         "share of the matching contacts",
         |rule| &mut rule.percent,
-    ),
+    )
+    .since(2),
     RuleKey::number(
         "max_per_agent",
         "3",
         1..=1_000,
         "most reviews per agent within `days`",
         |rule| &mut rule.max_per_agent,
-    ),
+    )
+    .since(2),
     RuleKey::number(
         "days",
         "30",
@@ -157,6 +177,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         "rolling window of `max_per_agent`",
         |rule| &mut rule.days,
     )
+    .since(2)
     .needs("max_per_agent"),
     RuleKey::texts(
         "queues",
@@ -171,6 +192,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::list(&rule.queues)),
     RuleKey::texts(
         "agents",
@@ -185,6 +207,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::list(&rule.agents)),
     RuleKey::texts(
         "teams",
@@ -205,6 +228,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::list(&rule.teams)),
     RuleKey::texts(
         "channels",
@@ -222,6 +246,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::list(&rule.channels)),
     RuleKey::text(
         "direction",
@@ -237,6 +262,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::optional(rule.direction.map(Direction::as_str))),
     RuleKey::texts(
         "outcomes",
@@ -251,6 +277,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|rule| words::list(&rule.outcomes)),
     RuleKey::seconds(
         "min_duration_s",
@@ -258,20 +285,23 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         0..=86_400,
         "shortest talk or handle time",
         |rule| &mut rule.min_duration_ms,
-    ),
+    )
+    .since(2),
     RuleKey::number(
         "max_survey_score",
         "2",
         1..=5,
         "only contacts with a survey score up to this",
         |rule| &mut rule.max_survey_score,
-    ),
+    )
+    .since(2),
     RuleKey::flag(
         "unrecorded",
         "true",
         "also samples calls without a recording",
         |rule| &mut rule.unrecorded,
-    ),
+    )
+    .since(2),
 ];
 
 fn short(text: At<String>) -> Result<String, Fault> {

@@ -40,6 +40,7 @@ pub(super) const CLUSTER: &[WholeKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed(),
     WholeKey::word(
         "takeover",
@@ -47,11 +48,12 @@ pub(super) const CLUSTER: &[WholeKey] = &[
         "failover mode: `address` moves the service address to another node, `reinvite` redirects \
          phones to another service address",
         |site| &mut site.takeover,
-    ),
+    )
+    .since(1),
 ];
 
 pub(super) const TENANT: &[WholeKey] = &[
-    WholeKey::apart("name", "\"demo\"", "tenant (company) name").needed(),
+    WholeKey::apart("name", "\"demo\"", "tenant (company) name").since(1).needed(),
     WholeKey::text(
         "domain",
         "\"example.invalid\"",
@@ -60,7 +62,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             site.domain = domain(&text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .needed()
     .shown(|site| site.domain.clone()),
     WholeKey::texts(
@@ -72,7 +74,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             site.digest = digest(&texts)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|site| words::list(site.digest.iter().map(|one| one.as_str()))),
     WholeKey::text(
         "timezone",
@@ -82,7 +84,7 @@ pub(super) const TENANT: &[WholeKey] = &[
             site.timezone = hours::zone_named(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|site| site.timezone.clone()),
     WholeKey::number(
         "records_days",
@@ -90,7 +92,7 @@ pub(super) const TENANT: &[WholeKey] = &[
         1..=limits::RECORDS_DAYS_MAX,
         "CDR retention period",
         |site| &mut site.records_days,
-    ),
+    ).since(1),
     crm::COUNTRY,
     crm::AREA,
     crm::TRUNK_PREFIX,
@@ -103,14 +105,14 @@ pub(super) const TENANT: &[WholeKey] = &[
         0..=604_800,
         "maximum call duration, except for emergency calls; 0 = unlimited",
         |site| &mut site.max_call_ms,
-    ),
+    ).since(2),
     say::VOICE,
     WholeKey::sound(
         "music",
         "\"hold.wav\"",
         "music on hold for non-queue calls; defaults to that of the first queue, by name, that has music",
         |site| &mut site.music,
-    ),
+    ).since(1),
     LISTENING,
     recording::DAYS,
     recording::NOTICE,
@@ -124,13 +126,13 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
         "range",
         "\"1001-1020\"",
         "extension number or range; passwords are generated",
-    ),
+    ).since(1),
     ExtensionKey::apart(
         "file",
         "\"users.csv\"",
         "CSV file or workbook with `extension`, `password` and \
          [optional columns](../operators/extensions.md#columns). An empty password keeps the current one or generates one",
-    )
+    ).since(1)
     .instead_of("range"),
     users::NAME,
     users::CALLER_ID,
@@ -146,7 +148,7 @@ super::paging::INTERCOM,
             extension.limits.is_free = true;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|extension| words::optional(extension.contact.as_ref())),
     ExtensionKey::number(
         "qualify_s",
@@ -154,7 +156,7 @@ super::paging::INTERCOM,
         0..=3_600,
         "qualify (SIP OPTIONS) interval; 0 = off. By default, only signed-in agents' phones are qualified",
         |extension| &mut extension.qualify_s,
-    )
+    ).since(1)
     .shown(|extension| match extension.qualify_s {
         Some(seconds) => seconds.to_string(),
         None => "usual".to_owned(),
@@ -165,7 +167,7 @@ super::paging::INTERCOM,
         0..=100_000,
         "maximum concurrent outbound calls, excluding emergency calls; static devices are unlimited by default",
         |extension| &mut extension.calls_out,
-    )
+    ).since(1)
     .shown(|extension| match extension.calls_out {
         Some(calls) => calls.to_string(),
         None => "no limit".to_owned(),
@@ -180,7 +182,7 @@ super::paging::INTERCOM,
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|extension| (!extension.one_call).to_string()),
     ExtensionKey::text(
         "pickup",
@@ -192,7 +194,7 @@ super::paging::INTERCOM,
             extension.pickup = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|extension| words::optional(extension.pickup.as_ref())),
     secure::EXTENSION,
 ];
@@ -202,13 +204,15 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "number",
         "\"4008\"",
         "internal number, or DID as sent by the carrier",
-    ),
+    )
+    .since(1),
     NumberKey::apart(
         "range",
         "\"4100-4199\"",
         "range of numbers with the same target, in which `{id}` expands to the number. Numbers \
          defined in other sections are skipped",
     )
+    .since(1)
     .instead_of("number"),
     NumberKey::apart(
         "target",
@@ -216,6 +220,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "destination: `queue:NAME`, `extension:NUMBER`, `ring_group:NAME`, `menu:NAME`, \
          `flow:NAME`, `mailbox:NAME`, `fax:NAME`, or `outside:NUMBER` via an outbound route",
     )
+    .since(1)
     .needed()
     .shown(|number| number.target.to_string()),
     NumberKey::flag(
@@ -223,7 +228,8 @@ pub(super) const NUMBER: &[NumberKey] = &[
         "true",
         "whether to accept guest calls (unauthenticated and not from a trunk)",
         |number| &mut number.public,
-    ),
+    )
+    .since(1),
     NumberKey::text(
         "greeting",
         "\"hello.wav\"",
@@ -241,6 +247,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|number| words::sound(number.greeting.as_ref())),
     NumberKey::text(
         "hours",
@@ -252,6 +259,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|number| words::optional(number.hours.as_ref().map(|(hours, _)| hours))),
     hours::LANGUAGE,
     hours::CLOSED,
@@ -353,6 +361,7 @@ pub(super) fn site(
         sounds: BTreeMap::new(),
         read: SiteRead {
             ineffective: Vec::new(),
+            newest_key: None,
             site: Site::default(),
             text: String::new(),
             passwords: BTreeMap::new(),
@@ -644,7 +653,7 @@ impl<'a> Reading<'a> {
     }
 
     fn number(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[NUMBER], &mut part)?;
+        check(&[NUMBER], self, &mut part)?;
         let target = part.required("target")?;
         let range = part.text("range")?;
         let mut numbers = match &range {

@@ -18,21 +18,24 @@ pub(super) const NUMBER: NumberKey = NumberKey::word(
     "[recording policy](../supervisors/call-recording.md#recording-policy) for calls to the \
      number; with `on-demand`, an internal party starts the recording",
     |number| &mut number.record,
-);
+)
+.since(1);
 
 pub(super) const QUEUE: QueueKey = QueueKey::word(
     "record",
     EXAMPLE,
     "recording policy; with `on-demand`, an internal party starts the recording",
     |queue| &mut queue.record,
-);
+)
+.since(1);
 
 pub(super) const AGENT: AgentKey = AgentKey::word(
     "record",
     EXAMPLE,
     "recording policy for the agent's calls, including non-queue calls",
     |agent| &mut agent.record,
-);
+)
+.since(1);
 
 pub(super) const DAYS: WholeKey = WholeKey::number(
     "recordings_days",
@@ -40,14 +43,16 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
     1..=limits::RECORDS_DAYS_MAX,
     "recording retention period",
     |site| &mut site.recordings.days,
-);
+)
+.since(1);
 
 pub(super) const NOTICE: WholeKey = WholeKey::sound(
     "recording_notice",
     "\"recorded.wav\"",
     "announcement played to the parties before recording starts",
     |site| &mut site.recordings.notice,
-);
+)
+.since(1);
 
 pub(super) const REFUSE_KEY: WholeKey = WholeKey::text(
     "recording_refuse_key",
@@ -57,7 +62,7 @@ pub(super) const REFUSE_KEY: WholeKey = WholeKey::text(
         site.recordings.refuse_key = Some(key_of(&text)?);
         Ok(())
     },
-)
+).since(1)
 .needs("recording_notice")
 .shown(|site| words::optional(site.recordings.refuse_key.map(Key::as_char)));
 

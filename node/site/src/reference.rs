@@ -41,8 +41,12 @@ pub(crate) fn sections() -> Vec<Section> {
     build().sections
 }
 
+#[derive(Default)]
 struct Reference {
     page: String,
+    /// The feature level of each key, in the order of the page.
+    #[cfg(test)]
+    levels: Vec<u32>,
     sections: Vec<Section>,
 }
 
@@ -55,7 +59,7 @@ impl Reference {
 fn build() -> Reference {
     let mut text = Reference {
         page: HEAD.to_owned(),
-        sections: Vec::new(),
+        ..Reference::default()
     };
     let site = Site::default();
     let into = &mut text;
@@ -602,7 +606,7 @@ fn section<S: Clone>(
     text.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
     for key in keys.iter().copied().flatten() {
         let (form, without) = (key.form(usual), unless_written(keys, key, usual));
-        row(text, key.name, &[&form, &without, key.meaning]);
+        row(text, key, &[&form, &without, key.meaning]);
     }
 }
 
@@ -612,11 +616,14 @@ fn table<S: Clone>(text: &mut Reference, keys: &[&[SiteKey<S>]], usual: &S) {
     for key in keys.iter().copied().flatten() {
         let example = format!("`{} = {}`", key.name, key.example);
         let (form, without) = (key.form(usual), unless_written(keys, key, usual));
-        row(text, key.name, &[&form, &without, &example, key.meaning]);
+        row(text, key, &[&form, &without, &example, key.meaning]);
     }
 }
 
-fn row(text: &mut Reference, name: &str, cells: &[&str]) {
+fn row<S>(text: &mut Reference, key: &SiteKey<S>, cells: &[&str]) {
+    #[cfg(test)]
+    text.levels.push(key.level);
+    let name = key.name;
     let cells = cells.iter().map(|cell| cell.replace('|', "\\|"));
     let cells = cells.collect::<Vec<_>>().join(" | ");
     text.push_str(&format!("| `{name}` | {cells} |\n"));
@@ -696,6 +703,63 @@ pub(super) mod tests {
             page == reference(),
             "the page is stale: STROWGER_RECORD=1 cargo test -p strowger-site the_page_is_made"
         );
+    }
+
+    /// The level of the first release whose interface inventory has this key, else the open level.
+    fn released_level(inventories: &[String], section: &str, key: &str) -> u32 {
+        let scope = format!("site {section}:");
+        let lacks = |inventory: &&String| {
+            let keys = inventory.lines().find_map(|line| line.strip_prefix(&scope));
+            !keys.is_some_and(|keys| keys.split(' ').any(|one| one == key))
+        };
+        1 + inventories.iter().take_while(lacks).count() as u32
+    }
+
+    #[test]
+    fn keys_state_the_level_of_their_first_release() {
+        let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures");
+        let inventory = |level: u32| {
+            std::fs::read_to_string(format!("{fixtures}/level-{level}/interface.txt")).ok()
+        };
+        let inventories: Vec<String> = (1..).map_while(inventory).collect();
+        let Reference { page, levels, .. } = build();
+        let (mut levels, mut section) = (levels.into_iter(), "");
+        let mut keys = BTreeMap::new();
+        for line in page.lines() {
+            let name = line.split('`').nth(1).unwrap_or_default();
+            if line.starts_with("## `") || line.starts_with("Each entry in `") {
+                section = name.trim_matches(['[', ']']);
+            } else if line.starts_with("| `") {
+                let released = released_level(&inventories, section, name);
+                // Sections may share a key; it is as old as its first use.
+                let key = (name, line.rsplit(" | ").next(), levels.next());
+                let first = keys.entry(key).or_insert((released, section));
+                *first = (released, section).min(*first);
+            }
+        }
+        assert!(keys.len() > 500, "only {} keys", keys.len());
+        let wrong = keys
+            .iter()
+            .filter(|((.., stated), (released, _))| *stated != Some(*released));
+        let wrong: Vec<String> = wrong
+            .map(|((name, ..), (level, section))| format!("{section}.{name}: use .since({level})"))
+            .collect();
+        assert!(wrong.is_empty(), "{wrong:#?}");
+    }
+
+    #[test]
+    fn the_newest_key_is_reported_with_its_place() {
+        let site = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"a\"\ndomain = \"a.invalid\"\n";
+        let newest = |text: &str| {
+            read("site.toml", text, &files())
+                .expect("valid")
+                .newest_key
+                .expect("it has keys")
+        };
+        assert_eq!(newest(site).level, 1);
+        let key = newest(&format!("{site}max_call_s = 600\n"));
+        assert_eq!((key.name, key.level), ("max_call_s", 2));
+        assert!(key.place.starts_with("site.toml:6:"), "{key:?}");
     }
 
     #[test]

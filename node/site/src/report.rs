@@ -17,7 +17,7 @@ pub(super) const REPORT: &[ReportKey] = &[
         "name",
         "\"daily\"",
         "report name, used as the file name prefix",
-    )
+    ).since(1)
     .needed(),
     ReportKey::word(
         "of",
@@ -26,25 +26,25 @@ pub(super) const REPORT: &[ReportKey] = &[
          (`calls`); or a client's [monthly statement](../supervisors/statements.md) \
          (`statement`), as a printable page and an Excel workbook",
         |report| &mut report.of,
-    ),
+    ).since(1),
     ReportKey::word(
         "by",
         "\"hour\"",
         "interval per row: `quarter` (15 minutes), `hour`, `day`, or `whole` for a single row",
         |report| &mut report.by,
-    ),
+    ).since(1),
     ReportKey::word(
         "every",
         "\"day\"",
         "reporting period; the report runs after each `day`, `week` (Monday to Sunday) or `month`",
         |report| &mut report.every,
-    ),
+    ).since(1),
     ReportKey::word(
         "format",
         "\"xlsx\"",
         "file format: `xlsx` (Excel), `csv`, or `html` for the [report with charts](../supervisors/reports.md)",
         |report| &mut report.format,
-    ),
+    ).since(1),
     ReportKey::text(
         "client",
         "\"acme\"",
@@ -53,7 +53,7 @@ pub(super) const REPORT: &[ReportKey] = &[
             report.client = Some(reading.client_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|report| words::optional(report.client.as_ref())),
     ReportKey::text(
         "folder",
@@ -68,7 +68,7 @@ pub(super) const REPORT: &[ReportKey] = &[
             report.folder = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|report| words::optional(report.folder.as_ref())),
     ReportKey::texts(
         "email",
@@ -90,14 +90,14 @@ pub(super) const REPORT: &[ReportKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|report| words::list(&report.email)),
     ReportKey::word(
         "shows",
         "\"full\"",
         "external numbers in CDRs (`calls`): `full`, `last 4` (last four digits) or `none`",
         |report| &mut report.shows,
-    ),
+    ).since(1),
 ];
 
 impl Reading<'_> {

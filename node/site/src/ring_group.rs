@@ -18,12 +18,14 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         "\"office\"",
         "group name, referenced as `ring_group:NAME`",
     )
+    .since(1)
     .needed(),
     GroupKey::apart(
         "numbers",
         "[\"600\"]",
         "the group's numbers, reachable from extensions and trunks",
-    ),
+    )
+    .since(1),
     GroupKey::texts(
         "members",
         "[\"1001\"]",
@@ -50,6 +52,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|group| words::list(&group.members)),
     GroupKey::word(
@@ -57,14 +60,16 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         "\"all\"",
         "ring strategy: `all` (simultaneous) or `in_turn` (sequential, in the order listed)",
         |group| &mut group.ring,
-    ),
+    )
+    .since(1),
     GroupKey::seconds(
         "ring_s",
         "20",
         1..=300,
         "ring timeout; per member with `in_turn`",
         |group| &mut group.ring_ms,
-    ),
+    )
+    .since(1),
     GroupKey::text(
         "otherwise",
         "\"queue:main\"",
@@ -74,6 +79,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|group| words::optional(group.otherwise.as_ref())),
 ];
 

@@ -22,6 +22,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         "\"7000\"",
         "room number, reachable from extensions and trunks",
     )
+    .since(1)
     .needed(),
     RoomKey::texts(
         "numbers",
@@ -34,6 +35,7 @@ pub(super) const ROOM: &[RoomKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|room| words::list(&room.numbers)),
     RoomKey::text(
         "pin",
@@ -52,6 +54,7 @@ pub(super) const ROOM: &[RoomKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|room| words::optional(room.pin.as_ref())),
     RoomKey::sound(
         "greeting",
@@ -59,6 +62,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         "PIN prompt; defaults to the system prompt",
         |room| &mut room.greeting,
     )
+    .since(1)
     .needs("pin"),
     RoomKey::text(
         "language",
@@ -69,27 +73,31 @@ pub(super) const ROOM: &[RoomKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|room| room.language.code()),
     RoomKey::flag(
         "tones",
         "true",
         "whether to play join and leave tones",
         |room| &mut room.tones,
-    ),
+    )
+    .since(1),
     RoomKey::number(
         "people",
         "20",
         2..=CONFERENCE_PARTIES as u64,
         "maximum participants; further callers hear that the room is full",
         |room| &mut room.people,
-    ),
+    )
+    .since(1),
     RoomKey::flag(
         "personal",
         "false",
         "whether each extension gets its own room at this number, for the phone's conference key \
          (network conference)",
         |room| &mut room.personal,
-    ),
+    )
+    .since(1),
 ];
 
 impl Reading<'_> {

@@ -28,6 +28,7 @@ pub(super) const VOICE: WholeKey = WholeKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| words::optional(site.voice.as_ref()));
 
 pub(super) fn voice_name(text: At<String>) -> Result<String, Fault> {

@@ -33,7 +33,9 @@ type DraftKey = SiteKey<Draft>;
 const OTHERWISE: &str = "\"queue:main\"";
 
 pub(super) const MENU: &[MenuKey] = &[
-    MenuKey::apart("name", "\"main\"", "menu name, referenced as `menu:NAME`").needed(),
+    MenuKey::apart("name", "\"main\"", "menu name, referenced as `menu:NAME`")
+        .since(1)
+        .needed(),
     MenuKey::text(
         "play",
         "\"hello.wav\"",
@@ -43,6 +45,7 @@ pub(super) const MENU: &[MenuKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|menu| say::played(&menu.prompt)),
     MenuKey::text(
         "say",
@@ -53,6 +56,7 @@ pub(super) const MENU: &[MenuKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .instead_of("play")
     .shown(|menu| say::said(&menu.prompt)),
     MenuKey::own(
@@ -65,6 +69,7 @@ pub(super) const MENU: &[MenuKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|menu| {
         let keys = menu.keys.iter();
@@ -76,14 +81,16 @@ pub(super) const MENU: &[MenuKey] = &[
         1..=60,
         "input timeout after the prompt",
         |menu| &mut menu.wait_ms,
-    ),
+    )
+    .since(1),
     MenuKey::number(
         "tries",
         "3",
         1..=10,
         "maximum attempts on timeout or invalid input",
         |menu| &mut menu.tries,
-    ),
+    )
+    .since(1),
     MenuKey::text(
         "otherwise",
         OTHERWISE,
@@ -93,12 +100,15 @@ pub(super) const MENU: &[MenuKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|menu| menu.otherwise.to_string()),
 ];
 
 pub(super) const FLOW: &[FlowKey] = &[
-    FlowKey::apart("name", "\"order\"", "flow name, referenced as `flow:NAME`").needed(),
+    FlowKey::apart("name", "\"order\"", "flow name, referenced as `flow:NAME`")
+        .since(1)
+        .needed(),
     FlowKey::own(
         "steps",
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
@@ -109,6 +119,7 @@ pub(super) const FLOW: &[FlowKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|flow| words::list(flow.steps.iter().map(step_words))),
 ];
@@ -191,7 +202,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.prompt = Some(reading.prompt(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "say",
         "\"You ordered {order:digits}.\"",
@@ -200,7 +211,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.prompt = Some(reading.spoken_prompt(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "ask",
         "\"Please enter your order number.\"",
@@ -209,7 +220,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.prompt = Some(reading.spoken_prompt(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "digits",
         "\"6-10\"",
@@ -218,7 +229,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.digits = Some(digits_of(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "into",
         "\"order\"",
@@ -228,14 +239,14 @@ pub(super) const STEP: &[DraftKey] = &[
             step.into = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::flag(
         "secret",
         "true",
         "secure DTMF capture: the input is never stored. It must match `is`, or be `digits` \
          validated by `look_up` or `check_digit`",
         |step| &mut step.secret,
-    ),
+    ).since(1),
     DraftKey::text(
         "is",
         "\"4711\"",
@@ -245,23 +256,23 @@ pub(super) const STEP: &[DraftKey] = &[
             step.is = Some(text);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::flag(
         "check_digit",
         "true",
         "whether to validate the check digit (Luhn) of secure input, as on payment cards",
         |step| &mut step.check_digit,
-    ),
+    ).since(1),
     DraftKey::seconds(
         "wait_s",
         "5",
         1..=60,
         "first-digit timeout, or the silence timeout for `record`",
         |step| &mut step.wait_ms,
-    ),
+    ).since(1),
     DraftKey::number("tries", "3", 1..=10, "maximum input attempts", |step| {
         &mut step.tries
-    }),
+    }).since(1),
     DraftKey::text(
         "otherwise",
         OTHERWISE,
@@ -270,7 +281,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.otherwise = Some(reading.onward(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "when",
         "\"order\"",
@@ -279,7 +290,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.when = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "hours",
         "\"office\"",
@@ -288,7 +299,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.hours = Some(reading.hours_named(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "set",
         "\"language\"",
@@ -298,12 +309,12 @@ pub(super) const STEP: &[DraftKey] = &[
             step.set = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text("to", "\"en\"", "value for `set`", |_, step, text| {
         checked(&text)?;
         step.to = Some(text.value);
         Ok(())
-    }),
+    }).since(1),
     DraftKey::text(
         "customer",
         "\"{order}\"",
@@ -319,7 +330,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.attribute = Some(Attribute::Customer(text.value));
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::text(
         "skill",
         "\"lang>=2\"",
@@ -329,14 +340,14 @@ pub(super) const STEP: &[DraftKey] = &[
             step.attribute = Some(Attribute::Skill(reading.rule(&text)?));
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::number(
         "priority",
         "50",
         0..=1_000,
         "queue priority of this call, added to the weight of the customer's tier",
         |step| &mut step.priority,
-    ),
+    ).since(2),
     DraftKey::text(
         "sms",
         "\"support\"",
@@ -345,7 +356,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.sms = Some(reading.sms_named(&text)?);
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::text(
         "text",
         "\"Your order is {order}.\"",
@@ -354,7 +365,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.text = Some(super::sms::flow_text(text)?);
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::text(
         "look_up",
         "\"orders\"",
@@ -371,7 +382,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.look_up = Some(LookUpName::from(text.value));
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "key",
         "\"{order}\"",
@@ -388,10 +399,10 @@ pub(super) const STEP: &[DraftKey] = &[
             step.key = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::number("timeout_ms", "800", 100..=5_000, "lookup timeout", |step| {
         &mut step.timeout_ms
-    }),
+    }).since(1),
     DraftKey::text(
         "unknown",
         "\"menu:main\"",
@@ -400,7 +411,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.unknown = Some(reading.onward(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
     DraftKey::text(
         "bot",
         "\"assistant\"",
@@ -411,7 +422,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.bot = Some(text.value);
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::texts(
         "handover",
         "[\"queue:main\", \"hang_up\"]",
@@ -422,7 +433,7 @@ pub(super) const STEP: &[DraftKey] = &[
             }
             Ok(())
         },
-    ),
+    ).since(2),
     DraftKey::text(
         "go",
         "\"menu:main\"",
@@ -431,7 +442,7 @@ pub(super) const STEP: &[DraftKey] = &[
             step.go = Some(reading.onward(&text)?);
             Ok(())
         },
-    ),
+    ).since(1),
 ];
 
 /// A kind of step.

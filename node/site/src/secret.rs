@@ -23,7 +23,9 @@ const CODE_LENGTH_MAX: usize = 12;
 const USUAL_KEY: &str = "{digits}";
 
 pub(super) const SECRET: &[SecretKey] = &[
-    SecretKey::apart("name", "\"card\"", "name used in commands").needed(),
+    SecretKey::apart("name", "\"card\"", "name used in commands")
+        .since(1)
+        .needed(),
     SecretKey::text(
         "title",
         "\"Card number\"",
@@ -38,6 +40,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|spec| spec.title.clone()),
     SecretKey::text(
         "play",
@@ -48,6 +51,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|spec| words::sound(Some(&spec.sound).filter(|sound| sound.0 != [0; 32]))),
     SecretKey::text(
         "ask",
@@ -58,6 +62,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .instead_of("play"),
     SecretKey::text(
         "digits",
@@ -68,6 +73,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|spec| format!("{}-{}", spec.check.least, spec.check.most)),
     SecretKey::flag(
@@ -75,7 +81,8 @@ pub(super) const SECRET: &[SecretKey] = &[
         "true",
         "whether to validate the check digit (Luhn), as on payment cards",
         |spec| &mut spec.check.has_check_digit,
-    ),
+    )
+    .since(1),
     SecretKey::text(
         "look_up",
         "\"orders\"",
@@ -90,6 +97,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.look_up))),
     SecretKey::text(
         "key",
@@ -104,6 +112,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needs("look_up")
     .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.key))),
     SecretKey::own(
@@ -118,14 +127,17 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needs("look_up")
     .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))),
     SecretKey::seconds("wait_s", "15", 1..=60, "first-digit timeout", |spec| {
         &mut spec.wait_ms
-    }),
+    })
+    .since(1),
     SecretKey::number("tries", "3", 1..=10, "maximum input attempts", |spec| {
         &mut spec.tries
-    }),
+    })
+    .since(1),
     SecretKey::text(
         "code",
         "\"*5\"",
@@ -135,6 +147,7 @@ pub(super) const SECRET: &[SecretKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|spec| words::optional(Some(&spec.code).filter(|code| !code.is_empty()))),
 ];
 

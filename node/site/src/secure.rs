@@ -30,6 +30,7 @@ pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|extension| extension.secure.as_str().to_owned());
 
 pub(super) const TRUNK: &[TrunkKey] = &[
@@ -39,7 +40,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "encryption. `required`: TLS and SRTP only. `wanted`: SRTP if the peer supports it. \
          `off`: plain RTP. Signalling uses TLS for destinations with `sips:` or `;transport=tls`",
         |trunk| &mut trunk.secure,
-    ),
+    ).since(1),
     TrunkKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -48,14 +49,14 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| authority_words(trunk.authorities.as_ref())),
     TrunkKey::flag(
         "shows_certificate",
         "false",
         "mutual TLS: inbound calls match the trunk only if the peer presents a trusted client certificate",
         |trunk| &mut trunk.shows_certificate,
-    ),
+    ).since(1),
 ];
 
 pub(super) const ORIGINS: WholeKey = WholeKey::texts(
@@ -78,6 +79,7 @@ pub(super) const ORIGINS: WholeKey = WholeKey::texts(
         Ok(())
     },
 )
+.since(1)
 .shown(|site| words::list(&site.origins));
 
 /// True for a host as browsers write it into an origin, without its port.

@@ -27,12 +27,12 @@ pub(super) const SMS: &[AccountKey] = &[
         "\"smpp\"",
         "how the [carrier](../operators/sms.md) is reached",
         |spec| &mut spec.sms.protocol,
-    ),
+    ).since(2),
     AccountKey::apart(
         "url",
         "\"smpps://smsc.example:3550\"",
         "`smpp://` or `smpps://` (TLS) address, or the gateway's URL; optional for `twilio`",
-    )
+    ).since(2)
     .shown(|spec| spec.endpoint.clone()),
     AccountKey::text(
         "user",
@@ -42,13 +42,13 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.user = single_line(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| spec.sms.user.clone()),
     AccountKey::apart(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password or auth token; stored encrypted",
-    )
+    ).since(2)
     .needed(),
     AccountKey::text(
         "from",
@@ -58,7 +58,7 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.from = sender(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .needed()
     .shown(|spec| spec.sms.from.clone()),
     AccountKey::number(
@@ -67,7 +67,7 @@ pub(super) const SMS: &[AccountKey] = &[
         1..=1_000,
         "rate limit for outbound parts",
         |spec| &mut spec.sms.per_second,
-    ),
+    ).since(2),
     AccountKey::texts(
         "destinations",
         "[\"+49\"]",
@@ -76,7 +76,7 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.destinations = texts.into_iter().map(prefix).collect::<Result<_, _>>()?;
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::list(&spec.sms.destinations)),
     AccountKey::texts(
         "stop_words",
@@ -89,7 +89,7 @@ pub(super) const SMS: &[AccountKey] = &[
                 .collect::<Result<_, _>>()?;
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::list(&spec.sms.stop_words)),
     AccountKey::text(
         "ca_file",
@@ -99,7 +99,7 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| authority_words(spec.sms.authorities.as_ref())),
     AccountKey::text(
         "system_type",
@@ -109,20 +109,20 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.system_type = single_line(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| spec.sms.system_type.clone()),
     AccountKey::word(
         "alphabet",
         "\"gsm\"",
         "SMPP: the SMSC's default alphabet",
         |spec| &mut spec.sms.alphabet,
-    ),
+    ).since(2),
     AccountKey::word(
         "receipt_ids",
         "\"same\"",
         "SMPP: `decimal` if receipts quote hexadecimal message IDs in decimal, `hex` for the reverse",
         |spec| &mut spec.sms.receipt_ids,
-    ),
+    ).since(2),
     AccountKey::text(
         "callback_url",
         "\"https://pbx.example\"",
@@ -132,14 +132,14 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.callback_url = Some(text.value.trim_end_matches('/').to_owned());
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| words::optional(spec.sms.callback_url.as_ref())),
     AccountKey::flag(
         "inside",
         "false",
         "gateways: whether `url` may use a private address, and `http:`",
         |spec| &mut spec.sms.inside,
-    ),
+    ).since(2),
     AccountKey::text(
         "request",
         "\"to={to}&text={text}\"",
@@ -148,7 +148,7 @@ pub(super) const SMS: &[AccountKey] = &[
             spec.sms.request = template(text)?;
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| spec.sms.request.clone()),
     AccountKey::own(
         "fields",
@@ -161,7 +161,7 @@ pub(super) const SMS: &[AccountKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|spec| {
         words::list(
             spec.sms

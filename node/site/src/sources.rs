@@ -25,6 +25,7 @@ pub(super) const ANYBODY: TrunkKey = TrunkKey::apart(
     "accepts the toll fraud risk of `may_dial_out` with a public network of more than 256 \
      addresses, which is otherwise rejected: any host in it can place calls at your cost",
 )
+.since(1)
 .needs("may_dial_out");
 
 /// A network, or a single address, which is written without `/32` too.

@@ -31,21 +31,21 @@ pub(super) struct Tier {
 }
 
 pub(super) const TIER: &[TierKey] = &[
-    TierKey::apart("name", "\"vip\"", "tier name, as in customer records").needed(),
+    TierKey::apart("name", "\"vip\"", "tier name, as in customer records").since(1).needed(),
     TierKey::number(
         "weight",
         "100",
         0..=WEIGHT_MAX,
         "queue priority added for the tier's customers; higher is answered first",
         |tier| &mut tier.weight,
-    ),
+    ).since(1),
     TierKey::seconds(
         "own_agent_s",
         "60",
         0..=3_600,
         "how long the tier's customers wait for their preferred agent; overrides the queue's `sticky_s`",
         |tier| &mut tier.spec.own_agent_ms,
-    ),
+    ).since(1),
     TierKey::seconds(
         "goal_s",
         "10",
@@ -53,13 +53,13 @@ pub(super) const TIER: &[TierKey] = &[
         "service level threshold; gives the tier its own service level in the \
          [statistics](../supervisors/statistics.md)",
         |tier| &mut tier.spec.goal_ms,
-    ),
+    ).since(1),
     TierKey::sound(
         "greeting",
         "\"hello.wav\"",
         "queue greeting for the tier's customers; overrides the number's greeting",
         |tier| &mut tier.spec.greeting,
-    ),
+    ).since(1),
 ];
 
 pub(super) const VALUE: &[ValueKey] = &[
@@ -69,6 +69,7 @@ pub(super) const VALUE: &[ValueKey] = &[
         "name used in formulas: letters, digits and `_`. `recency`, `frequency` and `money` are \
          built in; redeclaring one replaces its formula",
     )
+    .since(1)
     .needed(),
     ValueKey::text(
         "title",
@@ -79,6 +80,7 @@ pub(super) const VALUE: &[ValueKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .shown(|value| value.title.clone()),
     ValueKey::text(
         "formula",
@@ -92,6 +94,7 @@ pub(super) const VALUE: &[ValueKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|value| value.formula.text().to_owned()),
     ValueKey::text(
@@ -103,6 +106,7 @@ pub(super) const VALUE: &[ValueKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|value| value.example.clone()),
 ];
@@ -112,7 +116,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "name",
         "\"regular\"",
         "name used in commands and formulas: letters, digits and `_`",
-    )
+    ).since(1)
     .needed(),
     SegmentKey::text(
         "title",
@@ -122,7 +126,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.title = title(text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|segment| segment.title.clone()),
     SegmentKey::text(
         "when",
@@ -133,7 +137,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.when = Some(reading.formula("when", &text, check)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|segment| words::optional(segment.when.as_ref().map(Formula::text))),
     SegmentKey::number(
         "top_percent",
@@ -141,7 +145,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         1..=99,
         "keeps only this top percentage of matches, ranked by `by`",
         |segment| &mut segment.top_percent,
-    )
+    ).since(1)
     .needs("by"),
     SegmentKey::text(
         "by",
@@ -161,7 +165,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.by = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .needs("top_percent")
     .shown(|segment| segment.by.clone()),
     SegmentKey::text(
@@ -175,7 +179,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.tier = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|segment| words::optional(segment.tier.as_ref())),
     SegmentKey::text(
         "offer",
@@ -185,7 +189,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.offer = line(text, "an offer")?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|segment| segment.offer.clone()),
     SegmentKey::text(
         "script",
@@ -198,7 +202,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             segment.guide = Some(text.value);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("offer")
     .shown(|segment| words::optional(segment.guide.as_ref())),
 ];

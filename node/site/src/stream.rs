@@ -22,7 +22,9 @@ pub(super) const BOT: &[&[StreamKey]] = &[SERVER, SESSION];
 pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
 
 const SERVER: &[StreamKey] = &[
-    StreamKey::apart("name", "\"assistant\"", "unique name").needed(),
+    StreamKey::apart("name", "\"assistant\"", "unique name")
+        .since(2)
+        .needed(),
     StreamKey::text(
         "url",
         "\"wss://voice.example/ws\"",
@@ -32,6 +34,7 @@ const SERVER: &[StreamKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| spec.url.clone()),
     StreamKey::text(
@@ -43,6 +46,7 @@ const SERVER: &[StreamKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| authority_words(spec.authorities.as_ref())),
     StreamKey::own(
         "parameters",
@@ -57,6 +61,7 @@ const SERVER: &[StreamKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| {
         words::list(
             spec.parameters
@@ -70,7 +75,8 @@ const SERVER: &[StreamKey] = &[
         1..=60,
         "timeout of the handshake, a write or a ping",
         |spec| &mut spec.timeout_ms,
-    ),
+    )
+    .since(2),
 ];
 
 const SESSION: &[StreamKey] = &[
@@ -94,6 +100,7 @@ const SESSION: &[StreamKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.fields)),
     StreamKey::seconds(
         "first_audio_s",
@@ -101,17 +108,20 @@ const SESSION: &[StreamKey] = &[
         0..=60,
         "timeout of the bot's first audio; 0 if the caller speaks first",
         |spec| &mut spec.first_audio_ms,
-    ),
+    )
+    .since(2),
     StreamKey::seconds(
         "idle_s",
         "30",
         1..=3_600,
         "longest time without audio from the bot",
         |spec| &mut spec.idle_ms,
-    ),
+    )
+    .since(2),
     StreamKey::seconds("max_s", "600", 1..=14_400, "longest session", |spec| {
         &mut spec.max_ms
-    }),
+    })
+    .since(2),
 ];
 
 const CALLS: &[StreamKey] = &[StreamKey::texts(
@@ -126,6 +136,7 @@ const CALLS: &[StreamKey] = &[StreamKey::texts(
         Ok(())
     },
 )
+.since(2)
 .shown(|spec| words::list(&spec.queues))];
 
 /// Bots and streams that get no audio, or get it unencrypted.

@@ -13,7 +13,9 @@ const TURNS_MAX: usize = 100;
 type ScenarioKey = SiteKey<ScenarioSpec>;
 
 pub(super) const TRAINING: &[ScenarioKey] = &[
-    ScenarioKey::apart("name", "\"late-order\"", "name of the scenario").needed(),
+    ScenarioKey::apart("name", "\"late-order\"", "name of the scenario")
+        .since(2)
+        .needed(),
     ScenarioKey::own(
         "turns",
         "[{ play = \"hello.wav\" }]",
@@ -26,6 +28,7 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::list(spec.turns.iter().map(|turn| words::sound(Some(turn))))),
     ScenarioKey::seconds(
@@ -34,14 +37,16 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
         1..=60,
         "silence that ends the trainee's reply",
         |spec| &mut spec.silence_ms,
-    ),
+    )
+    .since(2),
     ScenarioKey::seconds(
         "reply_s",
         "120",
         1..=600,
         "maximum length of a reply",
         |spec| &mut spec.reply_ms,
-    ),
+    )
+    .since(2),
     ScenarioKey::text(
         "scorecard",
         "\"service\"",
@@ -51,6 +56,7 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::optional(spec.scorecard.as_ref())),
 ];

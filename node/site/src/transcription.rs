@@ -24,7 +24,9 @@ type EndpointKey = SiteKey<TranscriptionSpec>;
 type KeywordKey = SiteKey<KeywordSpec>;
 
 pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
-    EndpointKey::apart("name", "\"whisper\"", "name shown in alarms").needed(),
+    EndpointKey::apart("name", "\"whisper\"", "name shown in alarms")
+        .since(2)
+        .needed(),
     EndpointKey::text(
         "url",
         "\"https://stt.example/v1/audio/transcriptions\"",
@@ -39,6 +41,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| spec.url.clone()),
     EndpointKey::text(
@@ -50,6 +53,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| spec.model.clone()),
     EndpointKey::text(
         "language",
@@ -69,6 +73,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.language.as_ref())),
     EndpointKey::text(
         "prompt",
@@ -79,6 +84,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.prompt.as_ref())),
     EndpointKey::texts(
         "queues",
@@ -89,6 +95,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.queues)),
     EndpointKey::number(
         "mask_digits",
@@ -96,22 +103,26 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         0..=32,
         "runs of at least this many digits are masked before storage; 0 = never",
         |spec| &mut spec.mask_digits,
-    ),
+    )
+    .since(2),
     EndpointKey::number("concurrency", "1", 1..=16, "requests at a time", |spec| {
         &mut spec.concurrency
-    }),
+    })
+    .since(2),
     EndpointKey::apart(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the API key, sent as a bearer token; stored encrypted",
     )
+    .since(2)
     .shown(|spec| words::secret(spec.has_secret)),
     EndpointKey::flag(
         "inside",
         "false",
         "whether the URL may use `http:`, or a loopback or private address",
         |spec| &mut spec.inside,
-    ),
+    )
+    .since(2),
     EndpointKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -121,11 +132,14 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| authority_words(spec.authorities.as_ref())),
 ];
 
 pub(super) const KEYWORD: &[KeywordKey] = &[
-    KeywordKey::apart("name", "\"churn\"", "name shown in reviews and transcripts").needed(),
+    KeywordKey::apart("name", "\"churn\"", "name shown in reviews and transcripts")
+        .since(2)
+        .needed(),
     KeywordKey::texts(
         "phrases",
         "[\"cancel*\", \"my lawyer\"]",
@@ -144,6 +158,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::list(&spec.phrases)),
     KeywordKey::text(
@@ -155,6 +170,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
     KeywordKey::texts(
         "queues",
@@ -165,6 +181,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::list(&spec.queues)),
     KeywordKey::text(
         "scorecard",
@@ -175,6 +192,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::optional(spec.scorecard.as_ref())),
 ];

@@ -17,7 +17,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text("language", "\"en\"", super::language::MEANING, |reading, queue, text| {
         queue.treatment.language = reading.prompt_language(&text)?;
         Ok(())
-    })
+    }).since(1)
     .shown(|queue| queue.treatment.language.code()),
     QueueKey::seconds(
         "announce_s",
@@ -25,19 +25,19 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         5..=3_600,
         "delay before the first announcement and between announcements; no announcements by default",
         |queue| &mut queue.treatment.announce_ms,
-    ),
+    ).since(1),
     QueueKey::flag(
         "announce_position",
         "true",
         "whether to announce the caller's queue position",
         |queue| &mut queue.treatment.position,
-    ),
+    ).since(1),
     QueueKey::flag(
         "announce_wait",
         "true",
         "whether to announce the estimated wait time",
         |queue| &mut queue.treatment.expected_wait,
-    ),
+    ).since(1),
     QueueKey::own(
         "advert",
         "\"news.wav\"",
@@ -48,13 +48,13 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needs("advert_key")
     .shown(|queue| match &queue.treatment.advert {
         Some((key, blob)) => format!("{} {}", key.as_char(), words::sound(Some(blob))),
         None => words::sound(None),
     }),
-    QueueKey::apart("advert_key", "\"2\"", "DTMF digit that plays `advert`").needs("advert"),
+    QueueKey::apart("advert_key", "\"2\"", "DTMF digit that plays `advert`").since(1).needs("advert"),
     QueueKey::own(
         "exit",
         "\"extension:1001\"",
@@ -65,7 +65,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needs("exit_key")
     .shown(|queue| {
         let exit = queue.treatment.exit.as_ref();
@@ -75,14 +75,14 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "exit_key",
         "\"0\"",
         "DTMF digit that exits the queue",
-    )
+    ).since(1)
     .needs("exit"),
     QueueKey::text(
         "overflow",
         "\"extension:1001\"",
         "overflow destination for `max_wait_s` and `max_length`: any number `target`",
         |reading, _, text| reading.way(&text).map(drop),
-    ),
+    ).since(1),
     QueueKey::own(
         "max_wait_s",
         "300",
@@ -94,7 +94,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needs("overflow")
     .shown(|queue| {
         let limit = queue.treatment.max_wait.as_ref();
@@ -112,7 +112,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needs("overflow")
     .shown(|queue| {
         let limit = queue.treatment.max_length.as_ref();
@@ -126,7 +126,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             queue.treatment.unstaffed = Some(reading.way(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| words::optional(queue.treatment.unstaffed.as_ref())),
     QueueKey::seconds(
         "redial_s",
@@ -134,7 +134,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         0..=3_600,
         "how long an abandoned call's queue position is kept for the same caller ID; 0 = off",
         |queue| &mut queue.treatment.redial_ms,
-    ),
+    ).since(1),
     QueueKey::text(
         "callback_key",
         "\"1\"",
@@ -143,7 +143,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             queue.treatment.callback = Some(Callback::usual(key_of(&text)?));
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let callback = callback.filter(|rule| !rule.messages_only);
@@ -155,7 +155,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         0..=3_600,
         "wait time before a callback is offered and its digit accepted",
         |queue| &mut callback(queue).after_ms,
-    )
+    ).since(1)
     .needs("callback_key"),
     QueueKey::number(
         "callback_attempts",
@@ -163,7 +163,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         1..=20,
         "maximum callback attempts",
         |queue| &mut callback(queue).attempts,
-    )
+    ).since(1)
     .needs("callback_key"),
     QueueKey::seconds(
         "callback_pause_s",
@@ -171,7 +171,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         10..=86_400,
         "callback retry interval",
         |queue| &mut callback(queue).pause_ms,
-    )
+    ).since(1)
     .needs("callback_key"),
     QueueKey::text(
         "callback_prefix",
@@ -185,7 +185,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             callback(queue).prefix = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .needs("callback_key")
     .shown(|queue| {
         let callback = queue.treatment.callback.as_ref();
@@ -200,7 +200,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             callback(queue).hours = Some(reading.hours_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .needs("callback_key")
     .shown(|queue| {
         let callback = queue.treatment.callback.as_ref();
@@ -211,7 +211,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "\"customer\"",
         "which party a callback dials first",
         |queue| &mut callback(queue).first,
-    )
+    ).since(1)
     .needs("callback_key"),
 ];
 

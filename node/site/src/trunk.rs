@@ -15,7 +15,7 @@ use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::apart("name", "\"carrier\"", "trunk name").needed(),
+    TrunkKey::apart("name", "\"carrier\"", "trunk name").since(1).needed(),
     TrunkKey::texts(
         "destinations",
         "[\"sip:192.0.2.50:5060\"]",
@@ -29,7 +29,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             })?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| words::list(trunk.destinations.iter().map(words::choice))),
     TrunkKey::texts(
         "sources",
@@ -42,7 +42,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.sources = sources.collect::<Result<_, _>>()?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| words::list(&trunk.sources)),
     TrunkKey::number(
         "channels",
@@ -50,21 +50,21 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         1..=100_000,
         "maximum concurrent calls across the cluster, inbound and outbound combined",
         |trunk| &mut trunk.channels,
-    ),
+    ).since(1),
     TrunkKey::number(
         "cps",
         "20",
         0..=limits::TRUNK_CPS_MAX,
         "maximum calls per second, inbound and outbound combined; 0 = no limit",
         |trunk| &mut trunk.cps,
-    ),
+    ).since(1),
     TrunkKey::seconds(
         "failover_s",
         "3",
         1..=4,
         "response timeout before failover to the next destination",
         |trunk| &mut trunk.failover_ms,
-    ),
+    ).since(1),
     TrunkKey::text(
         "caller_id",
         "\"+4930123450\"",
@@ -76,7 +76,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.caller_id = caller_id(&text)?;
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| caller_id_words(&trunk.caller_id)),
     TrunkKey::text(
         "forwarded_caller_id",
@@ -91,7 +91,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             };
             Ok(())
         },
-    )
+    ).since(2)
     .shown(|trunk| String::from(if trunk.forwards_original_caller { "original" } else { "own" })),
     TrunkKey::flag(
         "may_dial_out",
@@ -99,7 +99,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "whether inbound calls may use outbound routes and reach emergency services \
          (trunk-to-trunk), at your cost",
         |trunk| &mut trunk.may_dial_out,
-    ),
+    ).since(1),
     sources::ANYBODY,
     TrunkKey::number(
         "qualify_s",
@@ -107,7 +107,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         0..=3_600,
         "qualify (SIP OPTIONS) interval for each destination; 0 = off",
         |trunk| &mut trunk.qualify_s,
-    ),
+    ).since(1),
     TrunkKey::texts(
         "codecs",
         "[\"alaw\", \"ulaw\"]",
@@ -123,7 +123,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|trunk| match trunk.codecs.len() {
         0 => "all except opus".to_owned(),
         _ => words::list(trunk.codecs.iter().map(|codec| words::codec(*codec))),
@@ -133,7 +133,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "\"events\"",
         "DTMF mode: `events` (RFC 4733), `info` (SIP INFO) or `sound` (in-band)",
         |trunk| &mut trunk.keys,
-    ),
+    ).since(1),
 ];
 
 pub(super) const ROUTE: &[RouteKey] = &[
@@ -150,7 +150,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
             route.prefix = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .needed(),
     RouteKey::number(
         "strip",
@@ -158,19 +158,19 @@ pub(super) const ROUTE: &[RouteKey] = &[
         0..=32,
         "number of leading digits to strip before dialling",
         |route| &mut route.strip,
-    ),
+    ).since(1),
     RouteKey::text(
         "trunk",
         "\"carrier\"",
         "trunk to use",
         |reading, route, text| reading.trunks_of(route, &[text]),
-    ),
+    ).since(1),
     RouteKey::texts(
         "trunks",
         "[\"carrier\"]",
         "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
         |reading, route, texts| reading.trunks_of(route, &texts),
-    )
+    ).since(1)
     .instead_of("trunk")
     .shown(|route| words::list(route.trunks.iter().map(words::choice))),
 ];

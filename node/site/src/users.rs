@@ -28,6 +28,7 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::own(
         Ok(())
     },
 )
+.since(1)
 .shown(|extension| words::optional(extension.name.as_ref()));
 
 /// The number that an extension shows outside, as a key of the site file.
@@ -42,6 +43,7 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|extension| words::optional(extension.caller_id.as_ref()));
 
 /// The same table as CSV, without the passwords; `None` if it cannot be read.

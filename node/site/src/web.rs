@@ -32,6 +32,7 @@ pub(super) const WEB: &[WebKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|web| web.name.clone()),
     WebKey::number(
@@ -40,11 +41,14 @@ pub(super) const WEB: &[WebKey] = &[
         1..=65_535,
         "HTTPS port on the service addresses",
         |web| &mut web.port,
-    ),
+    )
+    .since(2),
 ];
 
 pub(super) const TURN: &[TurnKey] = &[
-    TurnKey::apart("name", "\"relay\"", "TURN server name").needed(),
+    TurnKey::apart("name", "\"relay\"", "TURN server name")
+        .since(2)
+        .needed(),
     TurnKey::texts(
         "urls",
         "[\"turn:turn.example.com\", \"turns:turn.example.com:443?transport=tcp\"]",
@@ -54,6 +58,7 @@ pub(super) const TURN: &[TurnKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .needed()
     .shown(|spec| words::list(&spec.urls)),
     TurnKey::apart(
@@ -61,6 +66,7 @@ pub(super) const TURN: &[TurnKey] = &[
         "\"shop.secret\"",
         "file containing only coturn's `static-auth-secret`, or the password of `user`",
     )
+    .since(2)
     .needed(),
     TurnKey::text(
         "user",
@@ -71,6 +77,7 @@ pub(super) const TURN: &[TurnKey] = &[
             Ok(())
         },
     )
+    .since(2)
     .shown(|spec| words::optional(spec.user.as_ref())),
 ];
 

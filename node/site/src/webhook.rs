@@ -19,7 +19,7 @@ use crate::limits;
 type WebhookKey = SiteKey<WebhookSpec>;
 
 pub(super) const WEBHOOK: &[WebhookKey] = &[
-    WebhookKey::apart("name", "\"shop\"", "webhook name").needed(),
+    WebhookKey::apart("name", "\"shop\"", "webhook name").since(1).needed(),
     WebhookKey::text(
         "url",
         "\"https://shop.example/calls\"",
@@ -29,7 +29,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             hook.url = text.value;
             Ok(())
         },
-    )
+    ).since(1)
     .needed()
     .shown(|hook| hook.url.clone()),
     WebhookKey::texts(
@@ -48,14 +48,14 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             }
             Ok(())
         },
-    )
+    ).since(1)
     .needed()
     .shown(|hook| words::list(&hook.events)),
     WebhookKey::apart(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the secret that signs each request; stored encrypted and never displayed",
-    )
+    ).since(1)
     .needed(),
     WebhookKey::text(
         "client",
@@ -65,7 +65,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             hook.client = Some(reading.client_named(&text)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|hook| words::optional(hook.client.as_ref())),
     WebhookKey::text(
         "ca_file",
@@ -75,7 +75,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             hook.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
             Ok(())
         },
-    )
+    ).since(1)
     .shown(|hook| authority_words(hook.authorities.as_ref())),
     WebhookKey::flag(
         "inside",
@@ -83,13 +83,13 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "whether the URL may use a loopback or private address, such as 127.0.0.1 or 192.168.1.4, \
          and `http:`. Otherwise these are blocked",
         |hook| &mut hook.inside,
-    ),
+    ).since(1),
     WebhookKey::word(
         "shows",
         "\"full\"",
         "external parties in events: `full`, `last 4` (last four digits) or `none` (no numbers or names)",
         |hook| &mut hook.shows,
-    ),
+    ).since(1),
 ];
 
 pub(super) fn check_url(text: &At<String>) -> Result<(), Fault> {

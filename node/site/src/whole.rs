@@ -15,7 +15,8 @@ pub(super) const LISTENING: WholeKey = WholeKey::word(
     "\"shown\"",
     "whether agents can see, on their phones and in lists, that a supervisor is monitoring them",
     |site| &mut site.listening,
-);
+)
+.since(1);
 
 pub(super) fn service_addresses(texts: &[At<String>]) -> Result<Vec<IpAddr>, Fault> {
     let mut addresses: Vec<IpAddr> = Vec::with_capacity(texts.len());

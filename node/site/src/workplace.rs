@@ -29,18 +29,21 @@ pub(super) const OUTCOME: &[NameKey] = &[
         "outcome name, with up to three levels separated by `/`; only leaf outcomes can be \
          selected. On a phone, agents select by position in the file: `*161` is the first",
     )
+    .since(1)
     .needed(),
     NameKey::apart(
         "case",
         "\"complaint\"",
         "case type to open, unless the call already has a case. Lets phone-only agents open a \
          case with the outcome's feature code",
-    ),
+    )
+    .since(1),
     NameKey::apart(
         "client",
         "\"acme\"",
         "[client](../supervisors/clients.md) that the outcome belongs to; shared by default",
-    ),
+    )
+    .since(2),
 ];
 
 pub(super) const GUIDE: &[GuideKey] = &[
@@ -49,12 +52,14 @@ pub(super) const GUIDE: &[GuideKey] = &[
         "\"order\"",
         "script name, referenced by `script` in queues",
     )
+    .since(1)
     .needed(),
     GuideKey::apart(
         "client",
         "\"acme\"",
         "the only client that may use the script; shared by default",
-    ),
+    )
+    .since(2),
     GuideKey::own(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
@@ -64,6 +69,7 @@ pub(super) const GUIDE: &[GuideKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed()
     .shown(|guide| words::list(guide.steps.iter().map(step_words))),
 ];
@@ -75,7 +81,9 @@ fn step_words(step: &GuideStep) -> String {
 
 /// The keys of a step of such a script.
 pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
-    GuideStepKey::apart("id", "\"hello\"", "step ID, unique within the script").needed(),
+    GuideStepKey::apart("id", "\"hello\"", "step ID, unique within the script")
+        .since(1)
+        .needed(),
     GuideStepKey::text(
         "say",
         "\"May I have your number?\"",
@@ -94,6 +102,7 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
             Ok(())
         },
     )
+    .since(1)
     .needed(),
     GuideStepKey::own(
         "choices",
@@ -103,16 +112,20 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
             step.choices = reading.guide_choices(part)?;
             Ok(())
         },
-    ),
+    )
+    .since(1),
 ];
 
 /// The keys of an answer of such a step.
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
-    GuideChoiceKey::apart("label", "\"no\"", "choice label").needed(),
+    GuideChoiceKey::apart("label", "\"no\"", "choice label")
+        .since(1)
+        .needed(),
     GuideChoiceKey::text("go", "\"hello\"", "next step", |_, choice, text| {
         choice.go = text.value;
         Ok(())
     })
+    .since(1)
     .needed(),
 ];
 
@@ -120,8 +133,8 @@ pub(super) const FAQ: &[NameKey] = &[NameKey::apart(
     "file",
     "\"faq.csv\"",
     "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
-)
-.needed(), NameKey::apart("client", "\"acme\"", "client that the entries belong to; shared by default")];
+).since(1)
+.needed(), NameKey::apart("client", "\"acme\"", "client that the entries belong to; shared by default").since(2)];
 
 pub(super) const CITY: &[NameKey] = &[
     NameKey::apart(
@@ -129,8 +142,11 @@ pub(super) const CITY: &[NameKey] = &[
         "\"+493361\"",
         "number prefix, including the country code",
     )
+    .since(1)
     .needed(),
-    NameKey::apart("name", "\"Fürstenwalde\"", "city name shown to agents").needed(),
+    NameKey::apart("name", "\"Fürstenwalde\"", "city name shown to agents")
+        .since(1)
+        .needed(),
 ];
 
 /// Whether the agents of a queue choose an outcome.
@@ -154,6 +170,7 @@ pub(super) const RULE: QueueKey = QueueKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|queue| queue.outcome.as_str().to_owned());
 
 /// The script of a queue.
@@ -166,6 +183,7 @@ pub(super) const SCRIPT: QueueKey = QueueKey::text(
         Ok(())
     },
 )
+.since(1)
 .shown(|queue| words::optional(queue.guide.as_ref()));
 
 /// The page that a queue opens.
@@ -177,7 +195,7 @@ pub(super) const POP: QueueKey = QueueKey::text(
     |reading, queue, text| { queue.pop = Some(page(text.clone())?); reading.pop_urls.push(text);
         Ok(())
     },
-)
+).since(1)
 .shown(|queue| words::optional(queue.pop.as_ref()));
 
 /// The address of a page that agents' screens can open.
@@ -218,7 +236,7 @@ impl Reading<'_> {
 
     /// Reads `[[outcome]]`.
     pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[OUTCOME], &mut part)?;
+        check(&[OUTCOME], self, &mut part)?;
         let name = spoken(&mut part, "name")?;
         let levels: Vec<&str> = name.value.split('/').collect();
         let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
@@ -329,7 +347,7 @@ impl Reading<'_> {
 
     /// Reads `[[faq]]`.
     pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[FAQ], &mut part)?;
+        check(&[FAQ], self, &mut part)?;
         let file = part.required("file")?;
         let sheet = Sheet::new(&file.value, self.attachment(&file)?);
         let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
@@ -367,7 +385,7 @@ impl Reading<'_> {
 
     /// Reads `[[city]]`.
     pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        check(&[CITY], &mut part)?;
+        check(&[CITY], self, &mut part)?;
         let prefix = part.required("prefix")?;
         let city = spoken(&mut part, "name")?;
         let digits = numbering::plain(&prefix.value);

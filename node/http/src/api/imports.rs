@@ -74,6 +74,7 @@ pub async fn import(
     let rows = made.passwords.len() + made.passwordless.len();
     let read = SiteRead {
         ineffective: Vec::new(),
+        newest_key: None,
         site: made.site,
         text: row.text.clone(),
         passwords: made.passwords,

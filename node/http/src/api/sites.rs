@@ -116,6 +116,12 @@ pub(super) async fn submit(
         is_edit,
     } = submission;
     only_tenant(context, &read.site.tenant)?;
+    // The keys of level 2 are gated by their values, in `apply` below.
+    let active = context.state.read().meta.feature_level.max(2);
+    if let Some(key) = read.newest_key.as_ref().filter(|key| key.level > active) {
+        let fault = inactive_level(&format!("`{}`", key.name), key.level);
+        return Err(Refused(fault.at(key.place.clone())));
+    }
     keep_realm(context, &mut read.site);
     lacking.check(&read.site)?;
     let named = Named {
@@ -429,12 +435,7 @@ pub(super) async fn apply(
     };
     let has_level_2 = context.state.read().has_level(2);
     if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
-        let what = format!("{key} requires feature level 2, which is not active yet");
-        return Err(Refused(Fault::new(
-            code::REFUSED,
-            what,
-            "upgrade all nodes first",
-        )));
+        return Err(Refused(inactive_level(key, 2)));
     }
     let command = match plan.rollback {
         Some(version) if has_level_2 => Command::SiteRollback { site, version },
@@ -448,6 +449,11 @@ pub(super) async fn apply(
         }
         other => Err(Refused(defect(&format!("unexpected reply {other:?}")))),
     }
+}
+
+fn inactive_level(key: &str, level: u32) -> Fault {
+    let what = format!("{key} requires feature level {level}, which is not active yet");
+    Fault::new(code::REFUSED, what, "upgrade all nodes first")
 }
 
 /// Site configuration query parameters.
@@ -556,6 +562,7 @@ pub async fn rollback(
     }
     let read = SiteRead {
         ineffective: Vec::new(),
+        newest_key: None,
         generated: lacking,
         text: row.text,
         site,

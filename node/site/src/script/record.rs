@@ -32,7 +32,8 @@ pub(crate) const KEYS: &[DraftKey] = &[
             step.record = Some(text.value);
             Ok(())
         },
-    ),
+    )
+    .since(1),
     DraftKey::text(
         "for",
         "\"mailbox:main\"",
@@ -49,7 +50,8 @@ pub(crate) const KEYS: &[DraftKey] = &[
             });
             Ok(())
         },
-    ),
+    )
+    .since(1),
     DraftKey::text(
         "again",
         "\"say: To hear it press 1, to speak again 2, else hash.\"",
@@ -65,14 +67,16 @@ pub(crate) const KEYS: &[DraftKey] = &[
             });
             Ok(())
         },
-    ),
+    )
+    .since(1),
     DraftKey::seconds(
         "speak_s",
         "60",
         5..=300,
         "maximum recording length",
         |step| &mut step.speak_ms,
-    ),
+    )
+    .since(1),
 ];
 
 /// The step that a draft describes, once its keys were checked.
