@@ -1,4 +1,7 @@
-//! Embeds the pages of `docs/errors` for `strowger explain`.
+//! Embeds the pages of `docs/errors` for `strowger explain`, and the version.
+
+#[path = "../packaging/version.rs"]
+mod version;
 
 use std::path::Path;
 use std::{env, fs, io};
@@ -6,6 +9,10 @@ use std::{env, fs, io};
 const PAGES: &str = "../docs/errors";
 
 fn main() -> io::Result<()> {
+    println!(
+        "cargo::rustc-env=STROWGER_BUILD_VERSION={}",
+        version::with_commit()
+    );
     println!("cargo::rerun-if-changed={PAGES}");
     let pages = fs::read_dir(PAGES)?.map(|entry| fs::read_to_string(entry?.path()));
     let mut pages = pages.collect::<io::Result<Vec<String>>>()?;

@@ -17,6 +17,8 @@ compression=${3:-xz}
 cd "$root"
 
 version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"$/\1/p' Cargo.toml)
+# In Debian, a tilde sorts a pre-release before its release.
+version=${version/-/\~}
 architecture=$(dpkg --print-architecture)
 maintainer="${DEBFULLNAME:-The authors of Strowger} <${DEBEMAIL:-packages@strowger.invalid}>"
 work=$(mktemp -d)

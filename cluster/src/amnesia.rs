@@ -367,6 +367,9 @@ pub async fn check(core: Arc<Core>) {
                 Err(error) => tracing::debug!(node, %error, "no response from peer yet"),
             }
         }
+        if let Some(why) = core.build_conflict(&checkers, needed) {
+            return core.fence_off(why);
+        }
         let confirmed_by = core.confirmed_by.lock().clone();
         if confirmed_by.len() >= needed {
             core.amnesia_checked.store(true, Ordering::Release);

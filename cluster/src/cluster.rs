@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clock::SteadyClock;
 use crate::commits::CommitTimes;
+use crate::compatibility::Build;
 use crate::config::ClusterConfig;
 use crate::core::{self, Core};
 use crate::error::{CallError, MemberError, OpenError, StoreError};
@@ -308,6 +309,20 @@ impl Cluster {
     /// The reason why this node is fenced off, if it is.
     pub fn fenced_off(&self) -> Option<FencedOff> {
         self.core.fenced_off.lock().clone()
+    }
+
+    /// The program of this node.
+    pub fn build(&self) -> &Build {
+        &self.core.config.build
+    }
+
+    /// Members that were refused for their build, and have not connected with another since.
+    pub fn incompatible(&self) -> Vec<(NodeNumber, Build)> {
+        let refused = self.core.transport.incompatible().into_iter();
+        refused
+            .filter(|(node, _)| self.members().iter().any(|member| member.node == *node))
+            .map(|(node, peer)| (node, peer.build))
+            .collect()
     }
 
     /// Members that came back with data older than what they had acknowledged, as far as this

@@ -8,6 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::Build;
+
 /// Timing of agreement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
@@ -45,6 +47,8 @@ impl Timing {
 /// Configuration of [`crate::Cluster::open`].
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
+    /// The program of this node. Peers with an incompatible one are refused.
+    pub build: Build,
     /// Folder of identity and rows. Only one daemon may use it at a time.
     pub data_dir: PathBuf,
     /// Address of the cluster port: QUIC (UDP) and the death watch (TCP).
@@ -77,6 +81,7 @@ impl ClusterConfig {
     /// Defaults for a node with its data at `data_dir`, reached at `address`.
     pub fn new(data_dir: impl Into<PathBuf>, address: SocketAddr) -> Self {
         Self {
+            build: Build::default(),
             data_dir: data_dir.into(),
             listen: address,
             advertise: address,

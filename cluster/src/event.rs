@@ -66,6 +66,21 @@ pub enum FencedOff {
     /// The cluster uses a feature level that this program does not support.
     #[error("SW0427: the cluster is at feature level {0}, which this version does not support")]
     TooOld(u32),
+    /// The other nodes define the open feature level differently.
+    #[error(
+        "SW0428: this build ({ours}) cannot run with that of node {node} ({theirs}): they define \
+         feature level {level} differently"
+    )]
+    Incompatible {
+        /// One of those nodes.
+        node: NodeNumber,
+        /// The version of this node.
+        ours: String,
+        /// The version of that node.
+        theirs: String,
+        /// The level that differs.
+        level: u32,
+    },
     /// This node was removed from the cluster.
     #[error("SW0404: this node was removed from the cluster")]
     Removed,

@@ -26,6 +26,7 @@ use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::Chunk;
 use crate::raft::{Entry, LogId, OwnCommand, OwnReply, Payload, Types, Vote};
 use crate::store::{decode, encode};
+use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::Kind;
 use crate::{admission, copy};
 
@@ -89,6 +90,7 @@ fn messages_between_nodes_keep_their_encodings() {
         .and::<BootstrapRequest>("BootstrapRequest")
         .and::<BootstrapReply>("BootstrapReply")
         .and::<Token>("Token")
+        .and::<BuildAnnouncement>("BuildAnnouncement")
         .check("wire");
 }
 

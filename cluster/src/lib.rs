@@ -19,6 +19,7 @@
 //! | `clock` | the wall clock that stamps log entries |
 //! | [`commits`] | how long commands take to be committed |
 //! | `admission`, `membership` | which nodes may enter, which nodes vote |
+//! | `compatibility` | which builds may share a cluster |
 //! | `amnesia` | keeps out nodes that have lost data they had acknowledged |
 //! | [`copy`] | copies all rows at one entry while the node runs |
 //! | `wipe` | makes deleted data leave the disk |
@@ -31,6 +32,7 @@ mod changes;
 mod clock;
 pub mod cluster;
 pub mod commits;
+mod compatibility;
 pub mod config;
 pub mod copy;
 mod core;
@@ -53,6 +55,7 @@ mod transport;
 mod wipe;
 
 pub use cluster::{Cluster, Lane, PeerHandler};
+pub use compatibility::Build;
 pub use config::{ClusterConfig, Timing};
 pub use error::{CallError, IdentityError, JoinError, MemberError, OpenError, StoreError};
 pub use event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member, Role};

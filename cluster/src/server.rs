@@ -22,6 +22,7 @@ use crate::raft::snapshot::{SnapshotRows, Staging};
 use crate::raft::{OwnCommand, OwnReply, Snapshot};
 use crate::store::keys;
 use crate::store::{Family, decode, encode};
+use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::{self, Kind};
 use crate::transport::{Serve, Serving};
 
@@ -236,6 +237,13 @@ impl Serve for Core {
             };
             encode(&answer)
         })
+    }
+
+    fn announcement(&self) -> BuildAnnouncement {
+        BuildAnnouncement {
+            build: self.config.build.clone(),
+            has_lease: self.lease_valid(),
+        }
     }
 
     fn removed(self: Arc<Self>) {

@@ -481,12 +481,7 @@ impl Node {
         };
         let (id, api) = (config.id, api_address(config));
         let incarnation = self.cluster.incarnation();
-        tracing::info!(
-            node = id,
-            incarnation,
-            version = strowger_platform::VERSION,
-            "ready"
-        );
+        tracing::info!(node = id, incarnation, version = crate::VERSION, "ready");
         // Under a service manager nobody may read standard output: ignore errors, the log has the
         // line too.
         let line = format!(
@@ -572,6 +567,7 @@ impl Node {
                     why @ (FencedOff::Removed
                     | FencedOff::StateDiffers { .. }
                     | FencedOff::Forgot { .. }
+                    | FencedOff::Incompatible { .. }
                     | FencedOff::TooOld(_)),
                 ) => return why,
                 Some(_) => tokio::time::sleep(Duration::from_millis(100)).await,
@@ -695,6 +691,8 @@ async fn close(cluster: Cluster) {
 /// Opens the cluster part and the store, on a thread that may block.
 async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fault> {
     let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(config));
+    settings.build.version = crate::VERSION.to_owned();
+    settings.build.fingerprint = crate::FINGERPRINT.map(str::to_owned);
     settings.moved.clone_from(&config.moved);
     // If several nodes share few processors, as in a demonstration, their timers run late.
     if std::thread::available_parallelism().is_ok_and(|processors| processors.get() < 4) {

@@ -22,7 +22,7 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 
 /// Node daemon of the Strowger PBX.
 #[derive(Parser)]
-#[command(name = "strowgerd", version, about, arg_required_else_help = true)]
+#[command(name = "strowgerd", version = strowger_node::VERSION, about, arg_required_else_help = true)]
 struct Line {
     #[command(subcommand)]
     verb: Verb,

@@ -38,7 +38,7 @@ pub const EVERYWHERE: &str = "Global options";
 #[derive(Debug, Parser)]
 #[command(
     name = "strowger",
-    version,
+    version = env!("STROWGER_BUILD_VERSION"),
     max_term_width = 100,
     arg_required_else_help = true
 )]

@@ -5,8 +5,9 @@
 //! the same connection. The meaning of requests is known to [`Serve`], not to this module.
 //!
 //! Invariant: a stream is served only after the peer's certificate was found to name a node of
-//! our cluster that was not removed.
+//! our cluster that was not removed, and its build to be compatible.
 
+pub mod handshake;
 mod rotation;
 mod socket;
 pub mod tls;
@@ -35,6 +36,7 @@ use crate::error::{CallError, OpenError};
 use crate::identity::{Identity, name_of, subject_of};
 use crate::limits;
 use crate::lobby::Lobby;
+use handshake::BuildAnnouncement;
 use wire::{Kind, WireError};
 
 /// A boxed future of this crate's servers.
@@ -62,6 +64,9 @@ pub trait Serve: Send + Sync + 'static {
 
     /// Answers a newcomer, which has no certificate yet.
     fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> Serving<'static, Vec<u8>>;
+
+    /// What this node tells a peer at the start of a connection.
+    fn announcement(&self) -> BuildAnnouncement;
 
     /// Called when a member has told this node that it was removed.
     fn removed(self: Arc<Self>);
@@ -106,6 +111,8 @@ struct PeerState {
     gone: Option<Instant>,
     /// Number of refusals by the peer in a row.
     refusals: u32,
+    /// Its last announcement, if that was refused.
+    incompatible: Option<BuildAnnouncement>,
     messages: Option<mpsc::Sender<Vec<u8>>>,
 }
 
@@ -147,6 +154,12 @@ fn is_refusal(error: &ConnectionError) -> bool {
         ConnectionError::ApplicationClosed(close) => close.error_code == wire::CLOSE_REFUSED,
         _ => false,
     }
+}
+
+/// True if the peer closed `connection` because this node was removed.
+fn was_removed(connection: &Connection) -> bool {
+    matches!(connection.close_reason(), Some(ConnectionError::ApplicationClosed(closed))
+        if closed.error_code == wire::CLOSE_REFUSED && closed.reason == REMOVED)
 }
 
 /// Our side of a request that has no answer yet. When its caller stops waiting, the stream is
@@ -513,7 +526,10 @@ impl Transport {
             .connect_with(self.client.clone(), socket, &name)
             .map_err(|error| (error.to_string(), false))?;
         match tokio::time::timeout(limits::DIAL_TIMEOUT, connecting).await {
-            Ok(Ok(connection)) => Ok(connection),
+            Ok(Ok(connection)) => {
+                self.start_handshake(node, &connection).await?;
+                Ok(connection)
+            }
             Ok(Err(error)) => Err((error.to_string(), is_refusal(&error))),
             Err(_) => Err(("timed out".to_owned(), false)),
         }
@@ -527,6 +543,7 @@ impl Transport {
         {
             let mut state = peer.state.lock();
             state.gone = None;
+            state.incompatible = None;
             state.connection = Some(connection.clone());
         }
         tokio::spawn(self.clone().serve(node, peer.clone(), connection));
@@ -543,15 +560,7 @@ impl Transport {
                 return;
             }
         };
-        let protocol = connection
-            .handshake_data()
-            .and_then(|shaken| {
-                shaken
-                    .downcast::<quinn::crypto::rustls::HandshakeData>()
-                    .ok()
-            })
-            .and_then(|shaken| shaken.protocol);
-        if protocol.as_deref() == Some(tls::ALPN_JOIN) {
+        if tls::speaks(&connection, tls::ALPN_JOIN) {
             self.bootstrap(connection).await;
             return;
         }
@@ -570,7 +579,7 @@ impl Transport {
                         tracing::warn!(node, %remote, "rejected a connection from a removed node");
                     }
                     connection.close(wire::CLOSE_REFUSED, REMOVED);
-                } else {
+                } else if self.answer_handshake(node, &connection).await {
                     self.told.forget(&name);
                     self.adopt(node, &self.peer(node), connection);
                 }
@@ -650,10 +659,7 @@ impl Transport {
                 },
             }
         }
-        if let Some(ConnectionError::ApplicationClosed(closed)) = connection.close_reason()
-            && closed.error_code == wire::CLOSE_REFUSED
-            && closed.reason == REMOVED
-        {
+        if was_removed(&connection) {
             server.removed();
         }
         let mut state = peer.state.lock();

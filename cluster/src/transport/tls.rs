@@ -16,8 +16,10 @@ use super::told::Told;
 use crate::identity::{ClusterId, Identity, hash_of, subject_of};
 use crate::limits;
 
-/// Protocol between members.
-pub const ALPN: &[u8] = b"strowger/1";
+/// Protocol between members, which starts with a [`super::handshake`].
+pub const ALPN: &[u8] = b"strowger/2";
+/// The same without the handshake, as releases up to feature level 2 speak it.
+const ALPN_LEGACY: &[u8] = b"strowger/1";
 /// Protocol of a newcomer that has no certificate yet.
 pub const ALPN_JOIN: &[u8] = b"strowger-join/1";
 
@@ -73,7 +75,7 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
         .with_cert_resolver(RotatingCertificate::new(identity)?);
-    tls.alpn_protocols = vec![ALPN.to_vec(), ALPN_JOIN.to_vec()];
+    tls.alpn_protocols = vec![ALPN.to_vec(), ALPN_LEGACY.to_vec(), ALPN_JOIN.to_vec()];
     let mut config = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config.transport_config(transport_settings());
     Ok(config)
@@ -97,7 +99,7 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_client_cert_resolver(RotatingCertificate::new(identity)?);
-    finish_client(tls, ALPN)
+    finish_client(tls, &[ALPN, ALPN_LEGACY])
 }
 
 /// For dialling a member without a certificate of our own. The peer is pinned by the hash in a
@@ -115,17 +117,24 @@ pub fn newcomer(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed>
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
-    finish_client(tls, ALPN_JOIN)
+    finish_client(tls, &[ALPN_JOIN])
 }
 
 fn finish_client(
     mut tls: rustls::ClientConfig,
-    alpn: &[u8],
+    protocols: &[&[u8]],
 ) -> Result<quinn::ClientConfig, Failed> {
-    tls.alpn_protocols = vec![alpn.to_vec()];
+    tls.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     let mut config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
     config.transport_config(transport_settings());
     Ok(config)
+}
+
+/// True if both ends of `connection` chose `protocol`.
+pub fn speaks(connection: &quinn::Connection, protocol: &[u8]) -> bool {
+    let data = connection.handshake_data();
+    data.and_then(|data| data.downcast::<quinn::crypto::rustls::HandshakeData>().ok())
+        .is_some_and(|data| data.protocol.as_deref() == Some(protocol))
 }
 
 /// Logs once why a certificate was refused.

@@ -9,7 +9,7 @@ use strowger_kit::cluster::{Node, child, cluster_of, wait, write};
 use strowger_port::{Outcome, Proposer};
 
 #[test]
-#[ignore = "runs as a child process"]
+#[ignore = "make test, as a child process of other tests"]
 fn child_node() {
     child::body(|_| {});
 }

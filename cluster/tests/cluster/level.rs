@@ -1,5 +1,5 @@
 //! A program that is too old for a committed entry stops before it. A newer one continues from
-//! there with the same data.
+//! there with the same data. Builds whose open level differs refuse each other.
 
 use strowger_cluster::{ClusterConfig, FencedOff, OpenError};
 use strowger_kit::cluster::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
@@ -86,4 +86,57 @@ fn older_program_refuses_a_newer_snapshot() {
     wait("it has everything", || {
         rows(nodes[old].cluster()) == rows(nodes[other].cluster())
     });
+}
+
+fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
+    move |config| {
+        config.build.version = format!("dev+{name}");
+        config.build.fingerprint = Some(name.to_owned());
+    }
+}
+
+fn is_incompatible(node: &Node) -> bool {
+    matches!(
+        node.cluster().fenced_off(),
+        Some(FencedOff::Incompatible { .. })
+    )
+}
+
+#[test]
+fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
+    let mut nodes = cluster_of(3, fingerprint("a"));
+    let leader = leader_of(&nodes);
+    let odd = (leader + 1) % 3;
+    nodes[odd].close();
+    write(nodes[leader].cluster(), "meanwhile");
+    nodes[odd].open(fingerprint("b"));
+    wait("it is refused", || is_incompatible(&nodes[odd]));
+    wait("the leader names its build", || {
+        let refused = nodes[leader].cluster().incompatible();
+        refused.iter().any(|(_, build)| build.version == "dev+b")
+    });
+    write(nodes[leader].cluster(), "after");
+    assert!(!rows(nodes[odd].cluster()).contains_key("meanwhile"));
+    nodes[odd].close();
+    nodes[odd].open(fingerprint("a"));
+    wait("it catches up", || {
+        rows(nodes[odd].cluster()).contains_key("after")
+    });
+    assert_eq!(nodes[leader].cluster().incompatible(), []);
+}
+
+#[test]
+fn after_a_full_stop_the_build_of_the_majority_wins() {
+    let mut nodes = cluster_of(3, fingerprint("a"));
+    write(nodes[0].cluster(), "before");
+    nodes.iter_mut().for_each(Node::close);
+    for (node, name) in nodes.iter_mut().zip(["a", "b", "b"]) {
+        node.open(fingerprint(name));
+    }
+    wait("the forgotten node is refused", || {
+        is_incompatible(&nodes[0])
+    });
+    wait("the others serve", || nodes[1].cluster().lease_valid());
+    write(nodes[1].cluster(), "after");
+    assert!(rows(nodes[1].cluster()).contains_key("before"));
 }

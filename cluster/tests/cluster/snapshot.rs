@@ -10,7 +10,7 @@ fn small_log(config: &mut ClusterConfig) {
 }
 
 #[test]
-#[ignore = "runs as a child process"]
+#[ignore = "make test, as a child process of other tests"]
 fn child_node() {
     child::body(small_log);
 }

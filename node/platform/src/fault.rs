@@ -459,6 +459,10 @@ fn remedy(code: &str) -> Option<&'static str> {
         "SW0427" => Some(
             "install the version the other nodes run, and restart with the same data directory",
         ),
+        "SW0428" => Some(
+            "restart this node with the build the other nodes run; to change builds, then stop all \
+             nodes and start them on the new one",
+        ),
         "SW0410" => Some("run `strowgerd init` or `strowgerd join` first"),
         "SW0411" => Some("start the existing node, or specify another data directory"),
         "SW0413" => Some("convert it with `strowgerd migrate --from DIR --to NEW_DIR`"),

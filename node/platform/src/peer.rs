@@ -155,7 +155,7 @@ pub async fn status(
         term: figures.term,
         // The index of the hash, so that hashes of several nodes can be compared.
         applied: hash.map_or(figures.applied, |(index, _)| index),
-        version: crate::VERSION.to_owned(),
+        version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),
         usage: crate::usage::measure(blobs.store().room()),
         aside: cluster.fenced_off().is_some(),

@@ -239,6 +239,7 @@ impl NodeContext {
                 FencedOff::Removed => "SW0404",
                 FencedOff::Forgot { .. } => "SW0407",
                 FencedOff::TooOld(_) => "SW0427",
+                FencedOff::Incompatible { .. } => "SW0428",
             };
             let text = why.to_string();
             let what = text
@@ -246,6 +247,12 @@ impl NodeContext {
                 .map_or(text.as_str(), |(_, what)| what);
             let what = format!("{own} is fenced off: {what}");
             found.push(Finding::new(code, own, what, PAGE));
+        }
+        for (node, theirs) in self.cluster.incompatible() {
+            let (node, ours) = (NodeId(node), self.cluster.build());
+            let what = format!("{node} was refused: its build {theirs} cannot run with {ours}");
+            let next = "install the same build on all nodes; see `strowger explain SW0428`";
+            found.push(Finding::new("SW0428", node, what, next));
         }
         for node in self.cluster.forgetful() {
             let node = NodeId(node);

@@ -1,0 +1,108 @@
+//! Which builds may share a cluster. A sealed feature level is the same in every build; an open one is identified by a
+//! fingerprint.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use strowger_port::{FEATURE_LEVEL, NodeNumber};
+
+use crate::core::Core;
+use crate::event::FencedOff;
+
+/// The program that a node runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Build {
+    /// As `--version` prints it.
+    pub version: String,
+    /// The highest feature level that it supports. All lower ones are sealed.
+    pub level: u32,
+    /// The fingerprint of that level; `None` if it is sealed.
+    pub fingerprint: Option<String>,
+}
+
+impl Build {
+    /// True if both define the highest level that they share in the same way.
+    pub fn is_compatible(&self, other: &Self) -> bool {
+        let shared = self.level.min(other.level);
+        self.fingerprint_of(shared) == other.fingerprint_of(shared)
+    }
+
+    fn fingerprint_of(&self, level: u32) -> Option<&str> {
+        self.fingerprint.as_deref().filter(|_| level == self.level)
+    }
+}
+
+impl Default for Build {
+    fn default() -> Self {
+        Self {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            level: FEATURE_LEVEL,
+            fingerprint: None,
+        }
+    }
+}
+
+impl fmt::Display for Build {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.version)
+    }
+}
+
+impl Core {
+    /// Why this starting node has to exit: an incompatible build is in service, or too few of the other `voters` are
+    /// left for the `needed` that make a majority with it. A node that is already running never yields.
+    pub fn build_conflict(
+        &self,
+        voters: &BTreeSet<NodeNumber>,
+        needed: usize,
+    ) -> Option<FencedOff> {
+        let refused = self.transport.incompatible();
+        let remaining = voters.iter().filter(|node| !refused.contains_key(node));
+        let is_outvoted = remaining.count() < needed;
+        let (node, peer) = refused
+            .into_iter()
+            .find(|(_, peer)| peer.has_lease || is_outvoted)?;
+        Some(FencedOff::Incompatible {
+            node,
+            ours: self.config.build.version.clone(),
+            theirs: peer.build.version,
+            level: peer.build.level.min(self.config.build.level),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn builds_must_agree_on_their_highest_shared_level() {
+        let build = |(level, fingerprint): (u32, Option<&str>)| Build {
+            level,
+            fingerprint: fingerprint.map(str::to_owned),
+            ..Build::default()
+        };
+        for (one, other, is_compatible) in [
+            ((3, Some("a")), (3, Some("a")), true),
+            ((3, Some("a")), (3, Some("b")), false),
+            ((3, Some("a")), (2, None), true),
+            ((3, Some("a")), (3, None), false),
+            ((3, Some("a")), (4, Some("a")), false),
+            ((3, None), (4, Some("a")), true),
+            ((3, None), (4, None), true),
+        ] {
+            let (one, other) = (build(one), build(other));
+            assert_eq!(
+                one.is_compatible(&other),
+                is_compatible,
+                "{one:?} {other:?}"
+            );
+            assert_eq!(
+                other.is_compatible(&one),
+                is_compatible,
+                "{one:?} {other:?}"
+            );
+        }
+    }
+}

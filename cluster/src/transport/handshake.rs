@@ -1,0 +1,106 @@
+//! The first stream of a connection between members: each announces its build. Incompatible builds exchange nothing
+//! else, so no vote, log entry or snapshot passes between them.
+
+use std::collections::BTreeMap;
+
+use quinn::{Connection, RecvStream, SendStream};
+use serde::{Deserialize, Serialize};
+use strowger_port::{NodeNumber, encoding};
+use tokio::time::timeout;
+
+use super::{Transport, is_refusal, tls, was_removed, wire};
+use crate::{Build, limits};
+
+const INCOMPATIBLE: &str = "incompatible build";
+
+/// One side of the handshake.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BuildAnnouncement {
+    /// The sender's program.
+    pub build: Build,
+    /// The sender is part of a working majority, so in a conflict the receiver has to yield.
+    pub has_lease: bool,
+}
+
+impl Transport {
+    /// The peers whose last connection was refused for their build.
+    pub fn incompatible(&self) -> BTreeMap<NodeNumber, BuildAnnouncement> {
+        let peers = self.peers.lock();
+        peers
+            .iter()
+            .filter_map(|(node, peer)| Some((*node, peer.state.lock().incompatible.clone()?)))
+            .collect()
+    }
+
+    /// The dialling side. An error also says whether it was a refusal.
+    pub(super) async fn start_handshake(
+        &self,
+        node: NodeNumber,
+        connection: &Connection,
+    ) -> Result<(), (String, bool)> {
+        if !tls::speaks(connection, tls::ALPN) {
+            return Ok(());
+        }
+        let exchange = async {
+            self.compare_builds(node, connection.open_bi().await.ok()?)
+                .await
+        };
+        match timeout(limits::DIAL_TIMEOUT, exchange).await {
+            Ok(Some(true)) => Ok(()),
+            Ok(Some(false)) => {
+                connection.close(wire::CLOSE_REFUSED, INCOMPATIBLE.as_bytes());
+                Err((INCOMPATIBLE.to_owned(), true))
+            }
+            Ok(None) | Err(_) => {
+                if let Some(server) = self.server().filter(|_| was_removed(connection)) {
+                    server.removed();
+                }
+                Err(match connection.close_reason() {
+                    Some(error) => (error.to_string(), is_refusal(&error)),
+                    None => ("no build announcement".to_owned(), false),
+                })
+            }
+        }
+    }
+
+    /// The accepting side. True if the connection may be used.
+    pub(super) async fn answer_handshake(&self, node: NodeNumber, connection: &Connection) -> bool {
+        if !tls::speaks(connection, tls::ALPN) {
+            return true;
+        }
+        let exchange = async {
+            self.compare_builds(node, connection.accept_bi().await.ok()?)
+                .await
+        };
+        let is_compatible = timeout(limits::PROOF_WAIT, exchange).await == Ok(Some(true));
+        if !is_compatible {
+            // Closing first would discard our announcement, which the peer needs for its error.
+            let _ = timeout(limits::PROOF_WAIT, connection.closed()).await;
+        }
+        is_compatible
+    }
+
+    /// Exchanges announcements, and returns whether the builds are compatible. `None` if the stream fails.
+    async fn compare_builds(
+        &self,
+        node: NodeNumber,
+        (mut send, mut receive): (SendStream, RecvStream),
+    ) -> Option<bool> {
+        let ours = self.server()?.announcement();
+        send.write_all(&encoding::encode(&ours)).await.ok()?;
+        send.finish().ok()?;
+        let bytes = receive.read_to_end(limits::JOIN_BYTES_MAX).await.ok()?;
+        let theirs: BuildAnnouncement = encoding::decode(&bytes).ok()?;
+        if ours.build.is_compatible(&theirs.build) {
+            return Some(true);
+        }
+        if self.told.is_news(&node.to_string(), &theirs.build.version) {
+            tracing::error!(
+                node, theirs = %theirs.build, ours = %ours.build,
+                "SW0428: rejected a peer with an incompatible build"
+            );
+        }
+        self.peer(node).state.lock().incompatible = Some(theirs);
+        Some(false)
+    }
+}

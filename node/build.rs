@@ -1,0 +1,63 @@
+//! Embeds the version and, in a development build, the fingerprint of the open feature level.
+
+#[path = "../packaging/version.rs"]
+mod version;
+
+use std::path::Path;
+use std::{fs, io};
+
+/// What defines a level: the sources of `apply`, and the listings of the records outside it. Hashing sources also
+/// catches a changed decision that no golden log exercises.
+const DEFINITION: [&str; 5] = [
+    "../actors/core/src",
+    "../actors/types/src",
+    "../cluster/port/src",
+    "../cluster/tests/frozen",
+    "tests/frozen",
+];
+
+/// FNV-1a, which unlike the standard hasher is the same in every toolchain.
+const FNV_OFFSET: u32 = 0x811c_9dc5;
+const FNV_PRIME: u32 = 0x0100_0193;
+
+fn main() -> io::Result<()> {
+    let mut version = version::with_commit();
+    // A test checks that exactly the pre-release versions have an open level.
+    if env!("CARGO_PKG_VERSION").contains('-') {
+        let mut hash = FNV_OFFSET;
+        for directory in DEFINITION {
+            println!("cargo::rerun-if-changed={directory}");
+            hash_sources(Path::new(directory), &mut hash)?;
+        }
+        println!("cargo::rustc-env=STROWGER_BUILD_FINGERPRINT={hash:08x}");
+        version = format!("{version}.{hash:08x}");
+    }
+    println!("cargo::rustc-env=STROWGER_BUILD_VERSION={version}");
+    Ok(())
+}
+
+/// Comments, indentation and line endings do not count.
+fn hash_sources(path: &Path, hash: &mut u32) -> io::Result<()> {
+    if path.is_dir() {
+        let entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));
+        let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
+        entries.sort();
+        return entries
+            .iter()
+            .try_for_each(|entry| hash_sources(entry, hash));
+    }
+    if path
+        .extension()
+        .is_some_and(|kind| kind == "rs" || kind == "txt")
+    {
+        let text = fs::read_to_string(path)?;
+        let code = text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.starts_with("//"));
+        for byte in code.flat_map(str::bytes) {
+            *hash = (*hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! Builds can be told apart, and those with different open feature levels refuse each other.
+
+use std::os::unix::fs::FileExt;
+use std::process::Command;
+use std::time::Duration;
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+use strowger_tests::programs::{self, run};
+
+#[test]
+fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
+    let mut cluster = Cluster::start("basic.toml");
+    let (_, printed, _) = run(programs::strowgerd().arg("--version"));
+    let version = printed.trim().strip_prefix("strowgerd ").expect("a name");
+    let build = version
+        .strip_prefix(concat!(env!("CARGO_PKG_VERSION"), "+"))
+        .expect("a commit");
+    assert_eq!(
+        cluster.command_list(&["node", "list"])[0]["version"],
+        version
+    );
+    let Some((_, fingerprint)) = build.split_once('.') else {
+        return assert!(
+            !version.contains("-dev"),
+            "only a release has no fingerprint"
+        );
+    };
+
+    // Patching a copy saves compiling a second daemon.
+    let other = cluster.dir().join("strowgerd");
+    std::fs::copy(programs::path("strowgerd"), &other).expect("a temporary folder");
+    let (_, matches, _) = run(Command::new("grep")
+        .args(["-aboF", fingerprint])
+        .arg(&other)
+        .env("LC_ALL", "C"));
+    for (offset, _) in matches.lines().filter_map(|line| line.split_once(':')) {
+        let file = std::fs::File::options()
+            .write(true)
+            .open(&other)
+            .expect("our copy");
+        file.write_all_at(b"0123abcd", offset.parse().expect("a number"))
+            .expect("writable");
+    }
+    cluster.end(3);
+    let mut daemon = Command::new("timeout");
+    daemon
+        .arg("60")
+        .arg(&other)
+        .args(["run", "--config"])
+        .arg(cluster.node_file(3));
+    let (code, _, error) = run(&mut daemon);
+    assert_eq!(code, 1, "{error}");
+    for part in ["SW0428", version, ".0123abcd", "stop all nodes"] {
+        assert!(error.contains(part), "{part}: {error}");
+    }
+
+    let api = cluster.api(1);
+    let await_alarm = |is_open: bool| {
+        eventually(Duration::from_secs(30), "the alarm follows", || {
+            let alarms = api.list("/v1/alarms")?;
+            (alarms.iter().any(|alarm| alarm["code"] == "SW0428") == is_open).then_some(())
+        });
+    };
+    await_alarm(true);
+    cluster.restart(3);
+    await_alarm(false);
+}
