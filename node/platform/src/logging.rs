@@ -81,6 +81,8 @@ fn targets(level: LevelFilter) -> Targets {
         .with_default(others)
         // At trace it writes down whole requests, with tokens and the secret digits of callers.
         .with_target("ureq_proto", others.min(LevelFilter::DEBUG))
+        // It logs an error for each request that an orderly shutdown interrupts. A real failure of Raft is SW0402.
+        .with_target("openraft::raft::raft_inner", LevelFilter::OFF)
         // The names of all our crates begin like this.
         .with_target("strowger", level)
 }
